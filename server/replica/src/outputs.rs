@@ -110,6 +110,7 @@ impl Replica {
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());
         let changes = self.cx.tree.apply(zxid, txn);
         let is_awaited = self.cx.pending.remove_applied(zxid);
+        let first_event = self.cx.effects.outbox.len();
         match sessions {
             Some(ended) => {
                 self.sessions.on_backup_restored(ended.into_iter(), &mut self.cx);
@@ -118,6 +119,10 @@ impl Replica {
                 self.watches.on_state_replaced(&self.cx.tree, zxid, &mut self.cx.effects);
             }
             None => self.watches.on_applied(&self.cx.tree, zxid, changes, &mut self.cx.effects),
+        }
+        if txn.route.server == self.cx.config.server {
+            let events = &self.cx.effects.outbox[first_event..];
+            self.cx.pipeline.on_write_applied(txn.route.outbox, txn.route.tag, events);
         }
         match txn.body {
             TxnBody::Restore(_) | TxnBody::RestoreTenant(_) => self.restores.on_step(self.cx.now_ms()),

@@ -20,7 +20,7 @@ use self::load::{Load, WriteLoad};
 use crate::Map;
 use crate::effect::{Delivery, Effects};
 use crate::input::Order;
-use crate::outbox::response_bytes;
+use crate::outbox::{delivery_bytes, response_bytes};
 use crate::work_budget::WorkBudget;
 
 /// The unanswered requests of one outbox.
@@ -151,6 +151,16 @@ impl Pipeline {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
         self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
         lane.slots.push_back(Slot::Local(tag, Box::new(request), self.turn));
+    }
+
+    /// Called when a txn is applied that a client of this server has requested. The client may be gone, or may have got
+    /// an error already. `events` are the deliveries to watches that the txn has caused.
+    pub(crate) fn on_write_applied(&mut self, outbox: OutboxId, tag: Tag, events: &[(OutboxId, Delivery)]) {
+        if (self.load.is_measuring() || !events.is_empty())
+            && let Some(write) = self.lanes.get(&outbox).and_then(|lane| lane.write(tag))
+        {
+            self.load.on_write_applied(write, events.iter().map(|(_, event)| delivery_bytes(event)));
+        }
     }
 
     /// Emits a reply, in an ordered outbox only after all earlier ones.
@@ -307,6 +317,15 @@ impl Lane {
                 self.writes.insert(tag, write);
             }
         }
+    }
+
+    /// Returns an unanswered write.
+    fn write(&self, tag: Tag) -> Option<&WriteLoad> {
+        let ordered = self.slots.iter().find_map(|slot| match slot {
+            Slot::Write(other, write) => (*other == tag).then_some(write),
+            Slot::InProgress(_) | Slot::Done(..) | Slot::Local(..) => None,
+        });
+        ordered.or_else(|| self.writes.get(&tag))
     }
 
     /// Adds an unanswered request other than a write.
@@ -501,8 +520,33 @@ mod tests {
             lane.add_write(Tag(last + 1), load.add_write(&write));
             assert!(pipeline.load.has_used_share(&shop, 100));
             pipeline.close(OUTBOX);
+            // A tenant is forgotten once it has no load, and has got no replies since the last tick.
+            for now_ms in [50, 100] {
+                pipeline.load.now_ms = now_ms;
+                pipeline.load.tick();
+            }
             // With this number of voters, the share is 0 bytes, so only a forgotten tenant has not used it up.
             assert!(!pipeline.load.has_used_share(&shop, usize::MAX / 2), "writes are still counted");
+        }
+    }
+
+    #[test]
+    fn latency_of_a_write_is_not_that_of_an_earlier_one_without_a_reply() {
+        let write = Request::new(Update::CloseSession, Arc::new(Caller::anonymous())).with(Update::CloseSession);
+        for order in [Order::Fifo, Order::None] {
+            let mut pipeline = pipeline(order);
+            for tag in 1..=2 {
+                let (lane, load) = pipeline.lane_and_load(OUTBOX).unwrap();
+                lane.add_write(Tag(tag), load.add_write(&write));
+                if tag == 1 {
+                    // The client gets an error, because the leader is lost. The next leader applies the write.
+                    complete(&mut pipeline, tag);
+                }
+            }
+            pipeline.on_write_applied(OUTBOX, Tag(1), &[]);
+            assert!(pipeline.load.is_measuring(), "{order:?}");
+            pipeline.on_write_applied(OUTBOX, Tag(2), &[]);
+            assert!(!pipeline.load.is_measuring(), "{order:?}");
         }
     }
 

@@ -170,6 +170,7 @@ impl Replica {
     fn run(&mut self, now: Now, step: impl FnOnce(&mut Replica)) {
         self.cx.now = now;
         self.sessions.advance(now.monotonic_ms);
+        self.cx.pipeline.load.now_ms = now.monotonic_ms;
         self.expiry.advance_clock(&mut self.cx);
         step(self);
         self.settle();
@@ -219,6 +220,7 @@ impl Replica {
         let now_ms = self.cx.now_ms();
         self.cx.agreement.step(now_ms, quorate_zab::Input::Tick);
         self.settle();
+        self.cx.pipeline.load.tick();
         self.sessions.report_touched(&mut self.cx);
         self.staleness.refresh(&mut self.cx);
         if self.staleness.take_due_disconnect(now_ms) {
@@ -373,7 +375,6 @@ impl Replica {
     /// so that the writes of the others wait less.
     pub fn set_shared(&mut self, is_shared: bool) {
         self.cx.pipeline.load.is_shared = is_shared;
-        self.cx.pipeline.load.disk_ms = self.cx.agreement.zab.disk_ms();
     }
 
     /// Whether the writes in flight or the waiting bytes have reached `factor` times their limit.
@@ -409,6 +410,12 @@ impl Replica {
     #[must_use]
     pub fn expects_write_replies(&self) -> bool {
         self.cx.agreement.serving() != Serving::No && self.cx.pipeline.has_unanswered_writes()
+    }
+
+    /// Whether no request of a client waits here, or still counts towards a limit.
+    #[must_use]
+    pub fn has_answered_all(&self) -> bool {
+        self.cx.unanswered.is_idle() && self.cx.pipeline.load.is_idle() && self.cx.forwarded.is_empty()
     }
 
     /// When agreement needs the next [`Input::Tick`], on the monotonic clock. That may be earlier than the regular

@@ -181,6 +181,13 @@ impl Unanswered {
             })
     }
 
+    /// Whether no request or answer waits, and none is counted.
+    pub(crate) fn is_idle(&self) -> bool {
+        (self.requests, self.answer_bytes) == (Usage::default(), 0)
+            && self.of_tenants.is_empty()
+            && self.repeated.is_empty()
+    }
+
     /// Bytes of the answers that are not valid yet.
     pub(crate) fn answer_bytes(&self) -> usize {
         self.answer_bytes

@@ -1,6 +1,6 @@
 //! Liveness, Stability, QuotaTruth: when faults stop and a quorum runs, the servers elect a leader within bounded time
-//! and keep it, and reach the same state, which includes all acknowledged writes. Every request gets a response, and
-//! sessions without requests expire.
+//! and keep it, and reach the same state, which includes all acknowledged writes. Every request gets a response and
+//! leaves nothing behind, and sessions without requests expire.
 
 use std::collections::BTreeMap;
 
@@ -119,6 +119,9 @@ impl World {
             world.clients.iter().all(|client| client.watch.is_at(last))
         });
         self.check_final_state();
+        self.wait_for("the end of all requests that wait in a replica", LIMIT_MS, |world| {
+            world.servers.iter().flat_map(|server| &server.process).all(|process| process.replica.has_answered_all())
+        });
     }
 
     /// Requires correct times of all later txns, unless a member has stopped forever. If txn times are ahead, a leader

@@ -7,11 +7,9 @@
 //!
 //! Only client requests are ever delayed. Before it is begun, a request waits in [`Turns`] while it is the turn of others,
 //! or while the replica is busy: it has too many writes in flight, or too many bytes of waiting requests and replies. If
-//! there are tenants, a tenant waits first if it has used up its share of these limits, and for some turns after its
-//! watches got many events (`event_debts`). The requests of a client that does not read its replies wait in its
-//! [`DeliveryQueue`].
+//! there are tenants, a tenant waits first if it has used up its share of these limits. The requests of a client that
+//! does not read its replies wait in its [`DeliveryQueue`].
 
-mod event_debts;
 mod peering;
 
 use std::collections::HashMap;
@@ -21,13 +19,12 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use quorate_replica::{ClientInput, Delivery, Halted, Input, Order, Replica, limits, outbox};
+use quorate_replica::{ClientInput, Delivery, Halted, Input, Order, Replica, limits};
 use quorate_tree::Tenants;
 use quorate_types::{Code, Error, Now, OutboxId, Request, Role, Tag, TenantName, TenantState, TimelineId, WatchId};
 use tokio::time::Sleep;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
-use self::event_debts::EventDebts;
 use self::peering::Peering;
 use crate::audit::RequestTracker;
 use crate::auth::Authenticator;
@@ -92,7 +89,6 @@ pub(crate) struct Driver {
     drained: Drained,
     /// The client items that are not begun.
     turns: Turns,
-    event_debts: EventDebts,
     /// Number of client operations that the current turn may still process.
     operations_left: usize,
     ticks: u64,
@@ -130,7 +126,6 @@ impl Driver {
             lost: Vec::new(),
             drained: Drained::default(),
             turns: Turns::default(),
-            event_debts: EventDebts::default(),
             operations_left: 0,
             ticks: 0,
             next_tick_ms: 0,
@@ -299,7 +294,6 @@ impl Driver {
 
     /// Disconnects clients that do not read, releases unused memory, checks quotas, and measures tenants.
     fn sweep(&mut self, now: Now) {
-        self.event_debts.forget_events();
         self.turns.shrink_to(IDLE_CAPACITY);
         self.drained.clients.shrink_to(IDLE_CAPACITY);
         self.replica.effects_mut().outbox.shrink_to(IDLE_CAPACITY);
@@ -341,8 +335,7 @@ impl Driver {
         while self.has_turn_capacity()
             && let Some(mut queue) = self.turns.begin()
         {
-            let tenant = queue.tenant.as_ref();
-            if is_busy(&self.replica, tenant) || is_shared && self.event_debts.pay(tenant) {
+            if is_busy(&self.replica, queue.tenant.as_ref()) {
                 skipped.push(queue);
                 continue;
             }
@@ -482,13 +475,11 @@ impl Driver {
         let mut deliveries = self.replica.effects_mut().outbox.drain(..);
         while let Some((outbox, _)) = deliveries.as_slice().first() {
             let outbox = *outbox;
-            let (mut count, mut event_bytes) = (0, 0);
+            let mut count = 0;
             for (_, delivery) in deliveries.as_slice().iter().take_while(|(next, _)| *next == outbox) {
                 count += 1;
-                match delivery {
-                    Delivery::Reply { response, .. } => self.metrics.count_reply(response),
-                    Delivery::Watch { .. } => event_bytes += outbox::delivery_bytes(delivery),
-                    _ => {}
+                if let Delivery::Reply { response, .. } = delivery {
+                    self.metrics.count_reply(response);
                 }
                 if let Some(audit) = &mut self.audit {
                     audit.on_delivery(outbox, delivery);
@@ -501,11 +492,6 @@ impl Driver {
             } else if let Some(delivery_queue) = self.delivery_queues.get(&outbox) {
                 let lagged_before = self.lagged.len();
                 let is_lost = delivery_queue.push(run, now.monotonic_ms, &mut self.lagged);
-                if event_bytes > 0
-                    && let Some(tenant) = delivery_queue.tenant()
-                {
-                    self.event_debts.charge(tenant, event_bytes);
-                }
                 self.metrics.watches_lagged(self.lagged.len() - lagged_before);
                 if is_lost {
                     self.lost.push(outbox);

@@ -1,9 +1,14 @@
-//! `Load`: the unanswered requests and replies in a replica, in total and for each tenant. It keeps one tenant from using
-//! up the limits that all clients share, and from delaying the writes of others, which pass through the same queues to
-//! the leader's log.
+//! `Load`: the requests and replies that wait in a replica, in total and for each tenant. It keeps one tenant from
+//! using up the limits that all clients share.
+//!
+//! The writes of all tenants pass through the same queues to the leader's log. The *window* of a tenant limits its
+//! unanswered writes to the bytes that were recently answered within [`Load::queue_ms`]. So the writes of others wait
+//! behind them for about that time, whatever the tenant's writes cost, and neither a slow disk nor a distant leader
+//! limits the tenant's rate.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use core::mem::take;
 
 use quorate_types::{HeapBytes, Request, TenantName};
 
@@ -12,13 +17,27 @@ use crate::limits;
 /// Minimum charge of a write, so that the limit of bytes in flight also bounds the number of records.
 const WRITE_BYTES_MIN: usize = limits::IN_FLIGHT_BYTES_MAX.div_ceil(limits::IN_FLIGHT_RECORDS_MAX);
 
-/// Maximum number of unanswered writes of a tenant while several tenants use this server, for each millisecond that a
-/// sync of the disk takes, and at least for one: the writes of others wait about a millisecond longer, and a tenant can
-/// use the whole capacity of any disk.
-const SHARED_WRITES_PER_MS: usize = 32;
+/// Minimum of [`Load::queue_ms`] while only one tenant uses this server: several syncs of a fast disk, so that the
+/// tenant can use the whole capacity.
+const QUEUE_MS_MIN: u64 = 10;
 
-/// Maximum bytes of these writes, on average.
-const SHARED_WRITE_BYTES: usize = 4 * 1024;
+/// Minimum of [`Load::queue_ms`] while several tenants use this server.
+const SHARED_QUEUE_MS_MIN: u64 = 3;
+
+/// Minimum of [`Load::queue_ms`] as a multiple of the latency of a write. A write may have to wait for one sync of the
+/// disk before its own, and some syncs take twice as long as the fastest. If writes took longer than
+/// [`Load::queue_ms`], each window would be smaller than the one before.
+const QUEUE_LATENCIES_MIN: u64 = 5;
+
+/// Minimum window in bytes, which is also that of a tenant without earlier writes.
+const WINDOW_MIN: usize = 8 * WRITE_BYTES_MIN;
+
+/// Bytes of watch events that take as much of [`WINDOW_MIN`] as one byte of the write that has caused them. A write for
+/// thousands of watches takes as long as a hundred others, so eight such writes would be too many.
+const EVENT_BYTES_PER_BYTE: u64 = 16;
+
+/// Half of the time for which a measured latency counts at most.
+const LATENCY_PERIOD_MS: u64 = 10_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Load {
@@ -28,19 +47,31 @@ pub(crate) struct Load {
     common_write_bytes: usize,
     /// Contains no tenant without a load.
     tenants: BTreeMap<TenantName, TenantLoad>,
+    /// When the windows were last computed.
+    windows_ms: u64,
+    pub(crate) now_ms: u64,
     /// Whether several tenants use this server.
     pub(crate) is_shared: bool,
-    /// Duration of a sync.
-    pub(crate) disk_ms: u64,
+    /// Number of unanswered writes.
+    writes: usize,
+    /// When a write arrived while no other was unanswered; `None` once its latency is measured.
+    measured_since_ms: Option<u64>,
+    /// Latency of such writes in milliseconds. The minimum, because most of them may wait for writes of other servers.
+    latency_ms: RecentMin,
 }
 
 /// The load of one tenant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct TenantLoad {
     waiting_bytes: usize,
-    /// Number of unanswered writes.
-    writes: usize,
+    /// Bytes of unanswered writes.
     write_bytes: usize,
+    /// Bytes of the writes that were answered since the window was computed.
+    answered_bytes: u64,
+    /// Memory of the events that these writes have caused at this server.
+    event_bytes: u64,
+    /// Maximum of `write_bytes`. `None` if no write was answered recently, which stands for [`WINDOW_MIN`].
+    window: Option<usize>,
 }
 
 /// The load of an unanswered write.
@@ -54,6 +85,11 @@ pub(crate) struct WriteLoad {
 impl Load {
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.waiting_bytes
+    }
+
+    /// Whether no request or reply is counted.
+    pub(crate) fn is_idle(&self) -> bool {
+        (self.waiting_bytes, self.common_write_bytes, self.writes) == (0, 0, 0) && self.tenants.is_empty()
     }
 
     /// Adds bytes that wait for earlier requests of the same outbox.
@@ -82,23 +118,61 @@ impl Load {
         let bytes = request.memory_bytes().max(WRITE_BYTES_MIN);
         match &request.caller.tenant {
             None => self.common_write_bytes += bytes,
-            tenant => self.change(tenant.as_ref(), |load| {
-                load.writes += 1;
-                load.write_bytes += bytes;
-            }),
+            tenant => self.change(tenant.as_ref(), |load| load.write_bytes += bytes),
+        }
+        self.writes += 1;
+        if self.writes == 1 {
+            self.measured_since_ms = Some(self.now_ms);
         }
         WriteLoad { tenant: request.caller.tenant.clone().map(Box::new), bytes: bytes as u32 }
     }
 
     pub(crate) fn remove_write(&mut self, WriteLoad { tenant, bytes }: WriteLoad) {
+        self.writes -= 1;
         let bytes = bytes as usize;
         match tenant.as_deref() {
             None => self.common_write_bytes -= bytes,
             tenant => self.change(tenant, |load| {
-                load.writes -= 1;
                 load.write_bytes -= bytes;
+                load.answered_bytes += bytes as u64;
             }),
         }
+    }
+
+    /// Whether the next applied write shows a latency.
+    pub(crate) fn is_measuring(&self) -> bool {
+        self.measured_since_ms.is_some()
+    }
+
+    /// Called when the txn of an unanswered write is applied. Writes without a txn do not wait for a disk.
+    pub(crate) fn on_write_applied(&mut self, write: &WriteLoad, event_bytes: impl Iterator<Item = usize>) {
+        self.change(write.tenant.as_deref(), |load| load.event_bytes += event_bytes.sum::<usize>() as u64);
+        if let Some(since_ms) = self.measured_since_ms.take() {
+            self.latency_ms.add(self.now_ms - since_ms, self.now_ms);
+        }
+    }
+
+    /// Time for which the writes of a tenant may wait for its earlier ones.
+    pub(crate) fn queue_ms(&self) -> u64 {
+        let ms_min = if self.is_shared { SHARED_QUEUE_MS_MIN } else { QUEUE_MS_MIN };
+        ms_min.max(QUEUE_LATENCIES_MIN * self.latency_ms.get())
+    }
+
+    /// Computes the windows of all tenants, if enough time has passed for writes to be answered.
+    pub(crate) fn tick(&mut self) {
+        let (elapsed_ms, queue_ms) = (self.now_ms - self.windows_ms, self.queue_ms());
+        if elapsed_ms < queue_ms {
+            return;
+        }
+        self.windows_ms = self.now_ms;
+        self.tenants.retain(|_, load| {
+            let (answered, events) = (take(&mut load.answered_bytes), take(&mut load.event_bytes));
+            load.window = (answered > 0).then(|| {
+                let min = (WINDOW_MIN as u64 * answered).div_ceil(answered + events / EVENT_BYTES_PER_BYTE);
+                min.max(answered * queue_ms / elapsed_ms) as usize
+            });
+            *load != TenantLoad::default()
+        });
     }
 
     /// Whether the tenant has to wait for replies, because it has used up its share of a limit. Its last write may have
@@ -106,10 +180,8 @@ impl Load {
     pub(crate) fn has_used_share(&self, tenant: &TenantName, voters: usize) -> bool {
         let Some(own) = self.tenants.get(tenant) else { return false };
         let waiting_max = limits::share(limits::WAITING_BYTES_MAX, self.waiting_bytes, own.waiting_bytes);
-        let writes_max = SHARED_WRITES_PER_MS * self.disk_ms.max(1) as usize;
-        own.write_bytes >= write_share(voters)
+        own.write_bytes >= write_share(voters).min(own.window.unwrap_or(WINDOW_MIN))
             || (own.waiting_bytes > 0 && own.waiting_bytes >= waiting_max)
-            || self.is_shared && (own.writes >= writes_max || own.write_bytes >= SHARED_WRITE_BYTES * writes_max)
     }
 
     /// Whether the callers without a tenant have together written as much as one tenant may.
@@ -134,61 +206,31 @@ fn write_share(voters: usize) -> usize {
     limits::IN_FLIGHT_BYTES_MAX / (2 * voters.max(1))
 }
 
-#[cfg(test)]
-mod tests {
-    use alloc::sync::Arc;
-    use alloc::vec::Vec;
+/// The minimum of the values of the last seconds.
+#[derive(Clone, Copy, Debug, Default)]
+struct RecentMin {
+    /// Minimum of the current period; `None` without a value.
+    current: Option<u64>,
+    /// Minimum of the period before.
+    previous: Option<u64>,
+    /// When the current period began.
+    since_ms: u64,
+}
 
-    use quorate_types::{Caller, Update};
-
-    use super::*;
-
-    fn tenant(name: &str) -> TenantName {
-        TenantName::new(name).unwrap()
-    }
-
-    #[test]
-    fn tenant_has_fewer_writes_in_flight_while_others_use_the_server() {
-        let (mut load, a) = (Load::default(), tenant("a"));
-        let caller = Arc::new(Caller { tenant: Some(a.clone()), ..Caller::anonymous() });
-        let write = Request::new(Update::CloseSession, caller).with(Update::CloseSession);
-        let mut fill = |(is_shared, disk_ms)| {
-            (load.is_shared, load.disk_ms) = (is_shared, disk_ms);
-            let mut writes = Vec::new();
-            while !load.has_used_share(&a, 3) {
-                writes.push(load.add_write(&write));
-            }
-            assert!(!load.has_used_share(&tenant("b"), 3));
-            let count = writes.len();
-            writes.into_iter().for_each(|write| load.remove_write(write));
-            count
-        };
-        assert_eq!([(true, 0), (true, 3)].map(&mut fill), [SHARED_WRITES_PER_MS, 3 * SHARED_WRITES_PER_MS]);
-        assert!(fill((false, 0)) > 1_000);
-        assert!(load.tenants.is_empty());
-    }
-
-    #[test]
-    fn writes_without_tenant_have_a_common_share() {
-        let mut load = Load::default();
-        let write = Request::new(Update::CloseSession, Arc::new(Caller::anonymous())).with(Update::CloseSession);
-        let mut writes = Vec::new();
-        while !load.is_common_share_used(3) {
-            writes.push(load.add_write(&write));
+impl RecentMin {
+    /// Adds a value. Periods end only here, so without new values the minimum stays.
+    fn add(&mut self, value: u64, now_ms: u64) {
+        if now_ms - self.since_ms >= LATENCY_PERIOD_MS {
+            *self = RecentMin { current: None, previous: self.current, since_ms: now_ms };
         }
-        assert!(!load.is_common_share_used(1) && load.tenants.is_empty());
-        writes.into_iter().for_each(|write| load.remove_write(write));
-        assert_eq!(load.common_write_bytes, 0);
+        self.current = Some(self.current.map_or(value, |min| min.min(value)));
     }
 
-    #[test]
-    fn each_tenant_gets_half_of_the_waiting_bytes_that_are_left() {
-        let mut load = Load::default();
-        load.add_waiting(Some(&tenant("a")), limits::WAITING_BYTES_MAX / 2);
-        assert!(load.has_used_share(&tenant("a"), 1) && !load.has_used_share(&tenant("b"), 1));
-        load.add_waiting(Some(&tenant("b")), limits::WAITING_BYTES_MAX / 4);
-        assert!(load.has_used_share(&tenant("b"), 1) && !load.has_used_share(&tenant("c"), 1));
-        load.remove_waiting(Some(&tenant("a")), limits::WAITING_BYTES_MAX / 2);
-        assert!(!load.has_used_share(&tenant("b"), 1));
+    /// Returns the minimum, or 0 without a value.
+    fn get(&self) -> u64 {
+        self.current.into_iter().chain(self.previous).min().unwrap_or(0)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -190,6 +190,20 @@ fn stream(at: &str) -> LocalOp {
     LocalOp::StreamTree(StreamTree { path: path(at), with_data: true, depth_max: u32::MAX })
 }
 
+fn stream_watch(id: u64, at: &str) -> StreamWatch {
+    StreamWatch {
+        id: WatchId(id),
+        path: path(at),
+        scope: WatchScope::Node,
+        start: None,
+        send_initial: false,
+        with_data: false,
+        with_previous_data: false,
+        exclude: quorate_types::ChangeFilter::default(),
+        progress_ms: 0,
+    }
+}
+
 fn get(at: &str) -> LocalOp {
     LocalOp::Read { op: ReadOp::Get { path: path(at) }, watch: false }
 }
@@ -280,18 +294,7 @@ fn requests_do_not_wait_for_a_streamed_tree() {
 fn watch_event_precedes_the_reply_to_its_write() {
     let mut server = Server::new();
     server.open(1, Order::Fifo);
-    let watch = StreamWatch {
-        id: WatchId(1),
-        path: path("/a"),
-        scope: WatchScope::Node,
-        start: None,
-        send_initial: false,
-        with_data: false,
-        with_previous_data: false,
-        exclude: quorate_types::ChangeFilter::default(),
-        progress_ms: 0,
-    };
-    server.send(1, 1, LocalOp::Watch(WatchOp::Create(watch)));
+    server.send(1, 1, LocalOp::Watch(WatchOp::Create(stream_watch(1, "/a"))));
     server.send(1, 2, create("/a", CreateMode::Persistent));
     server.sync_all();
     let order: Vec<&str> = server
@@ -352,6 +355,21 @@ fn waiting_touch_keeps_the_session_alive() {
     server.sync_all();
     assert_eq!(server.take_replies().len(), 38);
     assert!(server.replica.tree().session(id).is_some());
+}
+
+#[test]
+fn only_writes_that_a_disk_stores_are_measured() {
+    let mut server = Server::new();
+    server.open(1, Order::None);
+    server.send(1, 1, create("/a", CreateMode::Persistent));
+    server.now.monotonic_ms += 30;
+    server.sync_all();
+    let queue_ms = server.replica.cx.pipeline.load.queue_ms();
+    assert!(queue_ms > 30, "{queue_ms}");
+    let check = WriteOp::Check { path: path("/a"), precondition: Precondition::None };
+    server.send(1, 2, Update::Multi([check].into()));
+    assert_eq!(server.take_replies(), [(1, None), (2, None)]);
+    assert_eq!(server.replica.cx.pipeline.load.queue_ms(), queue_ms);
 }
 
 #[test]

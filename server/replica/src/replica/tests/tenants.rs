@@ -1,4 +1,4 @@
-//! Sessions of tenants, and the deletion of a tenant's data.
+//! Sessions of tenants, their writes in flight, and the deletion of a tenant's data.
 
 use alloc::format;
 use alloc::string::String;
@@ -125,4 +125,51 @@ fn callers_without_tenant_are_served_while_tenants_fill_the_limits() {
     assert_eq!(tag, 9 + 5, "these callers may use half of the limit of 8 MiB");
     server.sync_all();
     assert!(!server.replica.is_busy());
+}
+
+/// Writes the root of the tenant `a` as fast as the replica allows, while others use the server. The disk reports every
+/// `latency_ms`. Returns the number of writes in flight in the last of some rounds.
+fn writes_in_flight(server: &mut Server, latency_ms: u64) -> u64 {
+    let write = WriteOp::SetData { path: path("/tenants/a"), data: None, precondition: Precondition::None };
+    let mut count = 0;
+    server.replica.set_shared(true);
+    for _ in 0..6 {
+        count = 0;
+        while !server.replica.is_busy_for(&tenant("a")) {
+            count += 1;
+            server.request(1, count, Request::new(Update::Write(write.clone()), member("a")));
+        }
+        server.now.monotonic_ms += latency_ms;
+        server.sync_all();
+        assert_eq!(server.take_replies(), (1..=count).map(|tag| (tag, None)).collect::<Vec<_>>());
+        server.advance(if latency_ms < limits::TICK_MS { limits::TICK_MS } else { 0 });
+        server.step(Input::Tick { received_until_ms: server.now.monotonic_ms });
+    }
+    count
+}
+
+#[test]
+fn tenant_has_one_write_in_flight_if_thousands_of_watches_get_its_event() {
+    let mut server = server();
+    assert_eq!(writes_in_flight(&mut server, 0), 8);
+    server.open(2, Order::Fifo);
+    for id in 1..=9_000 {
+        let watch = LocalOp::Watch(WatchOp::Create(stream_watch(id, "/tenants/a")));
+        server.request(2, id, Request::new(watch, member("a")));
+    }
+    assert_eq!(writes_in_flight(&mut server, 0), 1);
+}
+
+#[test]
+fn slow_writes_do_not_limit_the_rate_of_a_tenant() {
+    let mut server = server();
+    // Until the fast writes that have created the tenants are forgotten.
+    for _ in 0..100 {
+        writes_in_flight(&mut server, 50);
+        if server.replica.cx.pipeline.load.queue_ms() > 50 {
+            break;
+        }
+    }
+    let count = (0..5).map(|_| writes_in_flight(&mut server, 50)).last();
+    assert!(count > Some(1_000), "{count:?} writes in flight");
 }
