@@ -2,12 +2,11 @@
 //!
 //! ```text
 //! api ────────── one accepted connection: HTTP version, limits, maximum age
-//!   drain_on_drop ─ discards the part of a request that its call has not read
 //!   route ────── call path -> handler; headers and deadline
 //!     credentials ─ who makes a call, and what the caller may request
 //!     web ────── gRPC-Web, for pages in browsers
-//!     request_body ─ timeout and memory limit for incomplete messages
-//!     repeated_fields ─ counts the elements of a message before it is decoded
+//!     request_body ─ timeout and memory limit for incomplete messages; discards what a call has not read
+//!     codec ──── counts the elements of a message, then decodes it
 //!     znode · session · watch · cluster · tenant · health · reflection ── the services
 //!       options ── headers and `RequestOptions` -> the fields of a `Request` besides its operation
 //!       convert ── protobuf messages <-> `quorate_types`
@@ -30,7 +29,6 @@ mod config;
 mod convert;
 mod credentials;
 mod deadline;
-mod drain_on_drop;
 mod error;
 mod exchange;
 mod health;
@@ -38,7 +36,6 @@ mod keep_alive;
 mod options;
 mod protocol_sniffer;
 mod reflection;
-mod repeated_fields;
 mod request_body;
 mod restore;
 mod route;

@@ -5,7 +5,7 @@
 //! | [`inbox`] | APIs, peers, disk threads | replica | the only input; of each client, it has at most one batch of requests |
 //! | `delivery_queue` | replica | one client's stream | limits the unread data of a client |
 //! | `pending_calls` | replica | unary calls | a slot in a table instead of an allocation for each call |
-//! | `disk_queue` | replica | a disk thread | taken as a whole, so that one sync serves many records |
+//! | `DiskQueue` in [`disk`] | replica | a disk thread | taken as a whole, so that one sync serves many records |
 //!
 //! `driver` is the loop: drain, step, flush, dispatch. `disk` has the log thread and the snapshot thread, which run the
 //! code in [`durable`]. `poll_sender` sends to the inbox from a `poll` function. The APIs read `published` and `clock`
@@ -17,13 +17,11 @@
 //! | --- | --- |
 //! | `inbox/turns` | the requests that are not begun, with a queue for each tenant |
 //! | `inbox/tenant_traffic` | the limits of streams and rates, with a `token_bucket` for each rate |
-//! | `poll_sender/pacer` | the requests of a stream that wait because of a rate |
+//! | `poll_sender` | the requests of a stream that wait because of a rate |
 
-mod answer;
 pub(crate) mod clock;
 pub(crate) mod delivery_queue;
 pub mod disk;
-mod disk_queue;
 pub(crate) mod driver;
 pub mod durable;
 pub mod inbox;

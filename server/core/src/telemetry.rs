@@ -2,7 +2,6 @@
 
 #[cfg(test)]
 pub(crate) mod captured_log;
-pub(crate) mod distribution;
 pub(crate) mod log_rate_limiter;
 pub(crate) mod metrics;
 pub(crate) mod process;

@@ -15,8 +15,7 @@ use crate::effect::Effects;
 use crate::membership::no_leader::no_leader;
 use crate::messages::ToLearner;
 use crate::pipeline::Pipeline;
-use crate::requester::Requester;
-use crate::unanswered::{Awaits, HeldWrite, Unanswered, Waiting};
+use crate::unanswered::{Awaits, HeldWrite, Requester, Unanswered, Waiting};
 
 /// The state at `zxid` contains everything that was acknowledged before the end of `turn`.
 #[derive(Clone, Copy, Debug, Default)]

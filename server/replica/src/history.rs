@@ -13,7 +13,6 @@ use bytes::Bytes;
 use quorate_types::{Change, Resume, Zxid};
 
 mod changes;
-mod packing;
 mod segment;
 
 pub(crate) use changes::{ChangeRef, Changes};

@@ -14,7 +14,7 @@
 //! | `outputs` | passes the outputs of agreement to the components |
 //! | `context` | what all components share: `agreement`, `pipeline`, `unanswered` and more |
 //! | `unanswered` | requests that wait for a leader or a later state, and answers that are not valid yet |
-//! | `writes`, `reads/` | the txns of writes, reads of the tree, and counts of descendants |
+//! | `writes`, `reads/` | the txns and limits of writes, reads of the tree, and counts of descendants |
 //! | `staleness` | how old the state may be, and which reads it can serve |
 //! | `sessions/` | session timeouts, and the one outbox that owns a session |
 //! | `membership/` | reconfiguration and transfer of leadership; `config_znode`: the configuration for clients |
@@ -22,9 +22,7 @@
 //! | `restores` | the replacement of the state by a backup |
 //! | `expiry` | deletion of empty containers and expired TTL znodes |
 //! | `tenants` | which servers have to support tenants, and the deletion of a tenant's data |
-//! | `write_limits` | which servers have to support writes above the limits of the first release |
 //! | `timeline` | rejects zxids from before the restore of a backup, or from another ensemble |
-//! | `digests` | detects a state that differs from the leader's |
 //! | [`history`], `watch/` | the window of past changes, and the watches |
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
 //! | [`outbox`] | the bounded queue between a replica and one client |
@@ -48,7 +46,6 @@ extern crate std;
 mod agreement;
 pub mod config;
 mod context;
-mod digests;
 mod disk_space;
 pub mod effect;
 mod errors;
@@ -67,7 +64,6 @@ mod pipeline;
 mod reads;
 pub mod recovery;
 pub mod replica;
-mod requester;
 mod requests;
 mod restores;
 mod sessions;
@@ -78,7 +74,6 @@ mod timeline;
 mod unanswered;
 mod watch;
 mod work_budget;
-mod write_limits;
 mod writes;
 
 pub use config::Config;

@@ -29,10 +29,9 @@ use self::change::{apply_change, apply_request, in_progress};
 use self::member_lists::MemberLists;
 use self::transfers::Transfers;
 use crate::context::Context;
-use crate::limits;
 use crate::messages::{ToLeader, encode_request};
-use crate::requester::Requester;
-use crate::write_limits;
+use crate::unanswered::Requester;
+use crate::{limits, writes};
 
 /// Takes the place of the route in the record of a reconfiguration that no client has requested.
 const NO_ROUTE: &[u8] = &[];
@@ -126,7 +125,7 @@ impl Membership {
         if let Some((change, version)) = self.member_lists.due_change(cx) {
             let newest = cx.agreement.zab.history().configs().and_then(|configs| configs.newest());
             if let Some(Ok(servers)) = newest.map(|newest| apply_change(newest, &change))
-                && write_limits::check_server_ids(&servers, cx).is_ok()
+                && writes::check_server_ids(&servers, cx).is_ok()
             {
                 let _ = cx.agreement.reconfigure(servers, Some(version), NO_ROUTE);
             }
@@ -205,7 +204,7 @@ impl Membership {
         let newest = configs.and_then(|configs| configs.newest()).cloned().unwrap_or_default();
         let is_changing = configs.is_some_and(|configs| configs.pending().is_some());
         let wanted = Members { version: newest.version, servers: apply_request(&newest, change, &cx.config)? };
-        write_limits::check_server_ids(&wanted.servers, cx)?;
+        writes::check_server_ids(&wanted.servers, cx)?;
         if !cx.config.has_peer_listener && wanted.servers.len() > newest.servers.len() {
             let detail = "this server runs alone, and others cannot connect to it: restart it with `server_id` and a \
                           `member` for each server, itself included (`myid` and `server.N` in a zoo.cfg)";

@@ -12,7 +12,7 @@ use quorate_types::codec::response::{put_response, read_response};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
 use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, SessionId, Tag, Zxid};
 
-use crate::sessions::owner::{Grant, SessionOwner};
+use crate::sessions::table::{Grant, SessionOwner};
 
 /// From a learner to its leader.
 #[derive(Clone, Debug, PartialEq)]

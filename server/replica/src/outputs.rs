@@ -16,9 +16,8 @@ use crate::effect::{AddressCheck, DiskOp, Halted, SnapshotOp};
 use crate::errors::{outcome_unknown, session_moved};
 use crate::messages::{ToLeader, ToLearner};
 use crate::replica::Replica;
-use crate::requester::Requester;
-use crate::unanswered::{Awaits, Waiting};
-use crate::write_limits;
+use crate::unanswered::{Awaits, Requester, Waiting};
+use crate::writes;
 use crate::writes::decode;
 
 impl Replica {
@@ -199,7 +198,7 @@ impl Replica {
     /// Handles the beginning of this server's leadership, or of a new epoch in which it continues to lead.
     fn begin_to_lead(&mut self) {
         self.allow_decreasing_times_if_supported();
-        write_limits::update(&mut self.cx);
+        writes::update_limits(&mut self.cx);
         self.membership.on_leader_found(&mut self.cx);
         self.sessions.begin_to_lead(&mut self.cx);
         self.on_leader_found();

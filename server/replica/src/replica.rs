@@ -11,16 +11,14 @@ use quorate_tree::Tree;
 use quorate_types::{Code, Error, Features, LogHints, Now, OutboxId, ServerId, Status, TenantName, TimelineId};
 use quorate_zab::{Digest, Member, Members, SnapshotBase, Zab};
 
-use crate::agreement::{Agreement, Serving};
+use crate::agreement::{Agreement, ExpectedDigests, Serving};
 use crate::config::Config;
 use crate::context::Context;
-use crate::digests::ExpectedDigests;
 use crate::disk_space::DiskSpace;
 use crate::effect::{Delivery, DiskOp, Effects};
 use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
 use crate::input::{ClientInput, DiskInput, Input, SpaceLevel};
-use crate::limits;
 use crate::membership::Membership;
 use crate::membership::config_znode::{self, ConfigZnode, MemberLines};
 use crate::memory::MemoryUsage;
@@ -29,11 +27,10 @@ use crate::restores::Restores;
 use crate::sessions::Sessions;
 use crate::snapshots::Snapshots;
 use crate::staleness::Staleness;
-use crate::tenants;
 use crate::timeline::TimelineNaming;
 use crate::watch::Watches;
 use crate::work_budget::WorkBudget;
-use crate::write_limits;
+use crate::{limits, tenants, writes};
 
 /// The deterministic core of one server.
 ///
@@ -246,7 +243,7 @@ impl Replica {
     /// Executes the periodic tasks of a leader. Client requests of the last `backlog_ms` may still wait in the driver.
     fn run_leader_tasks(&mut self, backlog_ms: u64) {
         self.allow_decreasing_times_if_supported();
-        write_limits::update(&mut self.cx);
+        writes::update_limits(&mut self.cx);
         self.sessions.expire(backlog_ms, &mut self.cx);
         if self.disk_space.level() < SpaceLevel::Exhausted {
             self.expiry.delete_expired(&mut self.cx);

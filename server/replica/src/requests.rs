@@ -15,15 +15,13 @@ use quorate_types::{
 use crate::context::ConfirmedReadIndex;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
-use crate::limits;
 use crate::messages::encode_request;
 use crate::reads::counts::CountRequest;
 use crate::replica::Replica;
-use crate::requester::Requester;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::SessionUse;
-use crate::unanswered::{Awaits, HeldWrite, LocalRequest, Waiting};
-use crate::{reads, tenants, timeline, write_limits, writes};
+use crate::unanswered::{Awaits, HeldWrite, LocalRequest, Requester, Waiting};
+use crate::{limits, reads, tenants, timeline, writes};
 
 impl Replica {
     pub(crate) fn handle_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
@@ -96,7 +94,7 @@ impl Replica {
             return self.cx.answer(outbox, tag, Err(deadline_passed_before_start()));
         }
         let supported = tenants::check_leader(&request, &self.cx);
-        if let Err(error) = supported.and_then(|()| write_limits::check_leader(&request, &self.cx)) {
+        if let Err(error) = supported.and_then(|()| writes::check_leader(&request, &self.cx)) {
             return self.cx.answer(outbox, tag, Err(error));
         }
         let remaining_ms = match request.deadline_ms {
@@ -105,7 +103,7 @@ impl Replica {
         };
         let owns_session = request.session.is_some_and(|(session, _)| self.sessions.is_owner(session, outbox));
         let message = encode_request(outbox, tag, remaining_ms, owns_session, &request);
-        if let Err(error) = write_limits::check_message(&message, &self.cx) {
+        if let Err(error) = writes::check_message(&message, &self.cx) {
             return self.cx.answer(outbox, tag, Err(error));
         }
         match self.cx.agreement.forward(message) {
@@ -162,7 +160,7 @@ impl Replica {
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
             timeline::check_backup(update, &self.cx.tree)?;
             tenants::check_members(update, &self.cx)?;
-            write_limits::check_members(update, &self.cx)?;
+            writes::check_members(update, &self.cx)?;
         }
         self.cx.agreement.check_min_zxid(request.min_zxid)
     }

@@ -7,8 +7,7 @@
 //! the greatest grant of a session counts. An outbox with a lesser grant belongs to a connection that the client has
 //! left (`org.apache.zookeeper.server.quorum.LearnerHandler` revalidates sessions for the same reason).
 
-pub(crate) mod owner;
-mod table;
+pub(crate) mod table;
 
 use alloc::collections::BTreeSet;
 
@@ -20,8 +19,7 @@ use quorate_types::{
 };
 use quorate_zab::ConnectionId;
 
-use self::owner::{Grant, SessionOwner};
-use self::table::{CloseReason, SessionTable};
+use self::table::{CloseReason, Grant, SessionOwner, SessionTable};
 use crate::Map;
 use crate::agreement::Serving;
 use crate::context::Context;
@@ -29,8 +27,7 @@ use crate::effect::{Delivery, SessionEnd};
 use crate::errors::{session_expired, session_moved, session_required};
 use crate::limits;
 use crate::messages::{ToLeader, ToLearner};
-use crate::requester::Requester;
-use crate::unanswered::{Awaits, LocalRequest, Waiting};
+use crate::unanswered::{Awaits, LocalRequest, Requester, Waiting};
 
 /// The owner of a session, and the owner's server, as the leader knows them.
 #[derive(Clone, Copy, Debug)]

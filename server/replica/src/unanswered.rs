@@ -6,11 +6,13 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use quorate_types::{Code, Error, LocalOp, OutboxId, Proposal, Request, Response, SessionId, Tag, TenantName, Zxid};
+use quorate_types::{
+    Code, Error, LocalOp, OutboxId, Proposal, Request, Response, Route, ServerId, SessionId, Tag, TenantName, Zxid,
+};
+use quorate_zab::ConnectionId;
 
 use crate::limits;
 use crate::outbox::response_bytes;
-use crate::requester::Requester;
 
 /// What a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -327,6 +329,34 @@ impl Usage {
     fn remove(&mut self, bytes: usize) {
         self.count -= 1;
         self.bytes -= bytes;
+    }
+}
+
+/// The client that gets the answer to a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Requester {
+    /// A client of this server.
+    Local(OutboxId, Tag),
+    /// A client of the learner `server`. The answer is sent to the learner's replica on `connection`.
+    Remote { connection: ConnectionId, server: ServerId, outbox: OutboxId, tag: Tag },
+}
+
+impl Requester {
+    /// `None` for the client of a learner.
+    pub(crate) fn local(self) -> Option<(OutboxId, Tag)> {
+        match self {
+            Requester::Local(outbox, tag) => Some((outbox, tag)),
+            Requester::Remote { .. } => None,
+        }
+    }
+
+    /// Returns the route that the txn contains, so that the client's server answers once it has applied the txn. `me`
+    /// is this server.
+    pub(crate) fn route(self, me: ServerId) -> Route {
+        match self {
+            Requester::Local(outbox, tag) => Route { server: me, outbox, tag },
+            Requester::Remote { server, outbox, tag, .. } => Route { server, outbox, tag },
+        }
     }
 }
 

@@ -14,7 +14,6 @@ mod recover;
 mod replace;
 mod segment;
 mod spare;
-mod write;
 
 #[cfg(test)]
 mod tests;
@@ -22,12 +21,11 @@ mod tests;
 use quorate_types::{ClusterId, Epoch, Frame, LogHints, LogPosition, Zxid};
 use thiserror::Error;
 
-use self::batch::BatchHeader;
+use self::batch::{BatchHeader, BatchWriter};
 pub(crate) use self::find::{ReadError, find_position, visit_after};
 pub use self::recover::TornTail;
 pub(crate) use self::recover::{EpochTable, Scan, segment_ids};
 pub(crate) use self::segment::{DATA_OFFSET, Segment, SegmentHeader};
-use self::write::BatchWriter;
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir};
 use crate::{Disk, DiskFile, MetaFile, Salt};
@@ -295,8 +293,8 @@ impl<D: Disk> Log<D> {
     pub fn append(&mut self, frames: &[Frame], hints: &LogHints) -> Result<(), LogError> {
         let mut rest = frames;
         while !rest.is_empty() {
-            let (batch, later) = rest.split_at(write::batch_len(rest));
-            self.append_batch(batch, write::batch_header(self.last, batch, hints))?;
+            let (batch, later) = rest.split_at(batch::batch_len(rest));
+            self.append_batch(batch, batch::batch_header(self.last, batch, hints))?;
             rest = later;
         }
         Ok(())
@@ -314,7 +312,7 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// See [`Log::append`].
     pub fn confirm_durable(&mut self, hints: &LogHints) -> Result<(), LogError> {
-        self.append_batch(&[], write::batch_header(self.last, &[], hints))
+        self.append_batch(&[], batch::batch_header(self.last, &[], hints))
     }
 
     /// Marks the end of the log at a clean shutdown, so that the next start has nothing to repair.
@@ -322,7 +320,7 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// See [`Log::append`].
     pub fn close(mut self) -> Result<(), LogError> {
-        let header = BatchHeader { clean: true, ..write::batch_header(self.last, &[], &self.hints) };
+        let header = BatchHeader { clean: true, ..batch::batch_header(self.last, &[], &self.hints) };
         self.append_batch(&[], header)
     }
 
@@ -418,7 +416,7 @@ impl<D: Disk> Log<D> {
 
     /// Writes a batch durably. On file systems that copy on write, and on thin volumes, reserved space may be missing.
     /// The log then stays as it was, and the next call overwrites the bytes that the failed write has left. `header` is
-    /// the result of [`write::batch_header`], and gets its sequences here.
+    /// the result of [`batch::batch_header`], and gets its sequences here.
     fn append_batch(&mut self, frames: &[Frame], header: BatchHeader) -> Result<(), LogError> {
         assert!(!self.failed, "log used after a failed write");
         self.empty_spare()?;
@@ -432,7 +430,7 @@ impl<D: Disk> Log<D> {
         let batch = BatchHeader { sequence, durable_sequence: sequence - 1, ..header };
         if fits {
             let segment = self.segments.last_mut().expect("a log has a segment");
-            if let Err(error) = self.writer.write_durably(segment, batch, frames, write::NO_HEADER) {
+            if let Err(error) = self.writer.write_durably(segment, batch, frames, batch::NO_HEADER) {
                 self.has_failed_batch = true;
                 self.failed = !error.is_full();
                 return Err(if self.failed { error.into() } else { LogError::Full(error) });

@@ -15,8 +15,6 @@ mod request_ids;
 mod restore;
 mod session;
 mod tenant;
-mod tenant_checks;
-mod usage;
 
 use alloc::collections::VecDeque;
 use alloc::format;

@@ -18,9 +18,9 @@ use tonic::body::Body;
 
 use super::Config;
 use super::credentials::{Authentication, CallAuthenticator};
-use super::drain_on_drop::DrainOnDrop;
 use super::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use super::reflection::Reflection;
+use super::request_body::DrainOnDrop;
 use super::route::Router;
 use super::snapshot::SnapshotFiles;
 use crate::auth::Authenticator;

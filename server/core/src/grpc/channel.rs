@@ -13,11 +13,11 @@ use quorate_replica::Delivery;
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
 use quorate_types::{Code, LocalOp, Reply, Response, Tag, TenantName, WatchId, Zxid};
 
+use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::error::Idempotency;
 use super::exchange::{Flow, StreamHandler};
 use super::options::{self, Call};
-use super::repeated_fields::LIST_ELEMENTS_MAX;
 use super::watch_tracker::WatchTracker;
 use super::{error, keep_alive, session};
 use crate::runtime::inbox::Inbox;

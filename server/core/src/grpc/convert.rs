@@ -1,11 +1,11 @@
 //! Converts protobuf messages to [`quorate_types`], and back. Only the form of requests is checked here, not whether
 //! the replicated state allows them. Data is never copied.
+//!
+//! This file has what several kinds of messages share: refusals, paths, stats and ACLs.
 
 mod members;
 mod read;
-mod refusal;
 mod reply;
-mod stat;
 mod tenant;
 #[cfg(test)]
 mod tests;
@@ -19,9 +19,7 @@ pub(super) use members::{
 pub(super) use read::{
     check_access, count_descendants, exists, get, get_acl, get_ephemerals, list_children, multi_read, stream_tree, sync,
 };
-pub(super) use refusal::Refusal;
 pub(super) use reply::{ReplyContext, channel_result, response, unexpected_reply};
-pub(super) use stat::{tree_node, wire_role};
 pub(super) use tenant::{
     create_tenant, delete_tenant, delete_tenant_response, get_tenant, get_tenant_response, list_tenants,
     list_tenants_response, revoke_tokens, revoke_tokens_response, update_tenant,
@@ -29,9 +27,11 @@ pub(super) use tenant::{
 pub(super) use watch::{create_watch, watch_item, watch_item_content};
 pub(super) use write::{create, delete, multi, set_acl, set_data};
 
+use std::borrow::Cow;
+
 use quorate_proto::v1;
-use quorate_types::limits::MULTI_OPS_MAX;
-use quorate_types::{Code, Op, Path};
+use quorate_types::limits::{ACL_ENTRIES_MAX, ACL_ID_BYTES_MAX, MULTI_OPS_MAX};
+use quorate_types::{Acl, AclEntry, Code, Error, NodeKind, Op, Path, Perms, Role, Stat, TreeNode};
 
 use crate::telemetry::span::Span;
 
@@ -80,5 +80,128 @@ fn reject_options(options: Option<v1::RequestOptions>) -> Result<(), Refusal> {
     match options {
         None => Ok(()),
         Some(_) => Err(Refusal::bad("options", "only allowed for the whole request, not for one operation")),
+    }
+}
+
+/// The error for a request that does not reach the replica, because it is malformed or exceeds a limit.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Refusal {
+    /// Path of the field in the request, for example `operations[3].create.mode`. Empty if no field is wrong.
+    pub(super) field: Cow<'static, str>,
+    pub(super) error: Error,
+}
+
+impl Refusal {
+    pub(super) fn new(field: &'static str, code: Code, detail: impl Into<String>) -> Refusal {
+        Refusal { field: Cow::Borrowed(field), error: Error::new(code, format!("{field}: {}", detail.into())) }
+    }
+
+    /// Returns an error that concerns no single field.
+    pub(super) fn of_request(error: Error) -> Refusal {
+        Refusal { field: Cow::Borrowed(""), error }
+    }
+
+    /// Returns a `BAD_ARGUMENTS` error.
+    pub(super) fn bad(field: &'static str, detail: impl Into<String>) -> Refusal {
+        Refusal::new(field, Code::BadArguments, detail)
+    }
+
+    /// Prefixes the field with `outer`, the field that contains the rejected message.
+    pub(super) fn within(self, outer: impl std::fmt::Display) -> Refusal {
+        let error = Error::new(self.error.code(), format!("{outer}.{}", self.error.detail()));
+        Refusal { field: Cow::Owned(format!("{outer}.{}", self.field)), error }
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Error {
+        refusal.error
+    }
+}
+
+pub(super) fn wire_stat(stat: &Stat) -> v1::Stat {
+    let Stat {
+        czxid,
+        mzxid,
+        pzxid,
+        ctime_ms,
+        mtime_ms,
+        version,
+        cversion,
+        aversion,
+        ephemeral_owner,
+        data_length,
+        num_children,
+    } = *stat;
+    v1::Stat {
+        czxid: czxid.0,
+        mzxid: mzxid.0,
+        pzxid: pzxid.0,
+        ctime_ms,
+        mtime_ms,
+        version,
+        cversion,
+        aversion,
+        ephemeral_owner: ephemeral_owner.0,
+        data_length,
+        num_children,
+    }
+}
+
+/// Converts a client's ACL, and checks its size. The replica checks the schemes and ids.
+pub(super) fn acl_entries(acl: v1::Acl) -> Result<Vec<AclEntry>, Refusal> {
+    if acl.entries.len() > ACL_ENTRIES_MAX {
+        let detail = format!("{} entries, more than the maximum of {ACL_ENTRIES_MAX}", acl.entries.len());
+        return Err(Refusal::new("acl", Code::TooLarge, detail));
+    }
+    acl.entries.into_iter().map(acl_entry).collect()
+}
+
+fn acl_entry(entry: v1::AclEntry) -> Result<AclEntry, Refusal> {
+    let v1::AclEntry { perms, scheme, id } = entry;
+    if scheme.len() + id.len() > ACL_ID_BYTES_MAX {
+        let detail = format!("an entry's scheme and id have more than {ACL_ID_BYTES_MAX} bytes");
+        return Err(Refusal::new("acl", Code::TooLarge, detail));
+    }
+    if perms & !Perms::ALL.0 != 0 {
+        return Err(Refusal::new("acl", Code::InvalidAcl, format!("{perms:#x} has unknown permission bits")));
+    }
+    Ok(AclEntry { perms: Perms(perms), scheme, id })
+}
+
+/// Returns the default ACL if the client set none.
+pub(super) fn acl_entries_or_open(acl: Option<v1::Acl>) -> Result<Vec<AclEntry>, Refusal> {
+    acl.map_or_else(|| Ok(Acl::OPEN.entries()), acl_entries)
+}
+
+pub(super) fn wire_acl(entries: Vec<AclEntry>) -> v1::Acl {
+    let entry = |AclEntry { perms, scheme, id }| v1::AclEntry { perms: perms.0, scheme, id };
+    v1::Acl { entries: entries.into_iter().map(entry).collect() }
+}
+
+pub(super) fn wire_role(role: Role) -> v1::Role {
+    match role {
+        Role::Looking => v1::Role::Looking,
+        Role::Following => v1::Role::Following,
+        Role::Leading => v1::Role::Leading,
+        Role::Observing => v1::Role::Observing,
+    }
+}
+
+pub(super) fn tree_node(node: TreeNode, with_acl: bool) -> v1::TreeNode {
+    let TreeNode { path, stat, data, acl, kind } = node;
+    let (mode, ttl_ms) = match kind {
+        NodeKind::Persistent => (v1::CreateMode::Persistent, 0),
+        NodeKind::Ephemeral(_) => (v1::CreateMode::Ephemeral, 0),
+        NodeKind::Container => (v1::CreateMode::Container, 0),
+        NodeKind::Ttl { ttl_ms } => (v1::CreateMode::Ttl, ttl_ms),
+    };
+    v1::TreeNode {
+        path,
+        stat: Some(wire_stat(&stat)),
+        data,
+        acl: with_acl.then(|| wire_acl(acl.entries())),
+        mode: mode.into(),
+        ttl_ms,
     }
 }

@@ -10,11 +10,11 @@ use quorate_replica::{Delivery, Order, WatchItem};
 use quorate_types::{Code, Request, Tag, TenantName, WatchId};
 use tonic::body::Body;
 
+use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, Refusal};
 use super::error;
 use super::exchange::{Flow, StreamHandler};
 use super::options::Call;
-use super::repeated_fields::LIST_ELEMENTS_MAX;
 use super::route::IncomingCall;
 use super::watch_response::{Item, WatchIdEncoder, WatchResponse};
 use super::watch_tracker::WatchTracker;

@@ -7,10 +7,8 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 use quorate_replica::Delivery;
-use quorate_types::{Code, Error, Tag, Zxid};
+use quorate_types::{Code, Error, Response, Tag, Zxid};
 use slotmap::{DefaultKey, Key, KeyData, SlotMap};
-
-use crate::runtime::answer::Answer;
 
 #[derive(Default)]
 pub(crate) struct PendingCalls {
@@ -128,5 +126,19 @@ impl Drop for Ticket<'_> {
         let call = self.calls.calls.lock().remove(self.key);
         // Dropped outside of the lock, because a waker may run arbitrary code.
         drop(call);
+    }
+}
+
+/// The reply to a unary call.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Answer {
+    /// Zxid of the txn of a write, or of the state that a read saw. Zero if the request did not reach the replica.
+    pub zxid: Zxid,
+    pub response: Response,
+}
+
+impl Answer {
+    pub(super) fn shutting_down() -> Answer {
+        Answer { zxid: Zxid::ZERO, response: Err(Error::new(Code::Unavailable, "the server is shutting down")) }
     }
 }

@@ -7,7 +7,19 @@ use parking_lot::RwLock;
 use quorate_tree::Tenants;
 use quorate_types::{ClusterId, Epoch, Role, ServerId, Timeline, TimelineId, Zxid};
 
-use crate::runtime::answer::Header;
+/// Current state of the server that sends a reply.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Header {
+    pub cluster: ClusterId,
+    pub server: ServerId,
+    pub role: Role,
+    pub epoch: Epoch,
+    /// Last applied zxid. Deliveries that were taken from the inbox before this header was read have at
+    /// most this zxid.
+    pub zxid: Zxid,
+    /// `None` until the timeline of the replicated state has an id.
+    pub timeline: Option<Timeline>,
+}
 
 /// This server's copy of the registry of tenants.
 pub(crate) type Registry = Arc<RwLock<Arc<Tenants>>>;

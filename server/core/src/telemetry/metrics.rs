@@ -4,7 +4,6 @@
 
 mod agreement;
 pub(crate) mod callers;
-mod summaries;
 pub(crate) mod tenants;
 
 use std::sync::OnceLock;
@@ -24,10 +23,9 @@ use quorate_zab::{Message, PeerOutput, Plan};
 
 use self::agreement::AgreementMetrics;
 use self::callers::CallerMetrics;
-use self::summaries::Summaries;
 use self::tenants::TenantMetrics;
 use crate::telemetry::process::{self, TextFormat, Usage};
-use crate::telemetry::summary::Summary;
+use crate::telemetry::summary::{Summaries, Summary};
 use crate::tls::Expiries;
 
 /// Names of operations. [`op_index`] returns the index of an operation's name.

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use quorate_types::SessionId;
 
 use super::connection_stats::{ConnectionStats, LastReply};
-use crate::telemetry::distribution::Distribution;
+use crate::telemetry::summary::Distribution;
 
 #[derive(Default)]
 pub(super) struct ConnectionRegistry {

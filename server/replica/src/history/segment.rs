@@ -13,9 +13,7 @@ use alloc::vec::Vec;
 use core::mem::size_of;
 
 use bytes::Bytes;
-use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, Stat, Zxid};
-
-use super::packing::{self, DeltaBase, Unpacker};
+use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, SessionId, Stat, Zxid};
 
 /// Estimated overhead of an allocation, in bytes.
 const ALLOCATION_BYTES: usize = 16;
@@ -122,11 +120,11 @@ impl Segment {
         // The length is known from the data, so the difference in the stat is zero.
         let known_len = data.as_ref().or(previous_data.as_ref()).map_or(0, |data| data.len() as u32);
         let stat = Stat { data_length: stat.data_length.wrapping_sub(known_len), ..*stat };
-        packing::put_stat(&mut self.bodies, &stat, DeltaBase { zxid: *zxid, time_ms: self.time_ms });
+        put_stat(&mut self.bodies, &stat, DeltaBase { zxid: *zxid, time_ms: self.time_ms });
         if is_blob(previous_data) {
             self.put_blob(previous_data.take());
         } else if let Some(data) = previous_data {
-            packing::put_varint(&mut self.bodies, data.len() as u64);
+            put_varint(&mut self.bodies, data.len() as u64);
             self.bodies.extend_from_slice(data);
         }
         if is_blob(data) {
@@ -151,11 +149,11 @@ impl Segment {
             self.acls.push(acl.clone());
             self.acls.len() - 1
         });
-        packing::put_varint(&mut self.bodies, at as u64);
+        put_varint(&mut self.bodies, at as u64);
     }
 
     fn put_blob(&mut self, data: Option<Bytes>) {
-        packing::put_varint(&mut self.bodies, self.blobs.len() as u64);
+        put_varint(&mut self.bodies, self.blobs.len() as u64);
         self.external_bytes += data.as_ref().map_or(0, Bytes::len) + ALLOCATION_BYTES + BLOB_HEADER_BYTES;
         self.blobs.extend(data);
     }
@@ -354,6 +352,136 @@ impl StoredData<'_> {
         match self {
             StoredData::Inline(data) => Bytes::copy_from_slice(data),
             StoredData::Blob(data) => data.clone(),
+        }
+    }
+}
+
+/// The base values for the fields of a stat. Most fields are small or zero once these are subtracted.
+#[derive(Clone, Copy, Debug)]
+struct DeltaBase {
+    /// The txn of the change.
+    pub(super) zxid: Zxid,
+    /// Approximately the time of that txn.
+    pub(super) time_ms: i64,
+}
+
+const VARINT_BYTES_MAX: usize = 10;
+
+const STAT_BYTES_MAX: usize = 2 + 11 * VARINT_BYTES_MAX;
+
+/// Appends a number as LEB128: seven bits in each byte, the lowest first.
+fn put_varint(out: &mut Vec<u8>, number: u64) {
+    let mut bytes = [0; VARINT_BYTES_MAX];
+    let len = write_varint(&mut bytes, 0, number);
+    out.extend_from_slice(&bytes[..len]);
+}
+
+/// Writes a number at `at`. Returns the offset after it.
+fn write_varint(bytes: &mut [u8], mut at: usize, mut number: u64) -> usize {
+    while number >= 0x80 {
+        bytes[at] = number as u8 | 0x80;
+        at += 1;
+        number >>= 7;
+    }
+    bytes[at] = number as u8;
+    at + 1
+}
+
+/// Appends a stat: two bytes with a bit for each field that differs from its base value, then the differences.
+fn put_stat(out: &mut Vec<u8>, stat: &Stat, base: DeltaBase) {
+    let differences = [
+        base.zxid.0.wrapping_sub(stat.czxid.0),
+        base.zxid.0.wrapping_sub(stat.mzxid.0),
+        stat.pzxid.0.wrapping_sub(stat.czxid.0),
+        zigzag(stat.mtime_ms.wrapping_sub(base.time_ms)),
+        zigzag(stat.mtime_ms.wrapping_sub(stat.ctime_ms)),
+        zigzag(i64::from(stat.version)),
+        zigzag(i64::from(stat.cversion)),
+        zigzag(i64::from(stat.aversion)),
+        stat.ephemeral_owner.0,
+        u64::from(stat.data_length),
+        u64::from(stat.num_children),
+    ];
+    let (mut bytes, mut len, mut present) = ([0; STAT_BYTES_MAX], 2, 0u16);
+    for (at, difference) in differences.into_iter().enumerate() {
+        if difference != 0 {
+            present |= 1 << at;
+            len = write_varint(&mut bytes, len, difference);
+        }
+    }
+    bytes[..2].copy_from_slice(&present.to_le_bytes());
+    out.extend_from_slice(&bytes[..len]);
+}
+
+/// Maps signed numbers near zero to small unsigned ones: 0, -1, 1, -2, 2 become 0, 1, 2, 3, 4.
+fn zigzag(number: i64) -> u64 {
+    ((number << 1) ^ (number >> 63)) as u64
+}
+
+fn unzigzag(number: u64) -> i64 {
+    (number >> 1) as i64 ^ -((number & 1) as i64)
+}
+
+/// Reads packed data. This process has packed it, so it is well-formed.
+#[derive(Clone, Copy, Debug)]
+struct Unpacker<'a>(&'a [u8]);
+
+impl<'a> Unpacker<'a> {
+    #[inline]
+    pub(super) fn byte(&mut self) -> u8 {
+        let (byte, rest) = self.0.split_first().expect("packed data is complete");
+        self.0 = rest;
+        *byte
+    }
+
+    #[inline]
+    pub(super) fn varint(&mut self) -> u64 {
+        let (mut number, mut shift) = (0, 0);
+        loop {
+            let byte = self.byte();
+            number |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return number;
+            }
+            shift += 7;
+        }
+    }
+
+    #[inline]
+    pub(super) fn take(&mut self, len: usize) -> &'a [u8] {
+        let (taken, rest) = self.0.split_at(len);
+        self.0 = rest;
+        taken
+    }
+
+    pub(super) fn rest(self) -> &'a [u8] {
+        self.0
+    }
+
+    pub(super) fn stat(&mut self, base: DeltaBase) -> Stat {
+        let low = self.byte();
+        let mut present = u16::from_le_bytes([low, self.byte()]);
+        let mut next = || {
+            let is_present = present & 1 != 0;
+            present >>= 1;
+            if is_present { self.varint() } else { 0 }
+        };
+        let czxid = base.zxid.0.wrapping_sub(next());
+        let mzxid = base.zxid.0.wrapping_sub(next());
+        let pzxid = czxid.wrapping_add(next());
+        let mtime_ms = base.time_ms.wrapping_add(unzigzag(next()));
+        Stat {
+            czxid: Zxid(czxid),
+            mzxid: Zxid(mzxid),
+            pzxid: Zxid(pzxid),
+            mtime_ms,
+            ctime_ms: mtime_ms.wrapping_sub(unzigzag(next())),
+            version: unzigzag(next()) as i32,
+            cversion: unzigzag(next()) as i32,
+            aversion: unzigzag(next()) as i32,
+            ephemeral_owner: SessionId(next()),
+            data_length: next() as u32,
+            num_children: next() as u32,
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::context::Context;
 use crate::effect::AddressCheck;
 use crate::limits::ADDRESS_CHECK_MS;
 use crate::messages::ToLearner;
-use crate::requester::Requester;
+use crate::unanswered::Requester;
 
 /// While leading: the change whose addresses are being checked. Other changes are rejected meanwhile.
 #[derive(Debug, Default)]

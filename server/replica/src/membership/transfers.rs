@@ -10,7 +10,7 @@ use quorate_zab::NotTransferred;
 
 use crate::context::Context;
 use crate::limits;
-use crate::requester::Requester;
+use crate::unanswered::Requester;
 
 #[derive(Debug)]
 struct Transfer {

@@ -8,11 +8,11 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+
 use foldhash::fast::FixedState;
-use quorate_types::{OutboxId, SessionId};
+use quorate_types::{Epoch, OutboxId, SessionId};
 use smallvec::SmallVec;
 
-use super::owner::SessionOwner;
 use crate::Map;
 use crate::limits::TICK_MS;
 
@@ -205,10 +205,27 @@ fn bucket(deadline_ms: u64) -> u64 {
     deadline_ms.div_ceil(BUCKET_MS)
 }
 
+/// A leader's permission to own a session. It is greater than all earlier grants, including those of earlier leaders.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Grant {
+    pub(crate) epoch: Epoch,
+    /// Increases with every grant of this leader.
+    pub(crate) number: u64,
+}
+
+/// The outbox that owns a session, and its grant. The id of the outbox is unique only within its server.
+///
+/// A session has at most one owner in the ensemble. An outbox becomes the owner with
+/// `LocalOp::AttachSession { exclusive: true }`, which disconnects the previous owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SessionOwner {
+    pub(crate) outbox: OutboxId,
+    pub(crate) grant: Grant,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sessions::owner::Grant;
 
     const ID: SessionId = SessionId(5);
 

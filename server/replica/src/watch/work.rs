@@ -1,14 +1,12 @@
 //! Work that is done in slices: watches that catch up, and *jobs*, which are initial states and streamed trees.
 //! Outboxes take turns, and each gets a limited number of bytes until its client has read them.
 
-mod view_shares;
-
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use quorate_tree::{Tenants, Tree};
-use quorate_types::{Code, Error, OutboxId, Zxid};
+use quorate_types::{Code, Error, OutboxId, TenantName, Zxid};
 
-use self::view_shares::ViewShares;
 use super::Watches;
 use super::catchup::Outcome;
 use super::initial::InitialState;
@@ -16,7 +14,7 @@ use super::job::{JobKind, OpenJob};
 use super::slice::Slice;
 use super::streams::WatchProgress;
 use crate::pipeline::interleave;
-use crate::{Delivery, Effects, WatchItem};
+use crate::{Delivery, Effects, WatchItem, limits};
 
 /// While tenants share the server, each byte of an initial state or a tree uses up this many bytes of a slice, so that
 /// the streams of one tenant do not delay the requests of others for long. Watches that catch up get whole slices,
@@ -292,4 +290,72 @@ impl Watches {
 fn history_lost() -> Error {
     let detail = "the client read the watch too slowly, and the history has moved past it; create another watch";
     Error::new(Code::Lagged, detail)
+}
+
+/// How many views of the tree each tenant has open.
+#[derive(Debug)]
+struct ViewShares {
+    /// Maximum number of open views.
+    max: usize,
+    /// The views of each tenant, and of callers without one. `None` on a server without tenants.
+    by_tenant: Option<BTreeMap<Option<TenantName>, usize>>,
+}
+
+impl ViewShares {
+    fn new(max: usize, has_tenants: bool) -> ViewShares {
+        ViewShares { max, by_tenant: has_tenants.then(BTreeMap::new) }
+    }
+
+    fn has_tenants(&self) -> bool {
+        self.by_tenant.is_some()
+    }
+
+    /// Adds an open view.
+    fn add(&mut self, tenant: Option<&TenantName>) {
+        if let Some(by_tenant) = &mut self.by_tenant {
+            *by_tenant.entry(tenant.cloned()).or_default() += 1;
+        }
+    }
+
+    /// Whether the tenant may open another view while `open` views are open.
+    fn allows(&self, open: usize, tenant: Option<&TenantName>) -> bool {
+        let is_within_share = |by_tenant: &BTreeMap<Option<TenantName>, usize>| {
+            let own = by_tenant.get(&tenant.cloned()).copied().unwrap_or_default();
+            own < limits::share(self.max, open, own)
+        };
+        open < self.max && self.by_tenant.as_ref().is_none_or(is_within_share)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_tenants(max: usize) -> ViewShares {
+        let has_tenants = true;
+        ViewShares::new(max, has_tenants)
+    }
+
+    #[test]
+    fn each_tenant_gets_half_of_the_views_that_are_left() {
+        let (mut shares, mut open) = (with_tenants(8), 0);
+        let mut open_all = |tenant: Option<&str>| {
+            let tenant = tenant.map(|name| TenantName::new(name).unwrap());
+            let before = open;
+            while shares.allows(open, tenant.as_ref()) {
+                shares.add(tenant.as_ref());
+                open += 1;
+            }
+            open - before
+        };
+        assert_eq!([Some("a"), Some("b"), None, Some("c"), Some("d")].map(&mut open_all), [4, 2, 1, 1, 0]);
+    }
+
+    #[test]
+    fn all_views_are_free_without_tenants() {
+        let has_tenants = false;
+        let mut shares = ViewShares::new(2, has_tenants);
+        shares.add(None);
+        assert!(shares.allows(1, None) && !shares.allows(2, None));
+    }
 }

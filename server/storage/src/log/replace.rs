@@ -3,7 +3,7 @@
 use quorate_types::{Frame, LogPosition};
 
 use super::segment::{DATA_OFFSET, Segment};
-use super::{Log, LogError, write};
+use super::{Log, LogError, batch};
 use crate::error::{During, IoError};
 use crate::log::batch::{BatchHeader, batch_bytes};
 use crate::{Disk, DiskFile};
@@ -62,9 +62,9 @@ impl<D: Disk> Log<D> {
     ) -> Result<(), IoError> {
         for (sequence, frames) in (first_sequence..).zip(batches) {
             // `durable_sequence` is 0, because the batches are synced only after all of them are written.
-            let header = write::batch_header(segment.last, frames, &self.hints);
+            let header = batch::batch_header(segment.last, frames, &self.hints);
             let batch = BatchHeader { sequence, durable_sequence: 0, ..header };
-            self.writer.write(segment, batch, frames, write::NO_HEADER)?;
+            self.writer.write(segment, batch, frames, batch::NO_HEADER)?;
         }
         segment.file.sync_data().during("sync", &segment.path)?;
         let block = self.header_of(segment, first_sequence);
@@ -87,7 +87,7 @@ impl<D: Disk> Log<D> {
 fn batches_of(mut frames: &[Frame]) -> Vec<&[Frame]> {
     let mut batches = Vec::new();
     while !frames.is_empty() {
-        let (batch, rest) = frames.split_at(write::batch_len(frames));
+        let (batch, rest) = frames.split_at(batch::batch_len(frames));
         batches.push(batch);
         frames = rest;
     }

@@ -13,8 +13,7 @@ use quorate_types::{
 };
 
 use super::reply::ReplyContext;
-use super::stat::wire_role;
-use super::{ParsedRequest, Refusal};
+use super::{ParsedRequest, Refusal, wire_role};
 use crate::config::port_of;
 
 type Header = Option<v1::ReplyHeader>;

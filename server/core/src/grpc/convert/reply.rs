@@ -4,7 +4,7 @@ use quorate_proto::v1;
 use quorate_types::{Child, Code, Error, Op, Reply, Response, SessionSecret, Update, WriteOp};
 
 use super::super::error::{self, Idempotency};
-use super::stat::{wire_acl, wire_stat};
+use super::{wire_acl, wire_stat};
 
 /// Properties of a request that the conversion of its reply depends on.
 #[derive(Clone, Debug, PartialEq)]

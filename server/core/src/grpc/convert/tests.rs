@@ -321,14 +321,14 @@ fn stat_from_wire(stat: &v1::Stat) -> Stat {
 proptest! {
     #[test]
     fn stats_round_trip(original in any_stat()) {
-        prop_assert_eq!(stat_from_wire(&stat::wire_stat(&original)), original);
+        prop_assert_eq!(stat_from_wire(&wire_stat(&original)), original);
     }
 
     #[test]
     fn acls_round_trip(entries in proptest::collection::vec((0u32..32, "[a-z]{1,8}", ".{0,20}"), 0..8)) {
         let entries: Vec<_> =
             entries.into_iter().map(|(perms, scheme, id)| AclEntry { perms: Perms(perms), scheme, id }).collect();
-        prop_assert_eq!(stat::acl_entries(stat::wire_acl(entries.clone())), Ok(entries));
+        prop_assert_eq!(acl_entries(wire_acl(entries.clone())), Ok(entries));
     }
 
     #[test]

@@ -7,8 +7,7 @@ use quorate_types::{
 };
 
 use super::super::error::{self, Idempotency};
-use super::stat::wire_stat;
-use super::{ParsedRequest, Refusal, parse_path};
+use super::{ParsedRequest, Refusal, parse_path, wire_stat};
 
 /// Range of the progress interval, in milliseconds. Shorter intervals cost too much, longer ones are of no use.
 const PROGRESS_MS_MIN: u32 = 100;

@@ -5,8 +5,7 @@ use quorate_proto::v1;
 use quorate_types::limits::{DELETE_TREE_MAX, HIGHEST_DATA_BYTES, TTL_MS_MAX};
 use quorate_types::{Code, CreateMode, Path, Precondition, Update, WriteOp, Zxid};
 
-use super::stat::{acl_entries, acl_entries_or_open};
-use super::{ParsedRequest, Refusal, convert_operations, parse_path, reject_options};
+use super::{ParsedRequest, Refusal, acl_entries, acl_entries_or_open, convert_operations, parse_path, reject_options};
 
 pub(in crate::grpc) fn create(request: v1::CreateRequest) -> Result<ParsedRequest, Refusal> {
     let (op, options) = create_op(request)?;

@@ -13,10 +13,9 @@ use super::ensemble::{LearnerCounts, find_leader};
 use super::server::{ServerReport, ServerStats, Sizes};
 use super::watches::WatchCounts;
 use super::{Mode, Reports};
-use crate::telemetry::distribution::Distribution;
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::process::{self, Usage};
-use crate::telemetry::summary::Summary;
+use crate::telemetry::summary::{Distribution, Summary};
 use crate::zookeeper::api::{Api, ApiState};
 use crate::zookeeper::connection_registry::Latencies;
 

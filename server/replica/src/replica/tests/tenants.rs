@@ -130,7 +130,8 @@ fn callers_without_tenant_are_served_while_tenants_fill_the_limits() {
 /// Writes the root of the tenant `a` as fast as the replica allows, while others use the server. The disk reports every
 /// `latency_ms`. Returns the number of writes in flight in the last of some rounds.
 fn writes_in_flight(server: &mut Server, latency_ms: u64) -> u64 {
-    let write = WriteOp::SetData { path: path("/tenants/a"), data: None, precondition: Precondition::None };
+    let write =
+        WriteOp::SetData { path: path("/tenants/a"), data: None, precondition: Precondition::None, create: None };
     let mut count = 0;
     server.replica.set_shared(true);
     for _ in 0..6 {

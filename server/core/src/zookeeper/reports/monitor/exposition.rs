@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::{Metric, Monitor, Value};
-use crate::telemetry::distribution::Distribution;
 use crate::telemetry::process::TextFormat;
+use crate::telemetry::summary::Distribution;
 
 /// Quantiles of a summary.
 const QUANTILES: &[f64] = &[0.5];
