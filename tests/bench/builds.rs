@@ -1,6 +1,7 @@
 //! Compares the build under test with another build of Quorate, such as a release: the servers' CPU time per operation,
-//! for each API.
+//! for each API, and the latency of a write.
 
+use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use quorate_tests::harness::Server;
 
 use super::Plan;
 use super::comparison::median;
-use super::ensemble::{DirectEnsemble, EnsembleSize};
+use super::ensemble::{DirectEnsemble, EnsembleSize, THREE_VOTERS};
+use super::latency::{BusyLoops, create_znode, time_sets};
 use super::load::{Api, Concurrency, Measurement, Workload, payload, repeat};
 use super::table::Table;
 use super::zookeeper_api::UNLIMITED_CONNECTIONS;
@@ -21,6 +23,10 @@ const CLIENTS: usize = 64;
 
 /// The znode that these clients get and set.
 const PATH: &str = "/bench/0";
+
+/// Ratio of CPU times above which a workload is measured again with three times as many rounds. With nine rounds, noise
+/// alone exceeds it for a few workloads.
+const SUSPECT_RATIO: f64 = 1.05;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ApiKind {
@@ -34,10 +40,9 @@ impl ApiKind {
     pub(crate) const ALL: [ApiKind; 4] = [ApiKind::Channel, ApiKind::Unary, ApiKind::Rest, ApiKind::ZooKeeper];
 }
 
-/// Compares the build under test with the program `against`. Each round runs both builds and divides their CPU times
-/// per operation. The table gets the median of these ratios for each API and workload.
-pub(crate) async fn measure(plan: &Plan, against: &Path, apis: &[ApiKind], table: &mut Table) {
-    let mut logarithms = Vec::new();
+/// Compares the CPU time per operation with that of the program `against`, for each API and workload.
+pub(crate) async fn measure_cpu(plan: &Plan, against: &Path, apis: &[ApiKind], table: &mut Table) {
+    let (mut logarithms, runs) = (Vec::new(), Cell::new(0));
     for servers in [1, 3] {
         let size = EnsembleSize { voters: servers, observers: 0 };
         let dir = format!("current-{servers}");
@@ -49,27 +54,22 @@ pub(crate) async fn measure(plan: &Plan, against: &Path, apis: &[ApiKind], table
         }
         for &api in apis {
             for workload in Workload::COMMON {
-                let (mut ratios, mut cpu) = (Vec::new(), Vec::new());
-                for round in 0..plan.rounds {
-                    // The builds alternate in running first.
-                    let is_current_first = round % 2 == 0;
-                    let ensembles = if is_current_first { [&current, &other] } else { [&other, &current] };
-                    let mut costs = [0.0; 2];
-                    for (cost, ensemble) in costs.iter_mut().zip(ensembles) {
-                        let measurement = run(api, &ensemble.servers, workload, round, plan.duration).await;
-                        *cost = measurement.cpu_per_operation();
-                    }
-                    let [current_cost, other_cost] = if is_current_first { costs } else { [costs[1], costs[0]] };
-                    ratios.push(current_cost / other_cost);
-                    cpu.push(current_cost);
+                let cost = async |ensemble: &DirectEnsemble| {
+                    runs.set(runs.get() + 1);
+                    run(api, &ensemble.servers, workload, runs.get(), plan.duration).await.cpu_per_operation()
+                };
+                let mut rounds = plan.rounds;
+                let (mut ratio, mut cpu) = compare(rounds, [&current, &other], &cost).await;
+                if ratio > SUSPECT_RATIO {
+                    rounds *= 3;
+                    (ratio, cpu) = compare(rounds, [&current, &other], &cost).await;
                 }
-                let ratio = median(ratios);
                 logarithms.push(ratio.ln());
                 let name = format!("{api:?} {}, servers: {servers}", workload.describe());
                 table.add_without_target(
                     &name,
                     &format!("{ratio:.3} x the other build's CPU/op"),
-                    &format!("{:.2} µs CPU/op", median(cpu)),
+                    &format!("{cpu:.2} µs CPU/op, {rounds} rounds"),
                 );
             }
         }
@@ -80,10 +80,50 @@ pub(crate) async fn measure(plan: &Plan, against: &Path, apis: &[ApiKind], table
     table.add_without_target("geometric mean of all ratios", &measured, &note);
 }
 
-/// Runs a workload for `duration`. `round` makes the paths of created znodes unique.
-async fn run(api: ApiKind, servers: &[Server], workload: Workload, round: u32, duration: Duration) -> Measurement {
+/// Compares the median latency of one client's writes with that of the program `against`, with three servers.
+pub(crate) async fn measure_latency(plan: &Plan, against: &Path, table: &mut Table) {
+    let current = DirectEnsemble::start(plan, "current-latency", THREE_VOTERS, &[]).await;
+    let other = DirectEnsemble::start_program(Some(against), plan, "other-latency", THREE_VOTERS, &[]).await;
+    for ensemble in [&current, &other] {
+        create_znode(&ensemble.servers[0]).await;
+    }
+    let _busy_loops = BusyLoops::start();
+    for (name, is_leader) in [("the leader", true), ("a follower", false)] {
+        let p50 = async |ensemble: &DirectEnsemble| {
+            let (leader, follower) = ensemble.leader_and_follower().await;
+            time_sets(&ensemble.servers[if is_leader { leader } else { follower }], plan.duration).await as f64
+        };
+        let (ratio, p50) = compare(plan.rounds, [&current, &other], &p50).await;
+        let name = format!("3 servers: write latency through {name}, 1 x 1");
+        table.add_without_target(&name, &format!("{ratio:.3} x the other build's p50"), &format!("p50 {p50:.0} µs"));
+    }
+}
+
+/// Measures both builds in each round. Returns the medians of the ratios, and of the results of the build under test.
+async fn compare(
+    rounds: u32,
+    [current, other]: [&DirectEnsemble; 2],
+    measure: &impl AsyncFn(&DirectEnsemble) -> f64,
+) -> (f64, f64) {
+    let (mut ratios, mut results) = (Vec::new(), Vec::new());
+    for round in 0..rounds {
+        // The builds alternate in running first.
+        let (of_current, of_other) = if round % 2 == 0 {
+            (measure(current).await, measure(other).await)
+        } else {
+            let of_other = measure(other).await;
+            (measure(current).await, of_other)
+        };
+        ratios.push(of_current / of_other);
+        results.push(of_current);
+    }
+    (median(ratios), median(results))
+}
+
+/// Runs a workload for `duration`. `number` makes the paths of created znodes unique.
+async fn run(api: ApiKind, servers: &[Server], workload: Workload, number: u32, duration: Duration) -> Measurement {
     let pids: Vec<u32> = servers.iter().map(Server::pid).collect();
-    let created_path = |client: usize, id: u64| format!("/made/{round}-{client}-{id}");
+    let created_path = |client: usize, id: u64| format!("/made/{number}-{client}-{id}");
     match api {
         ApiKind::Channel => Api::Channel(servers).run(workload, Concurrency::PIPELINED, duration).await,
         ApiKind::ZooKeeper => {

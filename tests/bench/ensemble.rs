@@ -106,7 +106,7 @@ impl DirectEnsemble {
     }
 
     /// Returns the indices of the leader and of a follower.
-    async fn leader_and_follower(&self) -> (usize, usize) {
+    pub(crate) async fn leader_and_follower(&self) -> (usize, usize) {
         let leader = status(&self.servers[0]).await.leader_id as usize - 1;
         (leader, (0..self.voters).find(|index| *index != leader).unwrap())
     }

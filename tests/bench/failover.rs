@@ -99,8 +99,10 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     let mut ensemble = Ensemble::start_with(EnsembleOptions { dir, ..EnsembleOptions::default() });
     for failure in LeaderFailure::ALL {
         let mut attempts = Vec::new();
-        for _ in 0..ATTEMPTS {
-            attempts.push(fail_leader(failure, &mut ensemble).await);
+        for number in 1..=ATTEMPTS {
+            let attempt = fail_leader(failure, &mut ensemble).await;
+            println!("  {}, {number} of {ATTEMPTS}: {:.0} ms", failure.describe(), milliseconds(attempt.gap));
+            attempts.push(attempt);
         }
         let mut gaps: Vec<f64> = attempts.iter().map(|attempt| milliseconds(attempt.gap)).collect();
         let mut detections: Vec<f64> =

@@ -14,17 +14,17 @@ use quorate_tests::harness::Server;
 
 use super::Plan;
 use super::channel::{run_operations, set, upsert};
-use super::load::{LoadResult, payload};
+use super::load::{distant_deadline, payload};
 use super::table::{Table, histogram};
 
 /// Number of rounds. Each round measures the disk, then the server.
 const ROUNDS: u32 = 6;
 
 /// Processes that keep two cores busy. Killed when dropped.
-struct BusyLoops(Vec<Child>);
+pub(crate) struct BusyLoops(Vec<Child>);
 
 impl BusyLoops {
-    fn start() -> BusyLoops {
+    pub(crate) fn start() -> BusyLoops {
         let busy_loop = || Command::new("nice").args(["-n", "19", "sh", "-c", "while :; do :; done"]).spawn().unwrap();
         BusyLoops((0..2).map(|_| busy_loop()).collect())
     }
@@ -62,11 +62,17 @@ pub(crate) fn measure_fdatasync(dir: &Path, period: Duration) -> u64 {
     latencies.value_at_quantile(0.5)
 }
 
-/// Sets a znode again and again, one operation at a time, for the duration of one round.
-async fn run_sets(server: &Server, plan: &Plan) -> LoadResult {
-    let until = Instant::now() + plan.duration / ROUNDS;
-    let data = payload();
-    run_operations(server.grpc().await, 1, until, |_| Some(set("/a".into(), data.clone()))).await
+/// Creates the znode for [`time_sets`].
+pub(crate) async fn create_znode(server: &Server) {
+    let create = |id| (id == 0).then(|| upsert("/a".into(), payload()));
+    run_operations(server.grpc().await, 1, distant_deadline(), create).await;
+}
+
+/// Sets a znode again and again for `period`, one operation at a time. Returns the median latency in µs.
+pub(crate) async fn time_sets(server: &Server, period: Duration) -> u64 {
+    let (until, data) = (Instant::now() + period, payload());
+    let sets = run_operations(server.grpc().await, 1, until, |_| Some(set("/a".into(), data.clone()))).await;
+    sets.latencies.value_at_quantile(0.5)
 }
 
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
@@ -78,12 +84,11 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
 /// Returns the median latency of a set as a multiple of one `fdatasync`, and both values as text.
 pub(crate) async fn compare_latency_with_disk(server: &Server, plan: &Plan) -> (f64, String) {
     let _busy_loops = BusyLoops::start();
-    let until = Instant::now() + plan.duration;
-    run_operations(server.grpc().await, 1, until, |id| (id == 0).then(|| upsert("/a".into(), payload()))).await;
+    create_znode(server).await;
     let (mut sets, mut syncs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         syncs.push(measure_fdatasync(&plan.dir, plan.duration / ROUNDS));
-        sets.push(run_sets(server, plan).await.latencies.value_at_quantile(0.5));
+        sets.push(time_sets(server, plan.duration / ROUNDS).await);
     }
     sets.sort_unstable();
     syncs.sort_unstable();

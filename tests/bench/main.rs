@@ -25,7 +25,7 @@
 //! | `flood` | the requests of a tenant that uses all capacity |
 //! | `channel_comparison` | get, set and create over Channels, compared with ZooKeeper |
 //! | `zookeeper_api` | the ZooKeeper API, compared with ZooKeeper |
-//! | `builds` | the CPU time of two builds of Quorate, compared (`--against`) |
+//! | `builds` | the CPU time and the latency of two builds of Quorate, compared (`--against`) |
 //! | `comparison` | measures Quorate and ZooKeeper alternately, A B A B |
 //! | `zookeeper` | a real ZooKeeper, and a client of its protocol |
 //!
@@ -134,8 +134,8 @@ struct Arguments {
     /// Directory for the servers' data, on a real disk [default: below target/].
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Another Quorate program, such as a release. Compares the CPU time per operation of both programs instead of
-    /// running groups. `channel`, `unary`, `rest` and `zookeeper` limit the comparison to these APIs.
+    /// Another Quorate program, such as a release. Compares both programs instead of running groups: the CPU time per
+    /// operation for `channel`, `unary`, `rest` and `zookeeper`, and the p50 of a write for `latency`.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
     /// Set by `cargo bench`.
@@ -194,8 +194,17 @@ fn main() {
     runtime.block_on(async {
         if let Some(against) = &arguments.against {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();
-            assert!(!apis.is_empty(), "--against compares only `channel`, `unary`, `rest` and `zookeeper`");
-            return builds::measure(&plan, against, &apis, &mut table).await;
+            assert!(
+                !apis.is_empty() || is_selected(Group::Latency),
+                "--against compares only `channel`, `unary`, `rest`, `zookeeper` and `latency`"
+            );
+            if is_selected(Group::Latency) {
+                builds::measure_latency(&plan, against, &mut table).await;
+            }
+            if !apis.is_empty() {
+                builds::measure_cpu(&plan, against, &apis, &mut table).await;
+            }
+            return;
         }
         if is_selected(Group::Channel) {
             channel::measure(&plan, &mut table).await;
