@@ -38,6 +38,7 @@ use crate::{limits, tenants, writes};
 /// [effects](Replica::effects_mut). The replica controls the driver:
 /// - While [`Replica::is_busy`], the driver reads no requests of callers without a tenant.
 /// - While [`Replica::is_busy_for`] a tenant, the driver reads no requests of that tenant's callers.
+/// - While a tenant [`Replica::has_full_window`], the driver reads no writes of that tenant's callers.
 /// - Once [`Replica::is_flush_due`], the driver reads no further requests in this turn.
 /// - While [`Replica::has_work`], the driver starts the next turn immediately.
 #[derive(Debug)]
@@ -366,6 +367,12 @@ impl Replica {
     #[must_use]
     pub fn is_busy_for(&self, tenant: &TenantName) -> bool {
         self.cx.pipeline.load.has_used_share(tenant, self.cx.agreement.zab.voter_count()) || self.has_reached_limits(2)
+    }
+
+    /// Whether the writes of a tenant have to wait, because more of them would delay the writes of others.
+    #[must_use]
+    pub fn has_full_window(&self, tenant: &TenantName) -> bool {
+        self.cx.pipeline.load.has_full_window(tenant)
     }
 
     /// Sets whether several tenants use this server at the moment. Then each of them may have fewer writes in flight,

@@ -13,7 +13,8 @@ use quorate_jute::{ConnectRequest, Create, OpCode, Request};
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions};
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::zookeeper::{authenticate, call};
@@ -218,6 +219,33 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
     assert_eq!(authenticate(&mut zookeeper, &alice.token).await, Some(0));
     let exists = Request::Exists { path: "/tenants/shop/alice".into(), watch: false };
     assert_eq!(call(&mut zookeeper, 1, &exists).await, Some(0));
+}
+
+#[tokio::test]
+async fn team_reads_while_its_writes_wait_for_a_slow_disk() {
+    let files = AuthFiles::create();
+    let options =
+        ServerOptions { arguments: files.server_arguments(), allows_faults: true, ..ServerOptions::default() };
+    let server = Server::start_with(options);
+    let [operator, alice] = [OPERATOR, ALICE].map(|options| User::new(&files, &server, options));
+    operator.run("quorate tenant create shop");
+    let connect = |user: &User<'_>| Client::builder().addresses([server.address("grpc")]).token(user.token.as_str());
+    let (operator, client) = (connect(&operator).build(), connect(&alice).request_timeout(WAIT_MAX).build());
+    let created = client.create("/config", "blue").await.unwrap().stat.czxid;
+
+    server.faults().slow_down(Duration::from_secs(3), Duration::ZERO);
+    let mut writes = JoinSet::new();
+    for client in vec![client.clone(); 100] {
+        writes.spawn(async move { client.set("/config", "green").await });
+    }
+    // Until the window of the tenant is full.
+    let is_logged = async { while operator.status().await.unwrap().logged_zxid == created {} };
+    timeout(WAIT_MAX, is_logged).await.expect("the server begins a write");
+    for _ in 0..10 {
+        assert_eq!(client.get("/config").await.unwrap().stat.mzxid, created, "the read has waited for a write");
+    }
+    server.faults().slow_down(Duration::ZERO, Duration::ZERO);
+    assert!(writes.join_all().await.iter().all(Result::is_ok));
 }
 
 #[tokio::test]

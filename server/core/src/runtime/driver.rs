@@ -7,8 +7,8 @@
 //!
 //! Only client requests are ever delayed. Before it is begun, a request waits in [`Turns`] while it is the turn of others,
 //! or while the replica is busy: it has too many writes in flight, or too many bytes of waiting requests and replies. If
-//! there are tenants, a tenant waits first if it has used up its share of these limits. The requests of a client that
-//! does not read its replies wait in its [`DeliveryQueue`].
+//! there are tenants, a tenant waits first if it has used up its share of these limits, and its writes wait while its
+//! window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`].
 
 mod peering;
 
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use quorate_replica::{ClientInput, Delivery, Halted, Input, Order, Replica, limits};
 use quorate_tree::Tenants;
-use quorate_types::{Code, Error, Now, OutboxId, Request, Role, Tag, TenantName, TenantState, TimelineId, WatchId};
+use quorate_types::{Code, Error, Now, OutboxId, Request, Role, Tag, TenantState, TimelineId, WatchId};
 use tokio::time::Sleep;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
@@ -33,7 +33,7 @@ use crate::peers::Peers;
 use crate::runtime::clock::JumpDetector;
 use crate::runtime::delivery_queue::DeliveryQueue;
 use crate::runtime::disk::Disk;
-use crate::runtime::inbox::turns::{Arrived, TurnQueue, Turns};
+use crate::runtime::inbox::turns::{Arrived, TurnQueue, Turns, is_write};
 use crate::runtime::inbox::{Batch, ClientItem, Drained, Inbox};
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::metrics::tenants::TenantSample;
@@ -188,7 +188,7 @@ impl Driver {
     ) -> bool {
         let has_work = self.replica.has_work() || !self.lagged.is_empty() || !self.lost.is_empty();
         // A busy replica can continue only after another input, which starts a turn anyway.
-        let is_turn_due = has_work || self.turns.waiting().any(|tenant| !is_busy(&self.replica, tenant));
+        let is_turn_due = has_work || self.turns.waiting().any(|queue| self.can_serve(queue));
         let has_commits = !self.replica.effects().peers.is_empty();
         if is_turn_due || has_commits {
             // Lets the tasks of APIs and sockets run between two turns.
@@ -335,15 +335,15 @@ impl Driver {
         while self.has_turn_capacity()
             && let Some(mut queue) = self.turns.begin()
         {
-            if is_busy(&self.replica, queue.tenant.as_ref()) {
+            if !self.can_serve(&queue) {
                 skipped.push(queue);
                 continue;
             }
             while self.can_begin_item(&queue)
-                && let Some(Arrived { item, since_ms }) = queue.items.pop_front()
+                && let Some(Arrived { item, since_ms }) = queue.pop(self.may_write(&queue))
             {
                 if let Some(item) = self.step_item(item, &mut queue, now) {
-                    queue.items.push_back(Arrived { item, since_ms });
+                    queue.push(Arrived { item, since_ms });
                 }
             }
             if let Some(tenant) = &queue.tenant {
@@ -352,6 +352,16 @@ impl Driver {
             self.turns.end(queue);
         }
         self.turns.put_back(skipped);
+    }
+
+    /// Whether the replica accepts any request that may be in the queue.
+    fn can_serve(&self, queue: &TurnQueue) -> bool {
+        let is_busy = queue.tenant.as_ref().map_or_else(|| self.replica.is_busy(), |own| self.replica.is_busy_for(own));
+        !is_busy && queue.has_next(self.may_write(queue))
+    }
+
+    fn may_write(&self, queue: &TurnQueue) -> bool {
+        !queue.tenant.as_ref().is_some_and(|tenant| self.replica.has_full_window(tenant))
     }
 
     fn has_turn_capacity(&self) -> bool {
@@ -404,6 +414,7 @@ impl Driver {
         }
         let mut batch = delivery_queue.keep_if_full(batch)?;
         while self.can_process_more(queue)
+            && batch.front().is_some_and(|(_, request)| !is_write(request) || self.may_write(queue))
             && let Some((tag, request)) = batch.pop_front()
         {
             self.step_request(outbox, tag, request, queue, now);
@@ -527,9 +538,4 @@ impl Driver {
             audit.on_stopped();
         }
     }
-}
-
-/// Whether the callers of a tenant have to wait for the replica; `None` stands for callers without a tenant.
-fn is_busy(replica: &Replica, tenant: Option<&TenantName>) -> bool {
-    tenant.map_or_else(|| replica.is_busy(), |tenant| replica.is_busy_for(tenant))
 }

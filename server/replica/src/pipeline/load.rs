@@ -3,8 +3,8 @@
 //!
 //! The writes of all tenants pass through the same queues to the leader's log. The *window* of a tenant limits its
 //! unanswered writes to the bytes that were recently answered within [`Load::queue_ms`]. So the writes of others wait
-//! behind them for about that time, whatever the tenant's writes cost, and neither a slow disk nor a distant leader
-//! limits the tenant's rate.
+//! behind them for about that time, however costly the tenant's writes are, and neither a slow disk nor a distant
+//! leader limits the tenant's rate.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -32,8 +32,9 @@ const QUEUE_LATENCIES_MIN: u64 = 5;
 /// Minimum window in bytes, which is also that of a tenant without earlier writes.
 const WINDOW_MIN: usize = 8 * WRITE_BYTES_MIN;
 
-/// Bytes of watch events that take as much of [`WINDOW_MIN`] as one byte of the write that has caused them. A write for
-/// thousands of watches takes as long as a hundred others, so eight such writes would be too many.
+/// Bytes of watch events that take as much of [`WINDOW_MIN`] as one byte of the write that has caused them, while
+/// several tenants use this server. A write for thousands of watches takes as long as a hundred others, so eight such
+/// writes would be too many.
 const EVENT_BYTES_PER_BYTE: u64 = 16;
 
 /// Half of the time for which a measured latency counts at most.
@@ -70,7 +71,7 @@ struct TenantLoad {
     answered_bytes: u64,
     /// Memory of the events that these writes have caused at this server.
     event_bytes: u64,
-    /// Maximum of `write_bytes`. `None` if no write was answered recently, which stands for [`WINDOW_MIN`].
+    /// Maximum of `write_bytes`. `None` stands for [`WINDOW_MIN`].
     window: Option<usize>,
 }
 
@@ -160,19 +161,28 @@ impl Load {
 
     /// Computes the windows of all tenants, if enough time has passed for writes to be answered.
     pub(crate) fn tick(&mut self) {
-        let (elapsed_ms, queue_ms) = (self.now_ms - self.windows_ms, self.queue_ms());
+        let (elapsed_ms, queue_ms, is_shared) = (self.now_ms - self.windows_ms, self.queue_ms(), self.is_shared);
         if elapsed_ms < queue_ms {
             return;
         }
         self.windows_ms = self.now_ms;
         self.tenants.retain(|_, load| {
             let (answered, events) = (take(&mut load.answered_bytes), take(&mut load.event_bytes));
-            load.window = (answered > 0).then(|| {
-                let min = (WINDOW_MIN as u64 * answered).div_ceil(answered + events / EVENT_BYTES_PER_BYTE);
-                min.max(answered * queue_ms / elapsed_ms) as usize
-            });
+            load.window = if answered > 0 {
+                let events = if is_shared { events / EVENT_BYTES_PER_BYTE } else { 0 };
+                let min = (WINDOW_MIN as u64 * answered).div_ceil(answered + events);
+                Some(min.max(answered * queue_ms / elapsed_ms) as usize)
+            } else {
+                // A write that takes longer than one period must not enlarge the window.
+                load.window.filter(|window| *window < WINDOW_MIN && load.write_bytes > 0)
+            };
             *load != TenantLoad::default()
         });
+    }
+
+    /// Whether further writes of the tenant have to wait for replies. Its last write may have exceeded the window.
+    pub(crate) fn has_full_window(&self, tenant: &TenantName) -> bool {
+        self.tenants.get(tenant).is_some_and(|own| own.write_bytes >= own.window.unwrap_or(WINDOW_MIN))
     }
 
     /// Whether the tenant has to wait for replies, because it has used up its share of a limit. Its last write may have
@@ -180,8 +190,7 @@ impl Load {
     pub(crate) fn has_used_share(&self, tenant: &TenantName, voters: usize) -> bool {
         let Some(own) = self.tenants.get(tenant) else { return false };
         let waiting_max = limits::share(limits::WAITING_BYTES_MAX, self.waiting_bytes, own.waiting_bytes);
-        own.write_bytes >= write_share(voters).min(own.window.unwrap_or(WINDOW_MIN))
-            || (own.waiting_bytes > 0 && own.waiting_bytes >= waiting_max)
+        own.write_bytes >= write_share(voters) || (own.waiting_bytes > 0 && own.waiting_bytes >= waiting_max)
     }
 
     /// Whether the callers without a tenant have together written as much as one tenant may.

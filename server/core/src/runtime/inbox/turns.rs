@@ -4,11 +4,13 @@
 //! The queues take turns by deficit round robin (Shreedhar and Varghese, 1995), so that a flood of one tenant does not
 //! delay the others. At each of its turns, a queue gets a credit of operations, and large requests count as several
 //! operations. While no other queue waits, the credit does not limit the turn.
+//!
+//! While the writes of a tenant have to wait, the reads and pings of its other connections pass them.
 
 use std::collections::{HashMap, VecDeque};
 
 use foldhash::fast::FixedState;
-use quorate_types::{Request, Tag, TenantName};
+use quorate_types::{Op, Request, Tag, TenantName};
 
 use super::ClientItem;
 use super::tenant_traffic::Cost;
@@ -52,7 +54,9 @@ pub(crate) struct Turns {
 pub(crate) struct TurnQueue {
     /// `None` for callers without a tenant.
     pub(crate) tenant: Option<TenantName>,
-    pub(crate) items: VecDeque<Arrived>,
+    items: VecDeque<Arrived>,
+    /// Items that reached the front while writes had to wait. They come before `items`.
+    held: VecDeque<Arrived>,
     /// What the tenant was served in this turn.
     pub(crate) served: Cost,
     /// Whether other queues wait, so that the credit limits this turn.
@@ -72,7 +76,7 @@ impl Turns {
             None => &mut self.common,
             Some(tenant) => self.tenants.entry(tenant.clone()).or_default(),
         };
-        if queue.items.is_empty() {
+        if queue.is_empty() {
             queue.tenant = tenant.cloned();
             self.order.push_back(queue.tenant.clone());
         }
@@ -102,7 +106,7 @@ impl Turns {
     }
 
     pub(crate) fn end(&mut self, queue: TurnQueue) {
-        if !queue.items.is_empty() {
+        if !queue.is_empty() {
             self.order.push_back(queue.tenant.clone());
         }
         self.store(queue);
@@ -121,16 +125,16 @@ impl Turns {
         match queue.tenant.clone() {
             // Stored even if it is empty, to keep its memory.
             None => self.common = queue,
-            Some(tenant) if !queue.items.is_empty() => {
+            Some(tenant) if !queue.is_empty() => {
                 self.tenants.insert(tenant, queue);
             }
             Some(_) => {}
         }
     }
 
-    /// The tenants whose queues are not empty, in the order of their turns. `None` stands for callers without a tenant.
-    pub(crate) fn waiting(&self) -> impl ExactSizeIterator<Item = Option<&TenantName>> {
-        self.order.iter().map(Option::as_ref)
+    /// The queues that are not empty, in the order of their turns.
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = &TurnQueue> {
+        self.order.iter().map(|tenant| tenant.as_ref().map_or(&self.common, |tenant| &self.tenants[tenant]))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -139,14 +143,16 @@ impl Turns {
 
     /// Number of operations that wait.
     pub(crate) fn operations(&self) -> usize {
-        let queues = std::iter::once(&self.common).chain(self.tenants.values());
-        queues.flat_map(|queue| &queue.items).map(|arrived| arrived.item.operations()).sum()
+        self.items().map(|arrived| arrived.item.operations()).sum()
     }
 
     /// Monotonic time at which the oldest item arrived, or an earlier time. `None` if there are no items.
     pub(crate) fn oldest_ms(&self) -> Option<u64> {
-        let queues = std::iter::once(&self.common).chain(self.tenants.values());
-        queues.flat_map(|queue| &queue.items).map(|arrived| arrived.since_ms).min()
+        self.items().map(|arrived| arrived.since_ms).min()
+    }
+
+    fn items(&self) -> impl Iterator<Item = &Arrived> {
+        self.waiting().flat_map(|queue| queue.held.iter().chain(&queue.items))
     }
 
     /// Removes the calls whose deadline has passed, and returns their tags. They were never begun. Also removes the
@@ -154,9 +160,10 @@ impl Turns {
     pub(crate) fn take_expired_calls(&mut self, now_ms: u64, is_awaited: impl Fn(Tag) -> bool) -> Vec<Tag> {
         let mut expired = Vec::new();
         let mut is_changed = false;
-        for queue in std::iter::once(&mut self.common).chain(self.tenants.values_mut()) {
-            let count = queue.items.len();
-            queue.items.retain(|Arrived { item, since_ms }| match item {
+        let queues = std::iter::once(&mut self.common).chain(self.tenants.values_mut());
+        for items in queues.flat_map(|queue| [&mut queue.held, &mut queue.items]) {
+            let count = items.len();
+            items.retain(|Arrived { item, since_ms }| match item {
                 ClientItem::Call { tag, request } if request.deadline_ms <= now_ms => {
                     expired.push(*tag);
                     false
@@ -166,13 +173,13 @@ impl Turns {
                 ClientItem::Requests { delivery_queue, .. } => !delivery_queue.is_closed(),
                 ClientItem::Open { .. } | ClientItem::Closed(_) => true,
             });
-            is_changed |= queue.items.len() < count;
+            is_changed |= items.len() < count;
         }
         if is_changed {
             let (common, tenants) = (&self.common, &mut self.tenants);
-            tenants.retain(|_, queue| !queue.items.is_empty());
+            tenants.retain(|_, queue| !queue.is_empty());
             self.order.retain(|tenant| match tenant {
-                None => !common.items.is_empty(),
+                None => !common.is_empty(),
                 Some(tenant) => tenants.contains_key(tenant),
             });
         }
@@ -186,6 +193,41 @@ impl Turns {
 }
 
 impl TurnQueue {
+    fn is_empty(&self) -> bool {
+        self.items.is_empty() && self.held.is_empty()
+    }
+
+    /// Whether [`TurnQueue::pop`] has items to look at.
+    pub(crate) fn has_next(&self, may_write: bool) -> bool {
+        !self.items.is_empty() || may_write && !self.held.is_empty()
+    }
+
+    /// Takes the next item. Unless `may_write`, that is the next one that does not begin with a write.
+    pub(crate) fn pop(&mut self, may_write: bool) -> Option<Arrived> {
+        if may_write {
+            return self.held.pop_front().or_else(|| self.items.pop_front());
+        }
+        loop {
+            let arrived = self.items.pop_front()?;
+            let is_held = match &arrived.item {
+                ClientItem::Call { request, .. } => is_write(request),
+                ClientItem::Requests { batch, .. } => batch.front().is_some_and(|(_, request)| is_write(request)),
+                // The last requests of this client may be among the held ones.
+                ClientItem::Closed(_) => !self.held.is_empty(),
+                ClientItem::Open { .. } => false,
+            };
+            if !is_held {
+                return Some(arrived);
+            }
+            self.held.push_back(arrived);
+        }
+    }
+
+    /// Adds the rest of an item, which continues after the other items.
+    pub(crate) fn push(&mut self, rest: Arrived) {
+        self.items.push_back(rest);
+    }
+
     /// Whether another request can be processed before the next queue has its turn.
     pub(crate) fn has_credit(&self) -> bool {
         !self.has_others || self.credit > 0
@@ -202,12 +244,20 @@ impl TurnQueue {
     }
 }
 
+/// Whether the request counts in the window of its tenant.
+pub(crate) fn is_write(request: &Request) -> bool {
+    match request.op {
+        Op::Update(_) | Op::Reconfigure(_) => true,
+        Op::Leader(_) | Op::Local(_) => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use quorate_replica::outbox::OutboxLimits;
-    use quorate_types::{Caller, LocalOp, Op, OutboxId, ReadOp};
+    use quorate_types::{Caller, LocalOp, OutboxId, ReadOp, Update};
 
     use super::*;
     use crate::runtime::delivery_queue::DeliveryQueue;
@@ -229,7 +279,7 @@ mod tests {
     }
 
     fn pop(queue: &mut TurnQueue) -> Option<Request> {
-        match queue.items.pop_front()?.item {
+        match queue.pop(true)?.item {
             ClientItem::Call { request, .. } => Some(request),
             _ => panic!("not a call"),
         }
@@ -268,7 +318,7 @@ mod tests {
         let processed = process(&mut turns, 4 * credit + 10);
         assert_eq!(processed, [(Some(a.clone()), 2 * credit), (None, 2 * credit), (Some(b), 10)]);
         assert_eq!(process(&mut turns, 1), [(Some(a.clone()), 1)]);
-        assert!(turns.waiting().eq([None, Some(&a)]));
+        assert!(turns.waiting().map(|queue| queue.tenant.as_ref()).eq([None, Some(&a)]));
     }
 
     #[test]
@@ -318,7 +368,37 @@ mod tests {
         let queue = turns.begin().unwrap();
         turns.end(queue);
         turns.put_back(skipped);
-        assert!(turns.waiting().eq([None, Some(&a), Some(&b)]));
+        assert!(turns.waiting().map(|queue| queue.tenant.as_ref()).eq([None, Some(&a), Some(&b)]));
+    }
+
+    #[test]
+    fn reads_pass_writes_that_have_to_wait() {
+        let (mut turns, a) = (Turns::default(), tenant("a"));
+        let caller = Arc::new(Caller { tenant: Some(a.clone()), ..Caller::anonymous() });
+        let [write, read] =
+            [Op::from(Update::CloseSession), LocalOp::Sync.into()].map(|op| Request::new(op, Arc::clone(&caller)));
+        let delivery_queue = Arc::new(DeliveryQueue::new(OutboxId(1), OutboxLimits::default()));
+        delivery_queue.enter_tenant(a);
+        let batch = [(Tag(1), write.clone()), (Tag(2), read.clone())].into();
+        let items = [
+            ClientItem::Requests { delivery_queue: Arc::clone(&delivery_queue), batch },
+            ClientItem::Call { tag: Tag(3), request: Request { deadline_ms: 50, ..write } },
+            ClientItem::Closed(delivery_queue),
+            ClientItem::Call { tag: Tag(4), request: read },
+        ];
+        (1..).zip(items).for_each(|(since_ms, item)| turns.add(Arrived { item, since_ms }));
+        let mut pop_all = |may_write| {
+            assert_eq!(turns.oldest_ms(), Some(1));
+            let expired = turns.take_expired_calls(if may_write { 50 } else { 0 }, |_| true);
+            let mut queue = turns.begin().unwrap();
+            let popped: Vec<u64> = std::iter::from_fn(|| queue.pop(may_write)).map(|item| item.since_ms).collect();
+            assert!(!queue.has_next(may_write));
+            turns.end(queue);
+            (popped, expired)
+        };
+        assert_eq!(pop_all(false), (vec![4], vec![]));
+        assert_eq!(pop_all(true), (vec![1, 3], vec![Tag(3)]));
+        assert!(turns.is_empty());
     }
 
     #[test]
@@ -329,7 +409,7 @@ mod tests {
         add_calls(&mut turns, Some(&a), 1, 10);
         assert_eq!((turns.oldest_ms(), turns.take_expired_calls(99, |_| true).len()), (Some(7), 0));
         assert_eq!(turns.take_expired_calls(100, |_| true), [Tag(0), Tag(0)]);
-        assert!(turns.waiting().eq([None]));
+        assert!(turns.waiting().map(|queue| queue.tenant.as_ref()).eq([None]));
         assert_eq!(turns.take_expired_calls(101, |_| true), [Tag(1)]);
         assert!(turns.is_empty() && turns.begin().is_none());
     }
@@ -351,7 +431,7 @@ mod tests {
         }
         let mut count_after = |now_ms| {
             assert!(turns.take_expired_calls(now_ms, |tag| tag == Tag(1)).is_empty());
-            std::iter::once(&turns.common).chain(turns.tenants.values()).map(|queue| queue.items.len()).sum::<usize>()
+            turns.items().count()
         };
         assert_eq!([6 + GONE_MS, 7 + GONE_MS].map(&mut count_after), [5, 2]);
     }

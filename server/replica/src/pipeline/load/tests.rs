@@ -24,15 +24,15 @@ fn tick_after(load: &mut Load, elapsed_ms: u64) {
 }
 
 #[test]
-fn tenant_waits_for_replies_once_its_writes_use_up_its_share() {
+fn tenant_waits_for_replies_once_its_writes_fill_its_window() {
     let (mut load, write) = (Load::default(), write_of("a"));
     let mut writes = Vec::new();
-    while !load.has_used_share(&tenant("a"), 3) {
+    while !load.has_full_window(&tenant("a")) {
         writes.push(load.add_write(&write));
     }
-    assert!((1..=8).contains(&writes.len()) && !load.has_used_share(&tenant("b"), 3), "{}", writes.len());
+    assert!((1..=8).contains(&writes.len()) && !load.has_full_window(&tenant("b")), "{}", writes.len());
     load.remove_write(writes.pop().unwrap());
-    assert!(!load.has_used_share(&tenant("a"), 3));
+    assert!(!load.has_full_window(&tenant("a")));
     writes.into_iter().for_each(|write| load.remove_write(write));
     tick_after(&mut load, 50);
     tick_after(&mut load, 50);
@@ -49,7 +49,7 @@ fn tenant_may_have_as_many_writes_in_flight_as_are_answered_in_some_milliseconds
         }
         tick_after(&mut load, 50);
         let mut writes = Vec::new();
-        while !load.has_used_share(&tenant("a"), 3) {
+        while !load.has_full_window(&tenant("a")) {
             writes.push(load.add_write(&write));
         }
         let count = writes.len();
@@ -58,7 +58,6 @@ fn tenant_may_have_as_many_writes_in_flight_as_are_answered_in_some_milliseconds
         count
     };
     assert_eq!([fill_after(1_000), fill_after(2_000)], [200, 400]);
-    assert_eq!(fill_after(1_000_000), fill_after(100_000), "the server's share is the maximum");
     assert!(fill_after(10) <= 8);
 }
 
@@ -85,7 +84,7 @@ fn window_grows_even_if_writes_are_slow() {
     let mut count = 0;
     for _ in 0..100 {
         let mut writes = Vec::new();
-        while !load.has_used_share(&tenant("a"), 3) {
+        while !load.has_full_window(&tenant("a")) && !load.has_used_share(&tenant("a"), 3) {
             writes.push(load.add_write(&write));
         }
         count = writes.len();
@@ -102,21 +101,25 @@ fn window_grows_even_if_writes_are_slow() {
 #[test]
 fn writes_that_cause_many_events_have_a_smaller_minimum_window() {
     let (mut load, write) = (Load::default(), write_of("a"));
-    let mut fill_after = |event_bytes: usize| {
+    let mut fill_after = |(is_shared, event_bytes): (bool, usize)| {
+        load.is_shared = is_shared;
         let answered = load.add_write(&write);
         load.on_write_applied(&answered, iter::once(event_bytes));
         load.remove_write(answered);
         tick_after(&mut load, 50);
         let mut writes = Vec::new();
-        while !load.has_used_share(&tenant("a"), 3) {
+        while !load.has_full_window(&tenant("a")) {
             writes.push(load.add_write(&write));
         }
         let count = writes.len();
+        tick_after(&mut load, 50);
+        assert!(load.has_full_window(&tenant("a")), "the window has grown without an answer");
         writes.into_iter().for_each(|write| load.remove_write(write));
         tick_after(&mut load, 50);
         count
     };
-    assert_eq!([0, 400, 7_000, 72_000, 1 << 40].map(&mut fill_after), [8, 8, 4, 1, 1]);
+    assert_eq!([0, 400, 7_000, 72_000, 1 << 40].map(|bytes| fill_after((true, bytes))), [8, 8, 4, 1, 1]);
+    assert_eq!(fill_after((false, 72_000)), 8);
 }
 
 #[test]

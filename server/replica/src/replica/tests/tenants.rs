@@ -136,7 +136,7 @@ fn writes_in_flight(server: &mut Server, latency_ms: u64) -> u64 {
     server.replica.set_shared(true);
     for _ in 0..6 {
         count = 0;
-        while !server.replica.is_busy_for(&tenant("a")) {
+        while !server.replica.has_full_window(&tenant("a")) && !server.replica.is_busy_for(&tenant("a")) {
             count += 1;
             server.request(1, count, Request::new(Update::Write(write.clone()), member("a")));
         }
@@ -158,6 +158,7 @@ fn tenant_has_one_write_in_flight_if_thousands_of_watches_get_its_event() {
         let watch = LocalOp::Watch(WatchOp::Create(stream_watch(id, "/tenants/a")));
         server.request(2, id, Request::new(watch, member("a")));
     }
+    assert!(server.take_replies().iter().all(|(_, error)| error.is_none()));
     assert_eq!(writes_in_flight(&mut server, 0), 1);
 }
 
