@@ -60,11 +60,12 @@ pub(crate) async fn measure_cpu(plan: &Plan, against: &Path, apis: &[ApiKind], t
                 };
                 let mut rounds = plan.rounds;
                 let (mut ratio, mut cpu) = compare(rounds, [&current, &other], &cost).await;
+                // The first ratio, because replacing only high ones would lower the mean.
+                logarithms.push(ratio.ln());
                 if ratio > SUSPECT_RATIO {
                     rounds *= 3;
                     (ratio, cpu) = compare(rounds, [&current, &other], &cost).await;
                 }
-                logarithms.push(ratio.ln());
                 let name = format!("{api:?} {}, servers: {servers}", workload.describe());
                 table.add_without_target(
                     &name,
