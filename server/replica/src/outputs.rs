@@ -179,6 +179,15 @@ impl Replica {
         for outbox in self.cx.pipeline.ordered() {
             self.close_with_error(outbox, error.clone());
         }
+        // The snapshot may contain the txns of forwarded writes, which this server then never applies. The leader need
+        // not have been lost: a new epoch synchronizes its learners on their old connections.
+        let mut forwarded: Vec<(OutboxId, Tag)> = self.cx.forwarded.drain().map(|(request, ())| request).collect();
+        forwarded.sort_unstable();
+        for (outbox, tag) in forwarded {
+            let detail =
+                "this server has installed a newer state; the write may have been applied: read before you retry";
+            self.cx.answer(outbox, tag, Err(Error::new(Code::Unavailable, detail).with_maybe_applied(true)));
+        }
         self.snapshots.fail_waiters(&error, &mut self.cx);
         let ages = self.cx.tree.ages().clone();
         self.cx.tree = tree;

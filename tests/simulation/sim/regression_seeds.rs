@@ -16,4 +16,5 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (53990, "a write that was refused for a full disk between two epochs did not keep its session alive"),
     (11099, "a removed server halted, because it took the beginning of its copied log for a history of its own"),
     (1038, "a full disk lacked txns that its server had applied, and the snapshot that frees space waited for them"),
+    (651, "a forwarded write was never answered, because its server got the txn within a snapshot"),
 ];
