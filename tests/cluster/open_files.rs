@@ -8,8 +8,9 @@ use quorate_tests::harness::{RestClient, Server, ServerOptions};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
-/// Size of a write: two fill a log segment.
-const DATA_BYTES: usize = 600_000;
+/// Size of a write: ten fill a log segment. A busy log opens the next segment after four batches, so it notices a lack of
+/// descriptors before it needs one. A write that was accepted before that would wait, and time out.
+const DATA_BYTES: usize = 100_000;
 
 /// Maximum time until the server accepts writes and connections after descriptors were freed. The log checks for free
 /// descriptors five times a second.
@@ -48,7 +49,7 @@ async fn idle_connections_leave_descriptors_for_the_log() {
     let mut refused = TcpStream::connect(server.address("grpc")).await.unwrap();
     let end = tokio::time::timeout(Duration::from_secs(10), refused.read(&mut [0; 64])).await;
     assert!(matches!(end, Ok(Ok(0) | Err(_))), "a connection above the limit is not closed: {end:?}");
-    for number in 0..40 {
+    for number in 0..100 {
         assert_eq!(write(&rest, number).await, Ok(()), "{}", server.log());
     }
     assert!(server.is_alive() && !server.log().contains("accept failed"), "{}", server.log());
