@@ -17,7 +17,7 @@ pub(crate) mod tls;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -60,8 +60,6 @@ pub(crate) struct Connection {
     address_index: usize,
     /// Address of the server if others on the network can read the connection; `None` with TLS and on loopback.
     exposed_address: Option<String>,
-    /// Newest zxid that the server sent on this connection. The server's state never becomes older than that.
-    newest_zxid: AtomicU64,
     /// Time at which the server first reported that it has no leader; `None` while it has one.
     looking_since: Mutex<Option<Instant>>,
     /// Set when the client stops using the connection. Streams on it then end.
@@ -75,7 +73,6 @@ impl Connection {
             grpc_channel,
             address_index,
             exposed_address,
-            newest_zxid: AtomicU64::new(0),
             looking_since: Mutex::new(None),
             retired: watch::Sender::new(false),
             response_check: ResponseCheck::default(),
@@ -112,11 +109,6 @@ impl Connection {
     /// Marks the error as that of an unapplied write if an API other than the gRPC API replied to the call.
     pub(crate) fn mark_if_unapplied(&self, error: Error) -> Error {
         if self.response_check.is_error_of_other_api(&error) { error.of_unapplied_write() } else { error }
-    }
-
-    /// Returns the `min_zxid` that a read on this connection needs, if other servers have sent a newer state.
-    pub(crate) fn min_zxid(&self, observed: &ObservedState) -> Option<v1::ZxidBound> {
-        observed.newer_than(self.newest_zxid.load(Ordering::Acquire))
     }
 
     /// Returns when the connection is retired.
@@ -305,7 +297,6 @@ impl ConnectionManager {
             return;
         };
         self.observed.record(header, timeline);
-        connection.newest_zxid.fetch_max(header.zxid, Ordering::AcqRel);
         self.state.lock().failures_since_reply = 0;
         if header.role == Role::Looking {
             self.record_looking(connection);

@@ -119,6 +119,9 @@ impl Client {
         let Request { is_write, is_repeatable, deadline, .. } = request;
         let mut failures = 0;
         let mut in_doubt = false;
+        // Whether all zxids in the request are added by the client.
+        let is_plain_read = !is_write && !operation::names_zxids(&mut request.operation);
+        let mut may_forget_zxid = is_plain_read;
         loop {
             let FailedAttempt { error, operation, call_number, request_id } = match self.attempt(request).await {
                 Ok(response) => return Ok(response),
@@ -129,9 +132,17 @@ impl Client {
             let error = if in_doubt { error.in_doubt() } else { error };
             let can_retry = match error.reason() {
                 Reason::Unreachable => !self.core.fail_fast,
+                // The data may have been replaced. The error's header then makes the client give up its zxid: at once,
+                // or when more errors have shown the same.
+                Reason::ZxidUnknown if is_plain_read => {
+                    std::mem::replace(&mut may_forget_zxid, self.core.observed.may_be_replaced())
+                }
                 reason => reason.allows_another_attempt() && (is_repeatable || not_applied),
             };
-            let Some(operation) = operation.filter(|_| can_retry) else { return Err(error) };
+            let Some(mut operation) = operation.filter(|_| can_retry) else { return Err(error) };
+            if is_plain_read {
+                operation::remove_min_zxid(&mut operation);
+            }
             failures += 1;
             let wait = wait_before_retry(&self.core, &error, failures, is_write, deadline);
             let Some(wait) = wait else { return Err(error) };
@@ -182,7 +193,7 @@ impl Client {
             Err(_) => return Err(FailedAttempt::permanent(self.core.unsent_error())),
         };
         if !is_write {
-            operation::require_min_zxid(&mut operation, connection.min_zxid(&self.core.observed));
+            operation::require_min_zxid(&mut operation, self.core.observed.min_zxid());
         }
         let sent_at = Instant::now();
         let call = |channel| {

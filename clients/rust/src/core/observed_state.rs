@@ -67,6 +67,17 @@ impl ObservedState {
         self.0.lock().last_header.and_then(|(_, timeline)| timeline)
     }
 
+    /// Returns the `min_zxid` of a read on a new stream. It is needed even if the connection has returned this zxid: a
+    /// proxy can pass each stream to another server.
+    pub(crate) fn min_zxid(&self) -> Option<v1::ZxidBound> {
+        self.newer_than(0)
+    }
+
+    /// Whether replies have another timeline than the newest state, which is not yet given up.
+    pub(crate) fn may_be_replaced(&self) -> bool {
+        self.0.lock().replaced_since.is_some()
+    }
+
     /// Returns the newest state if its zxid is above `zxid`.
     pub(crate) fn newer_than(&self, zxid: u64) -> Option<v1::ZxidBound> {
         self.0.lock().newest.filter(|newest| newest.zxid > zxid).map(ZxidBound::to_wire)

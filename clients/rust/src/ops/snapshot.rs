@@ -104,7 +104,7 @@ async fn open(
 ) -> Result<(Arc<Connection>, v1::SnapshotHead, tonic::Streaming<v1::SnapshotResponse>), Error> {
     let deadline = core.deadline(Some(timeout));
     let connection = core.connection(deadline).await?;
-    raise_min_zxid(&mut request.options, connection.min_zxid(&core.observed));
+    raise_min_zxid(&mut request.options, core.observed.min_zxid());
     let start = |channel: AuthorizedChannel| {
         let request = request.clone();
         let start = async move {

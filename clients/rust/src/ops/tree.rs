@@ -95,7 +95,7 @@ async fn open(
 ) -> Result<(Arc<Connection>, v1::StreamTreeResponse, tonic::Streaming<v1::StreamTreeResponse>), Error> {
     let deadline = core.deadline(timeout);
     let connection = core.connection(deadline).await?;
-    raise_min_zxid(&mut request.options, connection.min_zxid(&core.observed));
+    raise_min_zxid(&mut request.options, core.observed.min_zxid());
     let start = |channel| {
         let request = request.clone();
         let start = async move {

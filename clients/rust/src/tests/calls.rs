@@ -219,14 +219,15 @@ async fn busy_server_is_retried() {
 }
 
 #[tokio::test]
-async fn reads_on_another_server_require_the_observed_state() {
+async fn reads_on_another_stream_require_the_observed_state() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
     let zxid = client.set("/a", "0").await.expect("set").zxid;
     let Some(Operation::SetData(write)) = operations(&fake).into_iter().next() else { panic!("no write") };
     assert!(write.options.is_some_and(|options| options.min_zxid.is_none()));
-    client.get("/a").await.expect("read");
-    assert!(matches!(&operations(&fake)[1], Operation::Get(request) if request.options.is_none()));
+    for _ in 0..2 {
+        client.get("/a").await.expect("read");
+    }
     {
         let mut state = fake.state.lock();
         state.down.insert(1);
@@ -245,8 +246,8 @@ async fn reads_on_another_server_require_the_observed_state() {
     let bound = v1::ZxidBound { cluster_id: CLUSTER_ID, zxid };
     assert_eq!(
         bounds,
-        [None, None, Some(bound), None],
-        "only the first read from server 2 could return an older state"
+        [Some(bound), None, None, Some(bound), None],
+        "only the first read of a stream could return an older state"
     );
 }
 
@@ -261,17 +262,31 @@ async fn errors_show_that_the_observed_state_was_replaced() {
     {
         let mut state = fake.state.lock();
         (state.timeline_id, state.zxid) = (2, 3);
-        state.faults.extend([Fault::Refuse(v1::ErrorReason::ZxidUnknown); 2]);
+        state.faults.extend([Fault::Refuse(v1::ErrorReason::ZxidUnknown); 1_000]);
     }
-    // The first error may be from a server that is behind. The second one, more than 6 s later, shows that the data was
-    // replaced.
-    for expected in [zxid, 3] {
-        assert_eq!(client.get("/a").await.expect_err("unknown zxid").reason(), Reason::ZxidUnknown);
-        let bound = v1::ZxidBound { cluster_id: CLUSTER_ID, zxid: expected };
-        assert_eq!(client.core.observed.newer_than(0), Some(bound));
-        tokio::time::sleep(Duration::from_secs(7)).await;
-    }
+    // The first errors may be from a server that is behind. One that comes more than 6 s later shows that the data was
+    // replaced. The read is then made once more.
+    let began = tokio::time::Instant::now();
+    assert_eq!(client.get("/a").await.expect_err("unknown zxid").reason(), Reason::ZxidUnknown);
+    assert!((6..8).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+    let [.., Operation::Get(last_but_one), Operation::Get(last)] = &operations(&fake)[..] else { panic!("no reads") };
+    let bounds = [last_but_one, last].map(|get| get.options.as_ref()?.min_zxid.map(|bound| bound.zxid));
+    assert_eq!(bounds, [Some(zxid), Some(3)]);
     assert_eq!(client.last_header(), header, "errors do not describe the server");
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_is_repeated_only_if_the_unknown_zxid_is_that_of_the_client() {
+    for_each_access(async |fake, client| {
+        client.set("/a", "0").await.expect("set");
+        let bound = client.last_header().expect("a reply").bound();
+        fake.state.lock().faults.push_back(Fault::Refuse(v1::ErrorReason::ZxidUnknown));
+        client.get("/a").await.expect("the second attempt succeeds");
+        fake.state.lock().faults.push_back(Fault::Refuse(v1::ErrorReason::ZxidUnknown));
+        let error = client.get("/a").min_zxid(bound).await.expect_err("the caller's zxid is unknown");
+        assert_eq!(error.reason(), Reason::ZxidUnknown);
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -77,6 +77,19 @@ pub(crate) fn is_answered_at_once(operation: &mut WireOperation) -> bool {
             .is_some_and(|options| options.consistency() == v1::Consistency::Local && waits_for_nothing(options))
 }
 
+/// Whether the operation has a `min_zxid` or a timeline.
+pub(crate) fn names_zxids(operation: &mut WireOperation) -> bool {
+    let options = options_mut(operation).and_then(|options| options.as_ref());
+    options.is_some_and(|options| options.min_zxid.is_some() || options.timeline_id.is_some())
+}
+
+/// Undoes [`require_min_zxid`].
+pub(crate) fn remove_min_zxid(operation: &mut WireOperation) {
+    if let Some(Some(options)) = options_mut(operation) {
+        options.min_zxid = None;
+    }
+}
+
 /// Makes a read wait until the server has applied `min_zxid`, unless its consistency is [`v1::Consistency::Local`].
 pub(crate) fn require_min_zxid(operation: &mut WireOperation, min_zxid: Option<v1::ZxidBound>) {
     if let Some(options) = options_mut(operation) {

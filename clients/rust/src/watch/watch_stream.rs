@@ -146,7 +146,7 @@ impl WatchStream {
         for (watch, id) in self.watches.iter().zip(&mut self.ids).filter(|(watch, _)| !watch.has_ended()) {
             *id = next_id;
             next_id += 1;
-            let min_zxid = connection.min_zxid(&self.core.observed);
+            let min_zxid = self.core.observed.min_zxid();
             let create = watch.request(*id, self.core.observed.cluster_id(), min_zxid);
             // Cannot fail: the queue has space for the requests of all watches.
             let _ = requests.try_send(create_request(create));

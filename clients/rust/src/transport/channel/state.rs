@@ -87,6 +87,8 @@ pub(super) struct State {
     last_call_number: u64,
     /// Number of the present stream; older streams end.
     stream: u64,
+    /// Newest zxid that the server sent on the present stream. Its state never becomes older than that.
+    stream_zxid: u64,
     /// Token to send on the present stream, which began with an older one.
     newer_token: Option<Token>,
     /// Why the server did not open the last stream; `None` if it did.
@@ -238,6 +240,7 @@ impl State {
     /// Starts a new stream and returns its number; older streams end.
     pub(super) fn begin_stream(&mut self, deferred: &mut Deferred) -> u64 {
         self.stream += 1;
+        self.stream_zxid = 0;
         self.newer_token = None;
         self.pending_replies = 0;
         self.last_activity = None;
@@ -326,8 +329,13 @@ impl State {
         }
     }
 
-    /// Records that a message was received, after its replies were processed.
-    pub(super) fn record_activity(&mut self, now: Instant) {
+    pub(super) fn stream_zxid(&self) -> u64 {
+        self.stream_zxid
+    }
+
+    /// Records that a message with this zxid in its header was received, after its replies were processed.
+    pub(super) fn record_message(&mut self, now: Instant, zxid: u64) {
+        self.stream_zxid = self.stream_zxid.max(zxid);
         self.last_activity = (self.pending_replies > 0).then_some(now);
     }
 

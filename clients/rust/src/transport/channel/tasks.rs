@@ -21,7 +21,6 @@ use crate::{Error, Reason, SessionState};
 /// The outgoing messages of one gRPC stream. The connection polls for the next message whenever it can take bytes.
 struct Outgoing {
     shared: Arc<Shared>,
-    connection: Arc<Connection>,
     /// Number of the stream: see [`State::begin_stream`].
     stream: u64,
     is_first_message: bool,
@@ -46,7 +45,7 @@ impl Stream for Outgoing {
             codec::put_token(&mut this.message, &token);
         }
         if state.has_queued_calls() {
-            let min_zxid = this.connection.min_zxid(&this.shared.observed);
+            let min_zxid = this.shared.observed.newer_than(state.stream_zxid());
             state.encode_batch(Instant::now(), min_zxid, context.waker(), &mut this.message);
         }
         if this.message.is_empty() {
@@ -123,13 +122,7 @@ async fn run_stream(
     let first_token = channel.token().cloned();
     let mut newest_token = first_token.clone();
     let stream = shared.update(State::begin_stream);
-    let outgoing = Outgoing {
-        shared: Arc::clone(shared),
-        connection: Arc::clone(connection),
-        stream,
-        is_first_message: true,
-        message: BytesMut::new(),
-    };
+    let outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true, message: BytesMut::new() };
     let exchange = async {
         let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         grpc.ready().await.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
@@ -216,7 +209,7 @@ fn dispatch(
             Some(v1::channel_item::Item::Watch(_)) | None => {}
         }
     }
-    state.record_activity(now);
+    state.record_message(now, message.header.map_or(0, |header| header.zxid));
     drop(state);
     shared.run_deferred(deferred);
     let session = session_change.map_or(SessionState::Connected, |change| SessionState::from_wire(change.state()));

@@ -438,14 +438,14 @@ fn activity_is_tracked_while_replies_are_pending() {
     harness.send();
     assert_eq!(harness.state.activity(), (Some(began), true));
     harness.succeed(write);
-    harness.state.record_activity(harness.now);
+    harness.state.record_message(harness.now, 0);
     assert_eq!(harness.state.activity(), (Some(harness.now), false), "reads can be repeated");
     // The server also replies to cancelled calls.
     harness.state.cancel(late, &mut Deferred::default());
     harness.succeed(read);
-    harness.state.record_activity(harness.now);
+    harness.state.record_message(harness.now, 0);
     assert_eq!(harness.state.activity(), (Some(harness.now), false));
     harness.succeed(late);
-    harness.state.record_activity(harness.now);
+    harness.state.record_message(harness.now, 0);
     assert_eq!(harness.state.activity(), (None, false));
 }
