@@ -42,11 +42,11 @@ fn bench_reports_its_requests_and_deletes_its_znodes() {
         assert!((calls - number(&kind["calls"])).abs() < 1.0, "{measured}");
     }
     assert!(number(&reads["calls"]) > 2.0 * number(&writes["calls"]), "too few reads: {measured}");
-    assert!(number(&measured["client_cpu"]) > 0.0);
+    assert!(number(&measured["client_cpu"]) > 0.0 && number(&measured["client_cpu_per_call_us"]) > 0.0);
     let shown = cli.run_ok(&["bench", "read", "-d", "200ms", "-n", "1"]);
     assert!(shown.starts_with(" what  calls "), "{shown}");
     let settings = "\n\n4 connections, 16 callers on each, 1 znode of 100 bytes, ";
-    assert!(shown.contains(settings) && shown.contains(" s\nthis program used "), "{shown}");
+    assert!(shown.contains(settings) && shown.contains(" µs of CPU time in the client\nthis program used "), "{shown}");
     assert_eq!(cli.run_ok(&["ls"]), "zookeeper\n");
     assert_eq!(cli.run_ok(&["getEphemerals", "--all"]), "");
 }

@@ -86,6 +86,7 @@ struct MeasurementDocument<'a> {
     value_bytes: u32,
     znodes: u32,
     client_cpu: f64,
+    client_cpu_per_call_us: Option<f64>,
     results: Vec<CallsDocument>,
     errors: &'a BTreeMap<&'static str, u64>,
 }
@@ -114,6 +115,7 @@ impl Measurement {
                 value_bytes: self.value_bytes,
                 znodes: self.znodes,
                 client_cpu: self.cpu_usage,
+                client_cpu_per_call_us: self.cpu_per_call_us(),
                 results,
                 errors: &self.tally.errors,
             });
@@ -129,6 +131,9 @@ impl Measurement {
         for (reason, count) in &self.tally.errors {
             printer.line(&format!("{count} x {reason}"))?;
         }
+        if let Some(micros) = self.cpu_per_call_us() {
+            printer.line(&format!("a call took {micros:.1} µs of CPU time in the client"))?;
+        }
         let percent = self.cpu_usage * 100.0;
         if self.cpu_usage >= CPU_BOTTLENECK {
             let warning = "it may be the bottleneck, not the ensemble";
@@ -143,6 +148,13 @@ impl Measurement {
             (_, 0) => Ok(()),
             (succeeded, failed) => Err(Failure::Other(format!("{failed} of {} calls failed", succeeded + failed))),
         }
+    }
+
+    /// CPU time of this program for each call, failed ones included; `None` if no call has ended.
+    fn cpu_per_call_us(&self) -> Option<f64> {
+        let (succeeded, failed) = self.tally.counts();
+        let calls = succeeded + failed;
+        (calls > 0).then(|| self.cpu_usage * self.elapsed.as_secs_f64() * 1e6 / calls as f64)
     }
 
     fn results(&self) -> Vec<CallsDocument> {
@@ -214,6 +226,7 @@ mod tests {
         let shown = table(&results).to_string();
         assert!(shown.contains("50.0 ms") && shown.contains("1.23 ms") && shown.contains("100 ms"), "{shown}");
         assert_eq!(measurement.check_errors().expect_err("one call failed").to_string(), "1 of 102 calls failed");
+        assert_eq!(measurement.cpu_per_call_us().map(f64::round), Some(9_804.0), "1 s for 102 calls");
         assert_eq!(measurement.tally.errors.get("THROTTLED"), Some(&1));
     }
 }
