@@ -1,5 +1,6 @@
 //! Client libraries of all languages on one ensemble: they take turns on one lock and follow the writes to one znode,
-//! while their programs are paused for longer than the session timeout, and the leader is killed twice.
+//! while their programs are paused for longer than the session timeout, and the leader is killed twice. The clients
+//! reach the servers directly, or through a proxy that passes each stream to another server.
 //!
 //! The programs are `clients/NAME/contender`, which `clients/README.md` describes. The Rust client runs in the process
 //! of the test.
@@ -16,6 +17,7 @@ use futures_util::StreamExt as _;
 use quorate_client::recipes::Lock;
 use quorate_client::{Client, Consistency, WatchEvent};
 use quorate_simulation::report;
+use quorate_tests::harness::Proxy;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
@@ -57,8 +59,24 @@ const PAUSE: Duration = Duration::from_secs(8);
 
 #[tokio::test]
 async fn clients_of_all_languages_share_a_lock_and_follow_all_writes() {
+    check(None).await;
+}
+
+#[tokio::test]
+async fn clients_of_all_languages_work_through_nginx() {
+    check(Some("nginx-defaults")).await;
+}
+
+#[tokio::test]
+async fn clients_of_all_languages_work_through_envoy() {
+    check(Some("envoy")).await;
+}
+
+async fn check(proxy_kind: Option<&str>) {
     let mut servers = Servers::start().await;
-    let client = servers.client();
+    let proxy = proxy_kind.map(|kind| Proxy::start(kind, servers.addresses()));
+    let addresses = proxy.as_ref().map_or_else(|| servers.addresses().to_vec(), |proxy| vec![proxy.address().into()]);
+    let client = Client::builder().addresses(&addresses).build();
     client.create("/counter", "0").await.unwrap();
     client.create("/followed", "0").await.unwrap();
     let (lines, incoming) = mpsc::unbounded_channel();
@@ -70,7 +88,7 @@ async fn clients_of_all_languages_share_a_lock_and_follow_all_writes() {
             report::note(&format!("clients: `{title}` skipped, because `{tool}` is not installed"));
             continue;
         }
-        programs.push(Program::start(reports.add(title), name, options, servers.addresses(), lines.clone()));
+        programs.push(Program::start(reports.add(title), name, options, &addresses, lines.clone()));
     }
     let rust = reports.add(RUST.to_owned());
     let write_line = |line: Value| lines.send((rust, line)).unwrap();
@@ -114,7 +132,7 @@ async fn clients_of_all_languages_share_a_lock_and_follow_all_writes() {
     programs.iter_mut().for_each(Program::wait_for_success);
     reports.check_events();
     reports.check_turns(read_counter(&client).await);
-    report::note(&format!("clients: {reports}"));
+    report::note(&format!("clients, proxy {}: {reports}", proxy_kind.unwrap_or("none")));
 }
 
 async fn read_counter(client: &Client) -> u64 {

@@ -37,10 +37,6 @@ impl Servers {
         &self.addresses
     }
 
-    pub(super) fn client(&self) -> Client {
-        Client::builder().addresses(&self.addresses).build()
-    }
-
     /// Kills the leader, waits until another server leads, and starts the killed server again.
     pub(super) async fn replace_leader(&mut self) {
         let killed = self.leader_of(0).await;

@@ -1,12 +1,12 @@
 //! Client libraries: each runs the vectors for unary calls through its program `clients/NAME/conformance`, which
-//! `clients/README.md` describes.
+//! `clients/README.md` describes: directly, and through proxies.
 
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_simulation::report;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Proxy, Server};
 use serde_json::{Map, Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -17,6 +17,9 @@ use crate::conformance::{messages, vector};
 
 /// Time limit for the start of a program, which may have to be compiled.
 const START_TIME_LIMIT: Duration = Duration::from_secs(120);
+
+/// Kinds of [`Proxy`]. The last two do not pass a Channel on, so calls have to be unary.
+const PROXY_KINDS: [&str; 4] = ["nginx", "envoy", "nginx-unary", "envoy-buffering"];
 
 /// After this number of failed cases, the other cases are not run: each failure can take the time limit of a case.
 const FAILURES_MAX: usize = 10;
@@ -52,8 +55,17 @@ async fn check(name: &str, tool: &str, options: &[&str]) {
     if Command::new(tool).arg("--help").output().await.is_err() {
         return report::note(&format!("conformance: client `{title}` skipped, because `{tool}` is not installed"));
     }
-    let server = Server::start();
-    let mut program = ClientProgram::start(name, options, &server).await;
+    run_cases(name, options, Server::start().address("grpc"), &format!("`{title}`")).await;
+    for kind in PROXY_KINDS {
+        let server = Server::start();
+        let proxy = Proxy::start(kind, &[server.address("grpc")]);
+        run_cases(name, options, proxy.address(), &format!("`{title}` and {kind}")).await;
+    }
+}
+
+/// Runs the cases with the server or proxy at `address`. `route` describes the client and the proxy.
+async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) {
+    let mut program = ClientProgram::start(name, options, address).await;
     let mut failures = Vec::new();
     let (mut case_count, mut step_count) = (0, 0);
     for (number, case) in vector::load().into_iter().enumerate().filter(|(_, case)| case.is_for("unary")) {
@@ -70,12 +82,12 @@ async fn check(name: &str, tool: &str, options: &[&str]) {
                     break;
                 }
                 // The program may still be busy with the failed operation.
-                program = ClientProgram::start(name, options, &server).await;
+                program = ClientProgram::start(name, options, address).await;
             }
         }
     }
-    report::note(&format!("conformance: {case_count} cases, {step_count} steps through the client `{title}`"));
-    assert!(failures.is_empty(), "{} of {case_count} cases fail:\n{}", failures.len(), failures.join("\n"));
+    report::note(&format!("conformance: {case_count} cases, {step_count} steps through the client {route}"));
+    assert!(failures.is_empty(), "{route}: {} of {case_count} cases fail:\n{}", failures.len(), failures.join("\n"));
     assert!(case_count > 100, "only {case_count} cases are for clients");
 }
 
@@ -89,10 +101,10 @@ struct ClientProgram {
 
 impl ClientProgram {
     /// Starts the program, and waits until it replies.
-    async fn start(name: &str, options: &[&str], server: &Server) -> ClientProgram {
+    async fn start(name: &str, options: &[&str], address: &str) -> ClientProgram {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(name).join("conformance");
         let mut command = Command::new(&path);
-        command.args(options).arg(server.address("grpc")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.args(options).arg(address).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.kill_on_drop(true).spawn().unwrap_or_else(|error| panic!("{path:?}: {error}"));
         let (input, output) = (process.stdin.take().unwrap(), process.stdout.take().unwrap());
         let output = BufReader::new(output).lines();
