@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -33,6 +34,21 @@ func parseAddress(text string, hasTLS bool) (address, error) {
 func (a address) host() string {
 	host, _, _ := net.SplitHostPort(a.hostPort)
 	return host
+}
+
+// authority returns the server's name in requests. With TLS, that is the name that its certificate must have.
+func (a address) authority(config *tls.Config) string {
+	host, port, _ := net.SplitHostPort(a.hostPort)
+	if config != nil {
+		host = config.ServerName
+	}
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
+		return net.JoinHostPort(ip.WithZone("").String(), port)
+	}
+	if config != nil {
+		return host
+	}
+	return a.hostPort
 }
 
 // isExposed tells whether others on the network can read connections to the address.

@@ -64,7 +64,7 @@ func (z *znodes) List(ctx context.Context, path string, options ...ListOption) (
 }
 
 func (z *znodes) list(ctx context.Context, request *quoratepb.ListChildrenRequest) (Page, error) {
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.ListChildren, request)
+	reply, err := read[*quoratepb.ListChildrenResponse](ctx, z, request)
 	if err != nil {
 		return Page{}, err
 	}

@@ -23,15 +23,16 @@ func New(addresses ...string) (*Client, error) {
 // NewWithConfig creates a client.
 func NewWithConfig(config Config) (*Client, error) {
 	config = config.withDefaults()
-	dialer, err := newDialer(config)
-	if err != nil {
-		return nil, newError(ErrBadArguments, "%v", err)
-	}
 	closed, cancel := context.WithCancel(context.Background())
 	authorizer, err := newAuthorizer(closed, config)
 	if err != nil {
 		cancel()
 		return nil, err
+	}
+	dialer, err := newDialer(config, authorizer)
+	if err != nil {
+		cancel()
+		return nil, newError(ErrBadArguments, "%v", err)
 	}
 	observed := &observedState{log: config.Logger}
 	core := &core{

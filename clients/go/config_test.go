@@ -67,12 +67,12 @@ func TestTokenIsNotSentWithoutTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	exposed := &connection{server: address{hostPort: "a.example:7181"}}
-	if _, err := a.authorize(t.Context(), exposed, "secret"); err == nil || err.Reason != ErrAuthFailed {
+	exposed := address{hostPort: "a.example:7181"}
+	if _, err := a.forServer(t.Context(), exposed); err == nil || err.Reason != ErrAuthFailed {
 		t.Errorf("%v", err)
 	}
-	encrypted := &connection{server: address{hostPort: "a.example:7181", isTLS: true}}
-	if _, err := a.authorize(t.Context(), encrypted, "secret"); err != nil {
+	encrypted := address{hostPort: "a.example:7181", isTLS: true}
+	if _, err := a.forServer(t.Context(), encrypted); err != nil {
 		t.Errorf("%v", err)
 	}
 }

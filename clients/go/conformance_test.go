@@ -132,7 +132,7 @@ func (c *conformance) set(ctx context.Context, s *step) (any, error) {
 
 func (c *conformance) delete(ctx context.Context, s *step) (any, error) {
 	request := deleteRequest(s.Path, s.deleteOptions(c))
-	reply, err := write(ctx, c.znodes(s), quoratepb.ZnodeServiceClient.Delete, request)
+	reply, err := write[*quoratepb.DeleteResponse](ctx, c.znodes(s), request)
 	return object{"deleted": reply.GetDeleted()}, err
 }
 

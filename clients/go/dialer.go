@@ -1,9 +1,12 @@
 package quorate
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"strings"
@@ -18,28 +21,26 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/quorate/quorate/clients/go/internal/wire"
 )
 
-const (
-	// connectTimeout is the time limit of a connection attempt to one address.
-	connectTimeout = 2 * time.Second
-
-	// messageBytesMax is the maximum size of a received message. The data of a znode has at most 1 MiB, or up to 16 MiB
-	// if the servers' settings allow it.
-	messageBytesMax = 64 << 20
-)
+// connectTimeout is the time limit of a connection attempt to one IP address.
+const connectTimeout = 2 * time.Second
 
 // dialer opens connections to the servers of an ensemble.
 type dialer struct {
 	// addresses are in a random order, so that clients spread over all servers.
-	addresses []address
-	tls       *TLS
-	// needsTenants is set if no call may reach a server that ignores tenants.
-	needsTenants bool
+	addresses  []address
+	tls        *TLS
+	network    network
+	authorizer *authorizer
+	log        *slog.Logger
 }
 
-func newDialer(config Config) (*dialer, error) {
-	d := &dialer{tls: config.TLS, needsTenants: config.Tenant != ""}
+func newDialer(config Config, authorizer *authorizer) (*dialer, error) {
+	d := &dialer{tls: config.TLS, network: systemNetwork(), authorizer: authorizer, log: config.Logger}
 	for _, text := range config.Addresses {
 		server, err := parseAddress(text, config.TLS != nil)
 		if err != nil {
@@ -53,76 +54,155 @@ func newDialer(config Config) (*dialer, error) {
 	return d, nil
 }
 
-// dial opens a connection, and checks the server. Each connection has a gRPC channel of its own, so that the backoff of
-// the gRPC library does not apply.
+// dial opens a connection: directly, or else through the server's proxy.
 func (d *dialer) dial(ctx context.Context, server address) (*connection, error) {
-	transport := insecure.NewCredentials()
-	if server.isTLS {
-		config, err := d.tls.config(server.host())
-		if err != nil {
-			return nil, err
-		}
-		transport = credentials.NewTLS(config)
+	config, err := d.tlsConfig(server)
+	if err != nil {
+		return nil, err
 	}
-	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(singleHandshake{transport, new(atomic.Bool)}),
-		// Otherwise the library closes connections without calls after half an hour.
-		grpc.WithIdleTimeout(0),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
-		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(),
-		grpc.WithUserAgent("quorate-go"),
+	connection, err := d.dialHost(ctx, server.hostPort, func(ctx context.Context, direct route) (*connection, error) {
+		return d.connect(ctx, server, config, direct)
+	})
+	if err == nil {
+		return connection, nil
 	}
-	if !server.isTLS {
-		// The library would use HTTPS_PROXY, which is for connections with TLS.
-		options = append(options, grpc.WithNoProxy())
+	err = fmt.Errorf("cannot connect to %v: %w", server, err)
+	if proxy := findProxy(server); proxy != nil {
+		return d.dialThrough(ctx, proxy, server, config, err)
 	}
-	channel, err := grpc.NewClient("passthrough:///"+server.hostPort, options...)
+	return nil, err
+}
+
+// dialThrough opens a connection through a proxy, after the direct attempt has failed with an error.
+func (d *dialer) dialThrough(ctx context.Context, proxy *proxy, server address, config *tls.Config,
+	direct error) (*connection, error) {
+	connection, err := d.dialHost(ctx, proxy.hostPort, func(ctx context.Context, toProxy route) (*connection, error) {
+		return d.connect(ctx, server, config, proxy.tunnel(toProxy, server))
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w; nor through the proxy %s (HTTPS_PROXY or ALL_PROXY): %w", direct, proxy.hostPort, err)
+	}
+	return connection, nil
+}
+
+// dialHost returns the first connection through one of the IP addresses of a host.
+func (d *dialer) dialHost(ctx context.Context, hostPort string,
+	connect func(context.Context, route) (*connection, error)) (*connection, error) {
+	routes, err := d.network.routes(ctx, hostPort)
+	if err != nil {
+		return nil, err
+	}
+	return race(ctx, routes, connect)
+}
+
+// connect opens a connection by one route, and checks the server.
+func (d *dialer) connect(ctx context.Context, server address, config *tls.Config, route route) (*connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	socket, err := route(ctx)
+	if err != nil {
+		return nil, cmp.Or(checkInTime(ctx), err)
+	}
+	client, err := newGRPCClient(socket, config, server.authority(config))
+	if err != nil {
+		socket.Close()
+		return nil, err
+	}
+	if err = checkResponds(ctx, server, client); err == nil {
+		err = d.checkTenants(ctx, func(ctx context.Context, method string, request, reply proto.Message) error {
+			return client.Invoke(ctx, method, request, reply)
+		})
+	}
+	if err != nil {
+		client.Close()
+		socket.Close()
+		return nil, err
+	}
+	// The library may report the client as ready only shortly after the first reply.
+	client.WaitForStateChange(ctx, connectivity.Connecting)
+	c := &connection{server: server, grpc: client}
+	c.inUse, c.leave = context.WithCancel(context.Background())
+	c.channels.log, c.channels.metadata = d.log, d.authorizer.metadata
+	c.channels.dial = func(ctx context.Context) (*wire.Conn, error) { return d.connectChannels(ctx, server, route) }
+	return c, nil
+}
+
+// connectChannels opens a socket for Channels. It checks the server again, because a load balancer can pass each socket
+// to another one.
+func (d *dialer) connectChannels(ctx context.Context, server address, route route) (*wire.Conn, error) {
+	config, err := d.tlsConfig(server)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	err = checkResponds(ctx, server, channel)
-	if err == nil && d.needsTenants {
-		err = checkTenants(ctx, channel)
-	}
+	socket, err := route(ctx)
 	if err != nil {
-		channel.Close()
-		return nil, fmt.Errorf("cannot connect to %v: %w", server, err)
+		return nil, err
 	}
-	// The library may report the channel as ready only shortly after the first reply.
-	channel.WaitForStateChange(ctx, connectivity.Connecting)
-	inUse, leave := context.WithCancel(context.Background())
-	return &connection{channel: channel, server: server, inUse: inUse, leave: leave}, nil
-}
-
-// singleHandshake lets a gRPC channel connect only once. The gRPC library reconnects broken channels by itself, and
-// another server may listen at the address by then, which the client has not checked.
-type singleHandshake struct {
-	credentials.TransportCredentials
-	isDone *atomic.Bool
-}
-
-func (s singleHandshake) ClientHandshake(ctx context.Context, authority string,
-	socket net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if s.isDone.Swap(true) {
-		return nil, nil, errors.New("the connection broke")
+	conn, err := wire.Connect(ctx, socket, config, server.authority(config))
+	if err != nil {
+		return nil, err
 	}
-	return s.TransportCredentials.ClientHandshake(ctx, authority, socket)
+	if err := d.checkTenants(ctx, conn.Invoke); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
-func (s singleHandshake) Clone() credentials.TransportCredentials {
-	return singleHandshake{s.TransportCredentials.Clone(), s.isDone}
+// tlsConfig returns the settings for a socket to a server; nil without TLS.
+func (d *dialer) tlsConfig(server address) (*tls.Config, error) {
+	if !server.isTLS {
+		return nil, nil
+	}
+	return d.tls.config(server.host())
+}
+
+// newGRPCClient returns a client of the gRPC library for one socket. It cannot reconnect, because another server may
+// listen at the address by then, which the client has not checked. So the backoff of the library does not apply either.
+func newGRPCClient(socket net.Conn, config *tls.Config, authority string) (*grpc.ClientConn, error) {
+	transport := insecure.NewCredentials()
+	if config != nil {
+		// The library takes the name from the authority.
+		config = config.Clone()
+		config.ServerName = ""
+		transport = credentials.NewTLS(config)
+	}
+	var isUsed atomic.Bool
+	return grpc.NewClient("passthrough:///quorate",
+		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+			if isUsed.Swap(true) {
+				return nil, wire.ErrBroken
+			}
+			return socket, nil
+		}),
+		grpc.WithNoProxy(),
+		grpc.WithAuthority(authority),
+		grpc.WithTransportCredentials(transport),
+		// Otherwise the library closes connections without calls after half an hour.
+		grpc.WithIdleTimeout(0),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(wire.MessageBytesMax)),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithDisableRetry(),
+		grpc.WithUserAgent(wire.UserAgent))
+}
+
+// checkInTime fails if the time of a connection attempt is over.
+func checkInTime(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("no reply within %v", connectTimeout)
+	}
+	return nil
 }
 
 // checkResponds checks that a gRPC server responds to a call: the system accepts connections even if the server hangs.
 // Apart from Unavailable, any status will do.
-func checkResponds(ctx context.Context, server address, channel *grpc.ClientConn) error {
-	_, err := grpc_health_v1.NewHealthClient(channel).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+func checkResponds(ctx context.Context, server address, client *grpc.ClientConn) error {
+	_, err := grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
 	switch text := status.Convert(err).Message(); {
 	case ctx.Err() != nil:
-		return fmt.Errorf("no reply within %v", connectTimeout)
+		return checkInTime(ctx)
 	case status.Code(err) == codes.Unavailable:
 		return errors.New(explain(text, server.isTLS))
 	case strings.Contains(text, "unexpected HTTP status code"):
@@ -135,15 +215,15 @@ func checkResponds(ctx context.Context, server address, channel *grpc.ClientConn
 const tenantSymbol = "quorate.v1.WhoAmIResponse.token_expires_ms"
 
 // checkTenants checks that the server does not ignore the chosen tenant, as servers of the first release do.
-func checkTenants(ctx context.Context, channel *grpc.ClientConn) error {
-	stream, err := grpc_reflection_v1.NewServerReflectionClient(channel).ServerReflectionInfo(ctx)
-	if err != nil {
-		return err
+func (d *dialer) checkTenants(ctx context.Context,
+	invoke func(ctx context.Context, method string, request, reply proto.Message) error) error {
+	if d.authorizer.tenant == "" {
+		return nil
 	}
 	symbol := &grpc_reflection_v1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: tenantSymbol}
-	// A failed Send is followed by a failed Recv, which has the reason.
-	_ = stream.Send(&grpc_reflection_v1.ServerReflectionRequest{MessageRequest: symbol})
-	reply, err := stream.Recv()
+	request := &grpc_reflection_v1.ServerReflectionRequest{MessageRequest: symbol}
+	reply := &grpc_reflection_v1.ServerReflectionResponse{}
+	err := invoke(ctx, grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName, request, reply)
 	switch code := codes.Code(reply.GetErrorResponse().GetErrorCode()); {
 	case code == codes.NotFound || status.Code(err) == codes.NotFound:
 		return errors.New("the server ignores tenants: update it")

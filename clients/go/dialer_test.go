@@ -24,7 +24,7 @@ func TestReplacedServerIsChecked(t *testing.T) {
 	if _, err := client.Get(t.Context(), "/a"); err != nil {
 		t.Fatal(err)
 	}
-	channel := client.pool.calls.current.channel
+	channel := client.pool.calls.current.grpc
 	current.grpc.Stop()
 	channel.WaitForStateChange(t.Context(), connectivity.Ready)
 	old.startAt(t, current.address)

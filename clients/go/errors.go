@@ -32,6 +32,8 @@ type Error struct {
 	statedMaybeApplied *bool
 	// cause is the error of the context that ended the call.
 	cause error
+	// isCut is set if only the call's Channel has ended, while the connection is open.
+	isCut bool
 	// tokenRejection is the server's error if it rejected a stream's token, and the next stream can use a newer token.
 	tokenRejection *Error
 }

@@ -32,6 +32,10 @@ type fakeServer struct {
 	watch   func(quoratepb.WatchService_WatchServer) error
 	// keepAlive replies to a keep-alive; nil for a server that keeps all sessions alive.
 	keepAlive func() (*quoratepb.KeepAliveResponse, error)
+	// channel serves a Channel; nil for serveChannel.
+	channel func(channelServer) error
+	// channels counts the Channels, and openChannels those that have not ended.
+	channels, openChannels atomic.Int32
 	// sessions counts the opened sessions, and keepAlives the requests to keep one alive.
 	sessions, keepAlives atomic.Int32
 	// ignoresTenants is set for a server of the first release.
@@ -50,7 +54,11 @@ func (f *fakeServer) startAt(t *testing.T, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.address, f.grpc = listener.Addr().String(), grpc.NewServer()
+	f.serve(t, listener)
+}
+
+func (f *fakeServer) serve(t *testing.T, listener net.Listener, options ...grpc.ServerOption) {
+	f.address, f.grpc = listener.Addr().String(), grpc.NewServer(options...)
 	quoratepb.RegisterZnodeServiceServer(f.grpc, f)
 	quoratepb.RegisterWatchServiceServer(f.grpc, f)
 	quoratepb.RegisterSessionServiceServer(f.grpc, f)
@@ -90,20 +98,24 @@ func (f *fakeServer) Open(_ context.Context, r *quoratepb.OpenRequest) (*quorate
 func (f *fakeServer) KeepAlive(stream quoratepb.SessionService_KeepAliveServer) error {
 	for {
 		if _, err := stream.Recv(); err != nil {
-			return err
+			return nil
 		}
-		f.keepAlives.Add(1)
-		reply := &quoratepb.KeepAliveResponse{Header: header(1), State: quoratepb.SessionState_SESSION_STATE_ALIVE}
-		if f.keepAlive != nil {
-			var err error
-			if reply, err = f.keepAlive(); err != nil {
-				return err
-			}
+		reply, err := f.answerKeepAlive()
+		if err != nil {
+			return err
 		}
 		if err := stream.Send(reply); err != nil {
 			return err
 		}
 	}
+}
+
+func (f *fakeServer) answerKeepAlive() (*quoratepb.KeepAliveResponse, error) {
+	f.keepAlives.Add(1)
+	if f.keepAlive != nil {
+		return f.keepAlive()
+	}
+	return &quoratepb.KeepAliveResponse{Header: header(1), State: quoratepb.SessionState_SESSION_STATE_ALIVE}, nil
 }
 
 func (f *fakeServer) Close(context.Context, *quoratepb.CloseRequest) (*quoratepb.CloseResponse, error) {

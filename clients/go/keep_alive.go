@@ -59,7 +59,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 	}
 	defer stream.close()
 	stream.stalled.Reset(s.keepAliveInterval())
-	rpc, failure := quoratepb.NewSessionServiceClient(stream.connection.channel).KeepAlive(stream.ctx)
+	rpc, failure := quoratepb.NewSessionServiceClient(stream.connection.grpc).KeepAlive(stream.ctx)
 	if failure != nil {
 		return 0, stream.failure(failure)
 	}

@@ -7,9 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
-
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
@@ -21,29 +18,6 @@ const lookingMax = time.Second
 // begins slightly before the call is sent. So if the limit equals the stall timeout, the server has been silent for
 // slightly less than the stall timeout when the call ends.
 const deadlineSlack = 100 * time.Millisecond
-
-// connection is a connection to one server.
-type connection struct {
-	channel *grpc.ClientConn
-	server  address
-	// inUse ends when the client leaves the server. Streams then continue on another connection.
-	inUse context.Context
-	leave context.CancelFunc
-
-	// The mutex of the link guards the following fields.
-
-	// unbind removes the callback that closes the connection at the end of the link.
-	unbind func() bool
-	// users is the number of calls and streams on the connection.
-	users int
-	// lookingSince is the time at which the server first reported that it has no leader; zero while it has one.
-	lookingSince time.Time
-	// silentSince is the time of the first call since the last reply; zero without such a call.
-	silentSince time.Time
-}
-
-// isBroken tells whether new calls would fail.
-func (c *connection) isBroken() bool { return c.channel.GetState() != connectivity.Ready }
 
 // link connects calls and streams to the ensemble: to one server at a time. It dials on demand, and replaces a broken
 // connection.
@@ -132,10 +106,11 @@ func (l *link) dial(round *dialRound, wait time.Duration) {
 	l.current, l.dialing, l.lastFailure, round.err = connection, nil, err, err
 	close(round.done)
 	if connection != nil {
+		connection.channels.record = func(header *quoratepb.ReplyHeader) { l.record(connection, header) }
 		// Ends the calls in progress, also on a connection that the client has left.
 		connection.unbind = context.AfterFunc(l.closed, func() {
 			l.leave(connection)
-			connection.channel.Close()
+			connection.close()
 		})
 	}
 }
@@ -194,7 +169,7 @@ func (l *link) leaveLocked(c *connection) {
 func (l *link) closeIfUnused(c *connection) {
 	if l.current != c && c.users == 0 {
 		c.unbind()
-		c.channel.Close()
+		c.close()
 	}
 }
 
@@ -207,11 +182,11 @@ func (l *link) close() {
 }
 
 // recordCall notes that the server owes a reply.
-func (l *link) recordCall(c *connection) {
+func (l *link) recordCall(c *connection, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.silentSince.IsZero() {
-		c.silentSince = time.Now()
+		c.silentSince = now
 	}
 }
 
@@ -237,6 +212,8 @@ func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Du
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
+	case failure.isCut:
+		// The next Channel shows whether the server can serve.
 	case failure.Reason == ErrConnectionLost:
 		l.leaveLocked(c)
 	case failure.cause != nil:

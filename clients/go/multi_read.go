@@ -41,7 +41,7 @@ func (z *znodes) MultiRead(ctx context.Context, reads ...Read) ([]Result, error)
 	for _, read := range reads {
 		request.Operations = append(request.Operations, read.message)
 	}
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.MultiRead, request)
+	reply, err := read[*quoratepb.MultiReadResponse](ctx, z, request)
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,14 @@ func (s *observedState) minZxid(consistency quoratepb.Consistency, own *quoratep
 	return &quoratepb.ZxidBound{ClusterId: s.clusterID, Zxid: s.zxid}
 }
 
+// isReplaced tells whether servers report other data than that of an earlier bound. The client has then given up the
+// bound, or will do so within oldTimelineMax.
+func (s *observedState) isReplaced(bound *quoratepb.ZxidBound) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.replacedSince.IsZero() || s.clusterID != bound.ClusterId || s.zxid < bound.Zxid
+}
+
 // minZxidAt returns the min_zxid of a watch that starts at this position.
 func (s *observedState) minZxidAt(position uint64) *quoratepb.ZxidBound {
 	s.mu.Lock()

@@ -9,7 +9,7 @@ import (
 // Get returns a znode.
 func (z *znodes) Get(ctx context.Context, path string, options ...ReadOption) (Znode, error) {
 	request := &quoratepb.GetRequest{Path: path, Options: readOptions(options)}
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.Get, request)
+	reply, err := read[*quoratepb.GetResponse](ctx, z, request)
 	if err != nil {
 		return Znode{}, err
 	}
@@ -19,25 +19,25 @@ func (z *znodes) Get(ctx context.Context, path string, options ...ReadOption) (Z
 // Exists returns the metadata of a znode, and whether it exists.
 func (z *znodes) Exists(ctx context.Context, path string, options ...ReadOption) (Stat, bool, error) {
 	request := &quoratepb.ExistsRequest{Path: path, Options: readOptions(options)}
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.Exists, request)
+	reply, err := read[*quoratepb.ExistsResponse](ctx, z, request)
 	return statOf(reply.GetStat()), reply.GetStat() != nil, err
 }
 
 // Count returns the number of descendants of a znode.
 func (z *znodes) Count(ctx context.Context, path string, options ...ReadOption) (int, error) {
 	request := &quoratepb.CountDescendantsRequest{Path: path, Options: readOptions(options)}
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.CountDescendants, request)
+	reply, err := read[*quoratepb.CountDescendantsResponse](ctx, z, request)
 	return int(reply.GetCount()), err
 }
 
 // Sync waits until the server has applied all txns that were committed before the call.
 func (z *znodes) Sync(ctx context.Context) error {
-	_, err := read(ctx, z, quoratepb.ZnodeServiceClient.Sync, &quoratepb.SyncRequest{})
+	_, err := read[*quoratepb.SyncResponse](ctx, z, &quoratepb.SyncRequest{})
 	return err
 }
 
 func (z *znodes) ephemerals(ctx context.Context, prefix string) ([]string, error) {
 	request := &quoratepb.GetEphemeralsRequest{Prefix: prefix}
-	reply, err := read(ctx, z, quoratepb.ZnodeServiceClient.GetEphemerals, request)
+	reply, err := read[*quoratepb.GetEphemeralsResponse](ctx, z, request)
 	return reply.GetPaths(), err
 }

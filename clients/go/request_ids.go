@@ -42,9 +42,7 @@ func newSessionRequestIDs() *requestIDs {
 
 // begin returns the id of the next write, when the window has space. The caller has to call finish with its sequence.
 func (r *requestIDs) begin(ctx context.Context) (*quoratepb.RequestId, error) {
-	select {
-	case r.slots <- struct{}{}:
-	case <-ctx.Done():
+	if !r.takeSlot(ctx) {
 		return nil, contextError(ctx, "the write was not sent, because the oldest of the last 256 writes is unfinished")
 	}
 	r.mu.Lock()
@@ -55,6 +53,21 @@ func (r *requestIDs) begin(ctx context.Context) (*quoratepb.RequestId, error) {
 		Sequence:            r.finishedThrough + uint64(len(r.isFinished)),
 		AcknowledgedThrough: r.finishedThrough,
 	}, nil
+}
+
+// takeSlot returns false if the context ends first. It asks the context only if it has to wait: see [callContext].
+func (r *requestIDs) takeSlot(ctx context.Context) bool {
+	select {
+	case r.slots <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case r.slots <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // finish records that no further attempt at a write will be made.

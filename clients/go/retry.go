@@ -2,10 +2,9 @@ package quorate
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
@@ -14,23 +13,51 @@ import (
 // late, and the outcome of a write that was certainly not applied would become unknown.
 const lastAttemptMin = 200 * time.Millisecond
 
-// errStalled is the cause of an attempt that ends because the server does not reply.
-var errStalled = errors.New("the server stopped replying")
+// call is a request with the rules for its attempts. Each call can be repeated: it is a read, a write with a request
+// id, or a harmless operation on a session.
+type call struct {
+	request proto.Message
+	kind    channelKind
+	// canRepeat tells whether a write may be sent again; nil for other calls.
+	canRepeat func() bool
+	// readOptions are those in the request of a read; nil for other calls. ownMinZxid is the bound of its caller.
+	readOptions *quoratepb.RequestOptions
+	ownMinZxid  *quoratepb.ZxidBound
+}
 
-// rpc makes one attempt at a call, and returns the header of the reply. Each call can be repeated: it is a read, a
-// write with a request id, or a harmless operation on a session.
-type rpc func(context.Context, *grpc.ClientConn) (*quoratepb.ReplyHeader, error)
+func (c *call) isWrite() bool { return c.kind == writes }
 
-// call makes attempts until one succeeds, fails for a permanent reason, or the context ends. For a write, canRepeat
-// tells whether it may be sent again; for other calls it is nil.
-func (c *core) call(ctx context.Context, canRepeat func() bool, send rpc) error {
-	ctx, cancel := c.withDeadline(ctx)
-	defer cancel()
-	isWrite, isInDoubt := canRepeat != nil, false
+// requireObservedState sets the min_zxid of a read for its next attempt.
+func (c *call) requireObservedState(observed *observedState) {
+	if c.readOptions != nil {
+		c.readOptions.MinZxid = observed.minZxid(c.readOptions.Consistency, c.ownMinZxid)
+	}
+}
+
+// addedMinZxid returns the min_zxid of the last attempt if the client has added it; otherwise nil.
+func (c *call) addedMinZxid() *quoratepb.ZxidBound {
+	if sent := c.readOptions.GetMinZxid(); sent != c.ownMinZxid {
+		return sent
+	}
+	return nil
+}
+
+// invoke makes a call whose result has the type R.
+func invoke[R response](ctx context.Context, c *core, call *call) (R, error) {
+	limited := c.newCallContext(ctx)
+	defer limited.release()
+	reply, err := c.retry(limited, call)
+	result, _ := reply.(R)
+	return result, err
+}
+
+// retry makes attempts until one succeeds, fails for a permanent reason, or the context ends.
+func (c *core) retry(ctx *callContext, call *call) (response, error) {
+	isInDoubt := false
 	for failures := 1; ; failures++ {
-		err := c.attempt(ctx, canRepeat, send)
+		reply, err := c.attempt(ctx, call)
 		if err == nil {
-			return nil
+			return reply, nil
 		}
 		if isInDoubt {
 			err.recordEarlierDoubt()
@@ -44,30 +71,34 @@ func (c *core) call(ctx context.Context, canRepeat func() bool, send rpc) error 
 		}
 		// If the caller cancelled the wait for another token, the sleep below ends with the context's error.
 		hasEnded := err.Reason == ErrAuthFailed && ctx.Err() != nil
-		if !hasEnded && !c.canRetry(err) {
-			return err
+		if !hasEnded && !c.canRetry(err, call.addedMinZxid()) {
+			return nil, err
 		}
-		if deadline, _ := ctx.Deadline(); time.Until(deadline)-minRemaining(isWrite) <= wait {
-			return err
+		if time.Until(ctx.deadline)-minRemaining(call.isWrite()) <= wait {
+			return nil, err
 		}
 		c.log.Debug("retrying call", "error", err, "wait", wait)
 		if sleep(ctx, wait) != nil {
 			ended := contextError(ctx, err.Error())
 			ended.MaybeApplied = isInDoubt
-			return ended
+			return nil, ended
 		}
-		if isWrite && !canRepeat() {
-			return err
+		if call.isWrite() && !call.canRepeat() {
+			return nil, err
 		}
 	}
 }
 
-func (c *core) canRetry(err *Error) bool {
+// canRetry tells whether another attempt follows an error. addedMinZxid is the bound that the client has added to a
+// read, if any.
+func (c *core) canRetry(err *Error, addedMinZxid *quoratepb.ZxidBound) bool {
 	switch err.Reason {
 	case ErrThrottled, ErrUnavailable, ErrConnectionLost:
 		return true
 	case ErrUnreachable:
 		return !c.failFast
+	case ErrZxidUnknown:
+		return addedMinZxid != nil && c.observed.isReplaced(addedMinZxid)
 	}
 	return false
 }
@@ -77,75 +108,4 @@ func minRemaining(isWrite bool) time.Duration {
 		return lastAttemptMin
 	}
 	return 0
-}
-
-// attempt sends a call once, or twice if the server rejects the token and there is a newer one.
-func (c *core) attempt(ctx context.Context, canRepeat func() bool, send rpc) *Error {
-	link := c.pool.calls
-	connection, err := link.acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer link.release(connection)
-	token, err := c.authorizer.forNewCall(ctx)
-	if err != nil {
-		return err
-	}
-	if ctx.Err() != nil {
-		return contextError(ctx, "the call was not sent")
-	}
-	link.recordCall(connection)
-	err = c.send(ctx, connection, token, send)
-	newer, isReplaced := c.authorizer.replacement(ctx, token, err)
-	if isReplaced && (canRepeat == nil || canRepeat()) {
-		err = c.send(ctx, connection, newer, send)
-	}
-	if err == nil {
-		return nil
-	}
-	if canRepeat != nil {
-		err.recordDoubt()
-	}
-	link.recordFailure(connection, err, c.stallTimeout)
-	return err
-}
-
-// send makes one RPC. It ends the RPC when the server has not replied for the stall timeout.
-func (c *core) send(ctx context.Context, connection *connection, token string, send rpc) *Error {
-	attempt, invalid := c.authorizer.authorize(ctx, connection, token)
-	if invalid != nil {
-		return invalid
-	}
-	attempt, cancel := context.WithCancelCause(attempt)
-	defer cancel(nil)
-	// Not a deadline: the server would receive it, and reply that it has passed.
-	defer time.AfterFunc(c.stallTimeout, func() { cancel(errStalled) }).Stop()
-	header, err := send(attempt, connection.channel)
-	if err == nil {
-		c.pool.calls.record(connection, header)
-		return nil
-	}
-	return c.failure(ctx, attempt, err)
-}
-
-// failure returns the error of a failed RPC. ctx is the context of the caller. attempt is that of the RPC, which the
-// client can end earlier.
-func (c *core) failure(ctx, attempt context.Context, err error) *Error {
-	failure, isOfServer := errorOfStatus(err)
-	if failure.header != nil {
-		c.observed.record(failure.header)
-	}
-	switch {
-	case isOfServer:
-		return failure
-	case c.closed.Err() != nil:
-		return newError(ErrClosed, "the client was closed")
-	case ctx.Err() != nil:
-		failure = contextError(ctx, "no reply")
-		// For a write: it may have taken effect, also if the reason is a lost session.
-		failure.statedMaybeApplied = new(true)
-	case attempt.Err() != nil:
-		return newError(ErrConnectionLost, "%v", context.Cause(attempt))
-	}
-	return failure
 }

@@ -3,7 +3,6 @@ package quorate
 import (
 	"context"
 	"errors"
-	"math"
 	"net"
 	"regexp"
 	"runtime"
@@ -53,30 +52,6 @@ func TestPermanentErrorIsReturned(t *testing.T) {
 	}
 }
 
-// A new ensemble has replaced the data. A client that only reads learns that from errors.
-func TestErrorsShowThatTheObservedStateWasReplaced(t *testing.T) {
-	server := &fakeServer{get: func(_ context.Context, r *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		if r.Options.MinZxid.GetZxid() > 3 {
-			metadata := map[string]string{"cluster_id": "0x1", "timeline_id": "0x2", "zxid": "0x3"}
-			return nil, serverError(codes.OutOfRange, ErrZxidUnknown, metadata)
-		}
-		return &quoratepb.GetResponse{Header: header(3)}, nil
-	}}
-	server.start(t)
-	client := connect(t, Config{Addresses: []string{server.address}})
-	client.observed.record(&quoratepb.ReplyHeader{ClusterId: 1, TimelineId: 1, Zxid: 7})
-	get := func() error {
-		_, err := client.Get(t.Context(), "/a")
-		return err
-	}
-	first := get()
-	client.observed.replacedSince = client.observed.replacedSince.Add(-oldTimelineMax)
-	second, third := get(), get()
-	if !errors.Is(first, ErrZxidUnknown) || !errors.Is(second, ErrZxidUnknown) || third != nil {
-		t.Errorf("%v, %v, %v", first, second, third)
-	}
-}
-
 func TestLastErrorIsReturnedBeforeTheDeadline(t *testing.T) {
 	server := &fakeServer{create: func(context.Context, *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
 		return nil, serverError(codes.Unavailable, ErrUnavailable, map[string]string{"maybe_applied": "true"})
@@ -94,12 +69,12 @@ func TestLastErrorIsReturnedBeforeTheDeadline(t *testing.T) {
 }
 
 func TestWriteInDoubtHasNoRetryDelay(t *testing.T) {
-	for maybeApplied, expected := range map[string]time.Duration{"true": 0, "false": math.MaxInt64} {
+	for maybeApplied, expected := range map[string]time.Duration{"true": 0, "false": time.Hour} {
 		server := &fakeServer{}
 		server.create = func(context.Context, *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
 			metadata := map[string]string{"maybe_applied": maybeApplied}
 			failed := status.Convert(serverError(codes.Unavailable, ErrUnavailable, metadata))
-			withDelay, err := failed.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(math.MaxInt64)})
+			withDelay, err := failed.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Hour)})
 			if err != nil {
 				t.Error(err)
 			}
@@ -344,7 +319,7 @@ func TestClosedClientLeavesNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	goroutines := regexp.MustCompile(`go\.\(\*(Session|keepAliveStream|CachedZnodes)\)\.\w+|transport\.NewHTTP2Client`)
+	goroutines := regexp.MustCompile(`go\.\(\*(Session|keepAliveStream|CachedZnodes)\)\.\w+|NewHTTP2Client|wire\.`)
 	running := func() []string {
 		stacks := make([]byte, 4<<20)
 		return goroutines.FindAllString(string(stacks[:runtime.Stack(stacks, true)]), -1)

@@ -7,8 +7,6 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
@@ -141,12 +139,7 @@ func always() bool { return true }
 // openSession opens a session without keeping it alive.
 func (c *Client) openSession(ctx context.Context, timeout time.Duration) (*Session, error) {
 	request := &quoratepb.OpenRequest{TimeoutMs: uint32(min(timeout.Milliseconds(), math.MaxUint32))}
-	var reply *quoratepb.OpenResponse
-	err := c.call(ctx, always, func(ctx context.Context, channel *grpc.ClientConn) (*quoratepb.ReplyHeader, error) {
-		var err error
-		reply, err = quoratepb.NewSessionServiceClient(channel).Open(ctx, request)
-		return reply.GetHeader(), err
-	})
+	reply, err := invoke[*quoratepb.OpenResponse](ctx, c.core, &call{request: request, kind: writes, canRepeat: always})
 	if err != nil {
 		return nil, err
 	}
@@ -160,16 +153,8 @@ func (c *Client) sessionOf(credential *quoratepb.SessionCredential, timeout time
 
 // keepAliveOnce restarts the timeout of the session.
 func (s *Session) keepAliveOnce(ctx context.Context) (*quoratepb.KeepAliveResponse, error) {
-	var reply *quoratepb.KeepAliveResponse
-	err := s.call(ctx, nil, func(ctx context.Context, channel *grpc.ClientConn) (*quoratepb.ReplyHeader, error) {
-		stream, err := quoratepb.NewSessionServiceClient(channel).KeepAlive(ctx)
-		if err != nil {
-			return nil, err
-		}
-		_ = stream.Send(&quoratepb.KeepAliveRequest{Session: s.session})
-		reply, err = stream.Recv()
-		return reply.GetHeader(), err
-	})
+	request := &quoratepb.KeepAliveRequest{Session: s.session}
+	reply, err := invoke[*quoratepb.KeepAliveResponse](ctx, s.core, &call{request: request, kind: reads})
 	if err != nil {
 		return nil, err
 	}
@@ -182,8 +167,6 @@ func (s *Session) keepAliveOnce(ctx context.Context) (*quoratepb.KeepAliveRespon
 // closeSession closes the session on the server. It fails with [ErrSessionExpired] if the session has ended.
 func (s *Session) closeSession(ctx context.Context) error {
 	request := &quoratepb.CloseRequest{Session: s.session}
-	return s.call(ctx, always, func(ctx context.Context, channel *grpc.ClientConn) (*quoratepb.ReplyHeader, error) {
-		reply, err := quoratepb.NewSessionServiceClient(channel).Close(ctx, request)
-		return reply.GetHeader(), err
-	})
+	_, err := invoke[*quoratepb.CloseResponse](ctx, s.core, &call{request: request, kind: writes, canRepeat: always})
+	return err
 }

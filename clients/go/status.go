@@ -96,6 +96,16 @@ func errorOfMessage(message *quoratepb.Error) *Error {
 	}
 }
 
+// errorOfReply returns the error for a failed call on a Channel.
+func errorOfReply(message *quoratepb.Error, zxid uint64) *Error {
+	e := errorOfMessage(message)
+	e.Zxid = zxid
+	if e.Reason == ErrDeadlineExceeded {
+		e.cause = context.DeadlineExceeded
+	}
+	return e
+}
+
 func reasonOfNumber(number quoratepb.ErrorReason) Reason {
 	name, isKnown := quoratepb.ErrorReason_name[int32(number)]
 	if !isKnown || number == quoratepb.ErrorReason_ERROR_REASON_UNSPECIFIED {

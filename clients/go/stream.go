@@ -48,16 +48,13 @@ func (s *stream) connect() *Error {
 	if err != nil {
 		return err
 	}
-	token, err := s.core.authorizer.forNewCall(s.caller)
-	if err == nil {
-		s.ctx, err = s.core.authorizer.authorize(s.caller, connection, token)
-	}
+	token, err := s.core.authorizer.forServer(s.caller, connection.server)
 	if err != nil {
 		s.link.release(connection)
 		return err
 	}
 	s.connection, s.token = connection, token
-	s.ctx, s.cancel = context.WithCancelCause(s.ctx)
+	s.ctx, s.cancel = context.WithCancelCause(s.core.authorizer.authorize(s.caller, token))
 	s.unbind = context.AfterFunc(connection.inUse, func() { s.cancel(errLeft) })
 	s.stalled = time.AfterFunc(s.core.stallTimeout, func() { s.cancel(errStalled) })
 	return nil

@@ -167,19 +167,31 @@ func (a *authorizer) await(ctx context.Context, r *renewal) *Error {
 	}
 }
 
-// authorize returns the context for a call on a connection, with the token and the tenant.
-func (a *authorizer) authorize(ctx context.Context, connection *connection, token string) (context.Context, *Error) {
+// forServer returns the token for a new call or stream. It fails if others on the network could read the token.
+func (a *authorizer) forServer(ctx context.Context, server address) (string, *Error) {
+	token, err := a.forNewCall(ctx)
+	if token != "" && server.isExposed() {
+		return "", newError(ErrAuthFailed,
+			"the token is not sent to %v without TLS: write https:// before the address", server)
+	}
+	return token, err
+}
+
+// metadata returns the names and values that carry the token and the tenant.
+func (a *authorizer) metadata(token string) []string {
+	var pairs []string
 	if token != "" {
-		if connection.server.isExposed() {
-			return nil, newError(ErrAuthFailed,
-				"the token is not sent to %v without TLS: write https:// before the address", connection.server)
-		}
-		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
+		pairs = append(pairs, "authorization", "Bearer "+token)
 	}
 	if a.tenant != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, "quorate-tenant", a.tenant)
+		pairs = append(pairs, "quorate-tenant", a.tenant)
 	}
-	return ctx, nil
+	return pairs
+}
+
+// authorize returns the context for an RPC of the gRPC library, with the token and the tenant.
+func (a *authorizer) authorize(ctx context.Context, token string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, a.metadata(token)...)
 }
 
 // parseToken removes white space around a token, and the byte order mark that editors on Windows put before it. Its

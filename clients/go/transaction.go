@@ -76,7 +76,7 @@ func (z *znodes) transaction(ctx context.Context, request *quoratepb.MultiReques
 	for _, operation := range operations {
 		request.Operations = append(request.Operations, operation.message)
 	}
-	reply, err := write(ctx, z, quoratepb.ZnodeServiceClient.Multi, request)
+	reply, err := write[*quoratepb.MultiResponse](ctx, z, request)
 	if err != nil {
 		return nil, err
 	}

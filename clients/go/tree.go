@@ -48,7 +48,7 @@ func (z *znodes) Tree(ctx context.Context, path string, options ...TreeOption) i
 			}
 			isTokenRejected = isTokenRejected || err.tokenRejection != nil
 			wait := retryBackoff.waitAfter(err, failures)
-			canRetry := !hasStarted && z.canRetry(err) && time.Until(deadline) > wait
+			canRetry := !hasStarted && z.canRetry(err, request.Options.GetMinZxid()) && time.Until(deadline) > wait
 			if canRetry && sleep(ctx, wait) == nil {
 				continue
 			}
@@ -72,7 +72,7 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 	defer stream.close()
 	options := z.options(request)
 	options.MinZxid = z.observed.minZxid(options.Consistency, nil)
-	tree, err := quoratepb.NewZnodeServiceClient(stream.connection.channel).StreamTree(stream.ctx, request)
+	tree, err := quoratepb.NewZnodeServiceClient(stream.connection.grpc).StreamTree(stream.ctx, request)
 	if err != nil {
 		return stream.failure(err)
 	}

@@ -141,7 +141,7 @@ func (w *watcher) mustLeave(err *Error) bool {
 }
 
 func (w *watcher) receiveAll(stream *stream) *Error {
-	watch, err := quoratepb.NewWatchServiceClient(stream.connection.channel).Watch(stream.ctx)
+	watch, err := quoratepb.NewWatchServiceClient(stream.connection.grpc).Watch(stream.ctx)
 	if err != nil {
 		return stream.failure(err)
 	}

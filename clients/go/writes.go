@@ -23,7 +23,7 @@ type DeleteOption interface {
 
 // Create creates a znode. With a sequential mode, the path in the result ends with the number.
 func (z *znodes) Create(ctx context.Context, path string, data []byte, options ...CreateOption) (Znode, error) {
-	reply, err := write(ctx, z, quoratepb.ZnodeServiceClient.Create, createRequest(path, data, options))
+	reply, err := write[*quoratepb.CreateResponse](ctx, z, createRequest(path, data, options))
 	if err != nil {
 		return Znode{}, err
 	}
@@ -32,13 +32,13 @@ func (z *znodes) Create(ctx context.Context, path string, data []byte, options .
 
 // Set replaces the data of a znode.
 func (z *znodes) Set(ctx context.Context, path string, data []byte, options ...SetOption) (Stat, error) {
-	reply, err := write(ctx, z, quoratepb.ZnodeServiceClient.SetData, setRequest(path, data, options))
+	reply, err := write[*quoratepb.SetDataResponse](ctx, z, setRequest(path, data, options))
 	return statOf(reply.GetStat()), err
 }
 
 // Delete deletes a znode without children; with [Recursive] also its descendants.
 func (z *znodes) Delete(ctx context.Context, path string, options ...DeleteOption) error {
-	_, err := write(ctx, z, quoratepb.ZnodeServiceClient.Delete, deleteRequest(path, options))
+	_, err := write[*quoratepb.DeleteResponse](ctx, z, deleteRequest(path, options))
 	return err
 }
 

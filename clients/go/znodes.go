@@ -3,7 +3,6 @@ package quorate
 import (
 	"context"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -17,36 +16,23 @@ type znodes struct {
 	session *quoratepb.SessionCredential
 }
 
-type response interface {
-	GetHeader() *quoratepb.ReplyHeader
-}
-
-// method is a method of the generated client, as a method expression: quoratepb.ZnodeServiceClient.Get.
-type method[Q proto.Message, R response] func(
-	quoratepb.ZnodeServiceClient, context.Context, Q, ...grpc.CallOption) (R, error)
-
 // read makes a call that changes nothing.
-func read[Q proto.Message, R response](ctx context.Context, z *znodes, method method[Q, R], request Q) (R, error) {
-	var reply R
-	options := z.options(request)
-	ownMinZxid := options.MinZxid
-	err := z.call(ctx, nil, func(ctx context.Context, channel *grpc.ClientConn) (*quoratepb.ReplyHeader, error) {
-		options.MinZxid = z.observed.minZxid(options.Consistency, ownMinZxid)
-		var err error
-		reply, err = method(quoratepb.NewZnodeServiceClient(channel), ctx, request)
-		return reply.GetHeader(), err
-	})
-	return reply, err
+func read[R response](ctx context.Context, z *znodes, request proto.Message) (R, error) {
+	options, kind := z.options(request), reads
+	canWait := options.Session != nil || options.MinZxid != nil || options.TimelineId != nil
+	if options.Consistency == quoratepb.Consistency_CONSISTENCY_LOCAL && !canWait {
+		kind = localReads
+	}
+	return invoke[R](ctx, z.core, &call{request: request, kind: kind, readOptions: options, ownMinZxid: options.MinZxid})
 }
 
 // write makes a call that changes znodes, with a request id.
-func write[Q proto.Message, R response](ctx context.Context, z *znodes, method method[Q, R], request Q) (R, error) {
-	var reply R
-	ctx, cancel := z.withDeadline(ctx)
-	defer cancel()
-	id, err := z.ids.begin(ctx)
+func write[R response](ctx context.Context, z *znodes, request proto.Message) (result R, err error) {
+	limited := z.newCallContext(ctx)
+	defer limited.release()
+	id, err := z.ids.begin(limited)
 	if err != nil {
-		return reply, err
+		return result, err
 	}
 	defer z.ids.finish(id.Sequence)
 	options := z.options(request)
@@ -55,12 +41,9 @@ func write[Q proto.Message, R response](ctx context.Context, z *znodes, method m
 	}
 	// The writes of a session take effect in order, so a write is not sent again once a later one was made.
 	canRepeat := func() bool { return z.session == nil || z.ids.last() == id.Sequence }
-	err = z.call(ctx, canRepeat, func(ctx context.Context, channel *grpc.ClientConn) (*quoratepb.ReplyHeader, error) {
-		var err error
-		reply, err = method(quoratepb.NewZnodeServiceClient(channel), ctx, request)
-		return reply.GetHeader(), err
-	})
-	return reply, err
+	reply, err := z.retry(limited, &call{request: request, kind: writes, canRepeat: canRepeat})
+	result, _ = reply.(R)
+	return result, err
 }
 
 // options adds the session to the options of a request, and returns them. All requests of the service have options.

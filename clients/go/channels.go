@@ -1,0 +1,222 @@
+package quorate
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/clients/go/internal/wire"
+	"github.com/quorate/quorate/clients/go/quoratepb"
+)
+
+const (
+	// probeInterval is the minimum time between two probes while calls are unary.
+	probeInterval = time.Minute
+
+	// expiryInterval is the minimum time between two searches for expired calls, each of which visits all calls.
+	expiryInterval = 5 * time.Millisecond
+)
+
+// channelKind chooses the Channel of a call. A Channel answers in order, so calls that can wait for different things
+// have different Channels.
+type channelKind int
+
+const (
+	reads channelKind = iota
+	localReads
+	writes
+	channelKinds
+)
+
+// errNoChannel is the result of a call that was not sent, and has to be a unary RPC.
+var errNoChannel = newError(ErrConnectionLost, "no Channel is available")
+
+// channels sends the calls of a connection on Channels. They share a socket of their own, which the first call opens.
+// If the socket closes between calls, as proxies close idle sockets, the next call opens another one.
+type channels struct {
+	log *slog.Logger
+	// dial opens a socket to the connection's server, and checks the server.
+	dial func(context.Context) (*wire.Conn, error)
+	// metadata returns the names and values that begin a stream with a token.
+	metadata func(token string) []string
+	// record processes the header of a message.
+	record func(*quoratepb.ReplyHeader)
+
+	// mu also guards each channel, with its stream and calls.
+	mu     sync.Mutex
+	byKind [channelKinds]channel
+	// conn is the socket for new streams; nil before the first one.
+	conn *wire.Conn
+	// cancelDial is set while a socket is being opened.
+	cancelDial context.CancelFunc
+	isClosed   bool
+	// isUnary is set from a failed probe to a successful one. The next probe is due at probeAt.
+	isUnary bool
+	probeAt time.Time
+	// waking counts the finished calls whose callers have not continued yet. Such callers often make their next calls
+	// at once, so new calls wait until the last of them has continued, and share one message.
+	waking int
+	// expiry is the one timer of all calls. It fires at expiresAt, which is zero while the timer is stopped.
+	expiry    *time.Timer
+	expiresAt time.Time
+}
+
+// send sends a call and waits until it is finished, or until the context ends.
+func (cs *channels) send(ctx context.Context, kind channelKind, call *channelCall) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	ch := &cs.byKind[kind]
+	ch.owner = cs
+	if cs.isUnary || cs.isClosed || ch.stream != nil && ch.stream.isProbeLate() {
+		cs.probeAgain(ch, call.token)
+		call.err = errNoChannel
+		return
+	}
+	call.channel, call.queued = ch, ch.queue.PushBack(call)
+	cs.expireAt(call.expiresAt)
+	if cs.waking == 0 {
+		ch.advance()
+	}
+	for !call.isFinished {
+		conn := ch.conn()
+		call.conn = conn
+		cs.mu.Unlock()
+		isSignalled := call.await(ctx, conn)
+		cs.mu.Lock()
+		if !isSignalled && !call.isFinished {
+			cs.finish(call)
+		}
+	}
+	if cs.waking--; cs.waking == 0 {
+		cs.advance()
+	}
+}
+
+// finish takes a call from its channel. Its caller advances all channels when it continues.
+func (cs *channels) finish(call *channelCall) {
+	if call.queued != nil {
+		call.channel.queue.Remove(call.queued)
+	} else {
+		delete(call.channel.stream.calls, call.id)
+	}
+	call.queued, call.isFinished = nil, true
+	cs.waking++
+}
+
+// fail finishes a call without a reply.
+func (cs *channels) fail(call *channelCall, err *Error) {
+	cs.finish(call)
+	call.err = err
+	call.interrupt()
+}
+
+func (cs *channels) advance() {
+	for kind := range cs.byKind {
+		cs.byKind[kind].advance()
+	}
+}
+
+// expireAt makes the timer fire at this time or earlier.
+func (cs *channels) expireAt(at time.Time) {
+	if !cs.expiresAt.IsZero() && !at.Before(cs.expiresAt) {
+		return
+	}
+	cs.expiresAt = at
+	if wait := max(time.Until(at), expiryInterval); cs.expiry == nil {
+		cs.expiry = time.AfterFunc(wait, cs.expire)
+	} else {
+		cs.expiry.Reset(wait)
+	}
+}
+
+// expire finishes the calls whose time is over.
+func (cs *channels) expire() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.expiresAt = time.Time{}
+	now := time.Now()
+	for kind := range cs.byKind {
+		for call := range cs.byKind[kind].calls {
+			if call.expiresAt.After(now) {
+				cs.expireAt(call.expiresAt)
+			} else {
+				cs.fail(call, nil)
+			}
+		}
+	}
+}
+
+// connect opens a socket in the background, unless that is in progress. It calls then with the mutex locked.
+func (cs *channels) connect(then func()) {
+	if cs.cancelDial != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	cs.cancelDial = cancel
+	go func() {
+		defer cancel()
+		conn, err := cs.dial(ctx)
+		cs.mu.Lock()
+		defer cs.mu.Unlock()
+		cs.cancelDial = nil
+		switch {
+		case cs.isClosed && err == nil:
+			conn.Close()
+		case cs.isClosed:
+		case err != nil:
+			// The server may accept no more connections. If it has failed, unary calls find that out.
+			cs.useUnaryCalls(err)
+		default:
+			cs.conn = conn
+			then()
+			cs.advance()
+		}
+	}()
+}
+
+// useUnaryCalls gives up Channels until a probe has its reply. Calls that were sent still get their replies.
+func (cs *channels) useUnaryCalls(cause error) {
+	cs.log.Debug("no Channel, using unary calls", "error", cause)
+	cs.isUnary, cs.probeAt = true, time.Now().Add(probeInterval)
+	for kind := range cs.byKind {
+		for call := range cs.byKind[kind].queuedCalls {
+			cs.fail(call, errNoChannel)
+		}
+	}
+}
+
+// probeAgain opens a stream for which no call waits, if the last probe was long enough ago.
+func (cs *channels) probeAgain(ch *channel, token string) {
+	if cs.isClosed || time.Now().Before(cs.probeAt) || ch.stream != nil && len(ch.stream.calls) > 0 {
+		return
+	}
+	cs.probeAt = time.Now().Add(probeInterval)
+	ch.closeStream()
+	if !ch.open(token) {
+		cs.connect(func() { ch.open(token) })
+	}
+}
+
+// close ends all calls, and closes the socket.
+func (cs *channels) close() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.isClosed = true
+	for kind := range cs.byKind {
+		ch := &cs.byKind[kind]
+		for call := range ch.calls {
+			cs.fail(call, newError(ErrConnectionLost, "the connection was closed"))
+		}
+		ch.closeStream()
+	}
+	if cs.conn != nil {
+		cs.conn.Close()
+	}
+	if cs.cancelDial != nil {
+		cs.cancelDial()
+	}
+	if cs.expiry != nil {
+		cs.expiry.Stop()
+	}
+}

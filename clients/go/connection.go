@@ -1,0 +1,40 @@
+package quorate
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+)
+
+// connection is a connection to one server. It has two sockets, which the client leaves together: one of the gRPC
+// library, for sessions, watches, trees and unary calls, and one for Channels.
+type connection struct {
+	server   address
+	grpc     *grpc.ClientConn
+	channels channels
+	// inUse ends when the client leaves the server. Streams then continue on another connection.
+	inUse context.Context
+	leave context.CancelFunc
+
+	// The mutex of the link guards the following fields.
+
+	// unbind removes the callback that closes the connection at the end of the link.
+	unbind func() bool
+	// users is the number of calls and streams on the connection.
+	users int
+	// lookingSince is the time at which the server first reported that it has no leader; zero while it has one.
+	lookingSince time.Time
+	// silentSince is the time of the first call since the last reply; zero without such a call.
+	silentSince time.Time
+}
+
+// isBroken tells whether new streams would fail.
+func (c *connection) isBroken() bool { return c.grpc.GetState() != connectivity.Ready }
+
+// close closes both sockets, and ends the calls and streams on them.
+func (c *connection) close() {
+	c.grpc.Close()
+	c.channels.close()
+}

@@ -1,0 +1,84 @@
+package quorate
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"time"
+)
+
+// nextIPDelay is the time after which the client also tries the next IP address of a name (RFC 8305).
+const nextIPDelay = 250 * time.Millisecond
+
+// route opens a socket to a server, each time by the same way: to one IP address, or through one of a proxy.
+type route func(context.Context) (net.Conn, error)
+
+// network has the functions of the system that the client connects with. Tests replace them.
+type network struct {
+	lookUp func(ctx context.Context, host string) ([]string, error)
+	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+func systemNetwork() network {
+	return network{lookUp: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext}
+}
+
+// routes returns a route to each IP address of a host.
+func (n network) routes(ctx context.Context, hostPort string) ([]route, error) {
+	host, port, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	ips, err := n.lookUp(ctx, host)
+	routes := make([]route, len(ips))
+	for i, ip := range ips {
+		routes[i] = func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, "tcp", net.JoinHostPort(ip, port)) }
+	}
+	return routes, err
+}
+
+// race returns the first connection that one of the routes gives. Each attempt starts nextIPDelay after the one before,
+// or when an attempt fails.
+func race(ctx context.Context, routes []route,
+	connect func(context.Context, route) (*connection, error)) (*connection, error) {
+	type result struct {
+		connection *connection
+		err        error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results, hasEnded := make(chan result), make(chan struct{})
+	defer close(hasEnded)
+	attempt := func(route route) {
+		connection, err := connect(ctx, route)
+		select {
+		case results <- result{connection, err}:
+		case <-hasEnded:
+			if err == nil {
+				connection.close()
+			}
+		}
+	}
+	var failures []string
+	for started := 0; len(failures) < len(routes); {
+		var next <-chan time.Time
+		if started < len(routes) {
+			go attempt(routes[started])
+			started++
+			next = time.After(nextIPDelay)
+		}
+		select {
+		case <-next:
+		case result := <-results:
+			if result.err == nil {
+				return result.connection, nil
+			}
+			failures = append(failures, result.err.Error())
+		}
+	}
+	return nil, errors.New(strings.Join(slices.Compact(failures), ", "))
+}
