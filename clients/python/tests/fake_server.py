@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
-from quorate_client import messages, status_details
+from quorate_client import messages
+from quorate_client.transport import status_details
 
 HEADER = {"cluster_id": 7, "server_id": 1, "role": "ROLE_LEADING", "epoch": 1, "zxid": 100}
 
@@ -20,7 +21,9 @@ def reply(method, **fields):
 
 
 def abort(context, code, reason, **metadata):
-    """Ends the call with a status that has `google.rpc.ErrorInfo`."""
+    """Ends an RPC with a status that has `google.rpc.ErrorInfo`, or fails an operation of a Channel."""
+    if isinstance(context, OperationContext):
+        raise OperationError(reason, metadata)
     info = status_details._ErrorInfo(reason=reason, domain="quorate")
     for key, value in metadata.items():
         info.metadata.add(key=key, value=value)
@@ -33,8 +36,8 @@ def abort(context, code, reason, **metadata):
 def hang(request, context):
     """Sends nothing until the client gives up."""
     done = threading.Event()
-    context.add_callback(done.set)
-    done.wait()
+    if context.add_callback(done.set):
+        done.wait()
 
 
 def open_session(request, context):
@@ -53,15 +56,48 @@ SESSION_HANDLERS = {
 }
 
 
-class FakeServer(grpc.GenericRpcHandler):
-    """`handlers` maps methods to functions of the request (or the iterator of requests) and the context."""
+PROBE_REPLY = reply(messages.CHANNEL, items=[{"reply": {"error": {"reason": "ERROR_REASON_BAD_ARGUMENTS"}}}])
 
-    def __init__(self, handlers, *, threads=8):
+
+class OperationContext:
+    """What the handler of a unary method gets as its context if the call is an operation of a Channel."""
+
+    def __init__(self, channel):
+        self.channel = channel
+        self.add_callback = channel.add_callback
+        self.invocation_metadata = channel.invocation_metadata
+
+
+class OperationError(Exception):
+    def __init__(self, reason, metadata):
+        state = {key: int(metadata.pop(key), 16) for key in ("cluster_id", "timeline_id", "zxid") if key in metadata}
+        self.header = {**HEADER, **state} if "cluster_id" in state else HEADER
+        error = {"reason": f"ERROR_REASON_{reason}", "message": f"the server replies {reason}", **metadata}
+        self.reply = {"zxid": state.get("zxid", 0), "error": error}
+
+
+class FakeServer(grpc.GenericRpcHandler):
+    """`handlers` maps methods to functions of the request (or the iterator of requests) and the context.
+
+    Unless there is a handler for `CHANNEL`, those of unary methods also answer the operations of Channels. With `None`
+    as that handler, the server has no Channels, like a proxy that does not pass them on.
+    """
+
+    def __init__(self, handlers, *, threads=8, host="127.0.0.1", credentials=None):
         self.requests = []
-        self._handlers = {method.path: (method, handler) for method, handler in handlers.items()}
+        """Of unary calls and operations."""
+        self.unary_count = 0
+        self.channels = []
+        """For each Channel, its messages after the probe."""
+        handlers = {messages.CHANNEL: self.serve_channel, **handlers}
+        self._handlers = {method.path: (method, handler) for method, handler in handlers.items() if handler}
         self._server = grpc.server(ThreadPoolExecutor(max_workers=threads))
         self._server.add_generic_rpc_handlers((self,))
-        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        if credentials is None:
+            self.port = self._server.add_insecure_port(f"{host}:0")
+        else:
+            self.port = self._server.add_secure_port(f"{host}:0", credentials)
+        self.address = f"{host}:{self.port}"
         self._server.start()
 
     def service(self, call):
@@ -72,14 +108,38 @@ class FakeServer(grpc.GenericRpcHandler):
         method, handler = self._handlers[call.method]
         is_raw = method.request is bytes
         codec = (bytes, bytes) if is_raw else (method.request.FromString, reply_class(method).SerializeToString)
-        if method in (messages.WATCH, messages.KEEP_ALIVE, messages.STREAM_TREE, messages.REFLECTION):
+        if method in (messages.WATCH, messages.KEEP_ALIVE, messages.STREAM_TREE, messages.REFLECTION, messages.CHANNEL):
             return grpc.stream_stream_rpc_method_handler(handler, *codec)
 
         def record(request, context):
             self.requests.append(request)
+            self.unary_count += 1
             return handler(request, context)
 
         return grpc.unary_unary_rpc_method_handler(record, *codec)
+
+    def serve_channel(self, requests, context):
+        (probe,) = next(requests).operations
+        assert probe.WhichOneof("operation") is None
+        self.channels.append(received := [])
+        yield PROBE_REPLY
+        for request in requests:
+            received.append(request)
+            for operation in request.operations:
+                yield self.answer(operation, context)
+
+    def answer(self, operation, context):
+        """Returns the message of a Channel with the reply to an operation."""
+        name = operation.WhichOneof("operation")
+        handler = next(handler for method, handler in self._handlers.values() if method.operation == name)
+        self.requests.append(getattr(operation, name))
+        try:
+            result = handler(getattr(operation, name), OperationContext(context))
+            header = result.header if result is not None and result.HasField("header") else None
+            fields = {name: result}
+        except OperationError as error:
+            header, fields = error.header, error.reply
+        return reply_class(messages.CHANNEL)(header=header, items=[{"reply": {"id": operation.id, **fields}}])
 
     def stop(self):
         self._server.stop(None)

@@ -1,8 +1,7 @@
-"""Calls to servers that fail, hang and come back."""
+"""Calls to servers that fail, hang and come back: on Channels, and as unary RPCs."""
 
 import asyncio
 import math
-import os
 import subprocess
 import sys
 import threading
@@ -16,6 +15,11 @@ from fake_server import HEADER, SESSION_HANDLERS, abort, hang, reply, reply_clas
 
 from quorate_client import Client, NoNode, QuorateError, Timeout, aio, messages, observed_state
 from quorate_client.credentials import Credentials
+
+
+@pytest.fixture(params=[{}, {messages.CHANNEL: None}], ids=["channel", "unary"])
+def start_fake(start_fake, request):
+    return lambda handlers: start_fake({**request.param, **handlers})
 
 
 def unavailable(request, context, **metadata):
@@ -66,25 +70,37 @@ def test_reads_require_the_newest_observed_state(start_fake):
     assert bounds == [0, 100, 0]
 
 
-def test_errors_show_that_a_new_ensemble_has_replaced_the_state(start_fake, monkeypatch):
+@pytest.mark.parametrize(("cluster_id", "bounds"), [(7, [0, 100, 100, 3]), (8, [0, 100, 3])])
+def test_read_succeeds_after_a_new_ensemble_has_replaced_the_state(start_fake, monkeypatch, cluster_id, bounds):
     clock = [100.0]
     monkeypatch.setattr(observed_state, "time", SimpleNamespace(monotonic=lambda: clock[0]))
 
     def get(request, context):
         if request.options.min_zxid.zxid == 100:
-            state = {"cluster_id": "0x7", "timeline_id": "0x2", "zxid": "0x3"}
+            clock[0] += 2 * observed_state.OLD_TIMELINE_MAX
+            state = {"cluster_id": hex(cluster_id), "timeline_id": "0x2", "zxid": "0x3"}
             abort(context, grpc.StatusCode.OUT_OF_RANGE, "ZXID_UNKNOWN", **state)
         return reply_class(messages.GET)(header={**HEADER, "timeline_id": 1})
 
     server = start_fake({messages.GET: get})
     with Client(server.address) as client:
         client.get("/a")
-        for _ in range(2):
-            with pytest.raises(QuorateError, match="ZXID_UNKNOWN"):
-                client.get("/a")
-            clock[0] += 2 * observed_state.OLD_TIMELINE_MAX
         client.get("/a")
-    assert [request.options.min_zxid.zxid for request in server.requests] == [0, 100, 100, 3]
+    assert [request.options.min_zxid.zxid for request in server.requests] == bounds
+
+
+def test_unknown_zxid_is_final_unless_the_data_was_replaced(start_fake):
+    def get(request, context):
+        if request.options.HasField("min_zxid"):
+            abort(context, grpc.StatusCode.OUT_OF_RANGE, "ZXID_UNKNOWN", cluster_id="0x7", zxid="0x3")
+        return reply(messages.GET)
+
+    server = start_fake({messages.GET: get})
+    with Client(server.address) as client:
+        client.get("/a")
+        with pytest.raises(QuorateError, match="ZXID_UNKNOWN"):
+            client.get("/a")
+    assert len(server.requests) == 2
 
 
 def test_error_has_the_details_of_the_status(start_fake):
@@ -136,16 +152,10 @@ def test_unreachable_servers_are_named(refused_addresses):
         assert f"{address}: " in raised.value.message
 
 
-def test_client_is_unusable_after_close_and_fork(start_fake, monkeypatch):
+def test_client_is_unusable_after_close(start_fake):
     server = start_fake({messages.GET: lambda request, context: reply(messages.GET)})
     client = Client(server.address)
     client.get("/a")
-    # A simulated fork: a real fork can crash in gRPC while other threads make calls.
-    with monkeypatch.context() as forked:
-        forked.setattr(os, "getpid", lambda: 0)
-        with pytest.raises(QuorateError, match="forked") as raised:
-            client.get("/a")
-        assert raised.value.reason == "CLOSED"
     client.close()
     with pytest.raises(QuorateError, match="create another one") as raised:
         client.get("/a")

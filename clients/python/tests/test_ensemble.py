@@ -99,7 +99,7 @@ def test_cancelled_release_continues_in_the_background(ensemble):
     async def cancel():
         async with aio.Client(ensemble.addresses) as client, client.session() as session:
             lock = await session.lock("/released")
-            delete, session.delete = session.delete, lambda path: asyncio.sleep(60)
+            delete, session.delete = session.delete, lambda *_, **__: asyncio.sleep(60)
             releasing = asyncio.ensure_future(lock.release())
             await asyncio.sleep(0)
             session.delete = delete

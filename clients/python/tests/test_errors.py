@@ -11,7 +11,7 @@ from quorate_client.address import Address
 from quorate_client.credentials import Credentials
 from quorate_client.errors import SERVER_REASONS
 from quorate_client.runtime.threads import Threads, run
-from quorate_client.tls import Tls
+from quorate_client.transport.tls import Tls
 
 
 def test_reasons_are_those_of_the_api():
@@ -61,7 +61,7 @@ def test_incomplete_client_certificate_is_rejected(tmp_path):
     empty = tmp_path / "client.key"
     empty.touch()
     with pytest.raises(OSError, match="is empty"):
-        Tls(cert=b"x", key=empty).credentials()
+        Tls(cert=b"x", key=empty).context()
 
 
 @pytest.mark.parametrize("token", ["", " ", "Bearer secret", "sécret", "secret" * 2000])

@@ -1,7 +1,6 @@
 """Sessions: how they open, stay alive and end."""
 
 import asyncio
-import os
 import threading
 import time
 from types import SimpleNamespace
@@ -210,13 +209,3 @@ def test_suspension_of_the_machine_is_noticed(start_fake, monkeypatch):
         began = clock()
         assert next(states) in ("LOST", "RECONNECTED")
         assert clock() - began < 2
-
-
-def test_forked_process_does_not_hold_the_session(start_fake, monkeypatch):
-    server = start_fake(SESSION_HANDLERS)
-    with Client(server.address) as client, client.session() as session:
-        assert session.state == "CONNECTED"
-        # A simulated fork: a real fork can crash in gRPC while other threads make calls.
-        with monkeypatch.context() as forked:
-            forked.setattr(os, "getpid", lambda: 0)
-            assert session.state == "LOST"

@@ -10,7 +10,7 @@ import pytest
 from fake_server import SESSION_HANDLERS, abort, hang, reply
 
 from quorate_client import Client, QuorateError, aio, messages
-from quorate_client.connection import STREAMS_MAX
+from quorate_client.transport.connection import STREAMS_MAX
 
 
 def items(*items):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from dataclasses import dataclass
+from functools import cached_property
 
 from quorate_client.errors import QuorateError
 
@@ -31,17 +32,30 @@ class Address:
         return cls(host_and_port, scheme == "https" if separator else default_tls)
 
     @property
+    def host(self) -> str:
+        """The name or IP address, without brackets."""
+        return self.text.rpartition(":")[0].removeprefix("[").removesuffix("]")
+
+    @property
+    def port(self) -> int:
+        return int(self.text.rpartition(":")[2])
+
+    @property
+    def authority(self) -> str:
+        """Host and port as in a URL."""
+        return f"[{self.host.partition('%')[0]}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+    @cached_property
     def is_private(self) -> bool:
         """Whether no other host can read the connection."""
         return self.has_tls or self._is_loopback
 
     @property
     def _is_loopback(self) -> bool:
-        host = self.text.rpartition(":")[0].removeprefix("[").removesuffix("]")
         try:
-            address = ipaddress.ip_address(host)
+            address = ipaddress.ip_address(self.host)
         except ValueError:
-            return host.lower() == "localhost"
+            return self.host.lower() == "localhost"
         mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
         return (mapped or address).is_loopback
 

@@ -7,22 +7,23 @@ import math
 import os
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar
 
-import grpc
-
-from quorate_client.connection import Connection, Connections
+from quorate_client.connections import Connections
 from quorate_client.credentials import Credentials
-from quorate_client.errors import QuorateError, Timeout, from_status
-from quorate_client.messages import Message, Method, RequestOptions
-from quorate_client.observed_state import ObservedState
+from quorate_client.errors import QuorateError, Timeout
+from quorate_client.future import Future
+from quorate_client.messages import CONSISTENCY_LOCAL, SYNC, Message, Method, RequestOptions
+from quorate_client.observed_state import Freshness, ObservedState
 from quorate_client.request_ids import RequestIds
 from quorate_client.retry import Attempts
-from quorate_client.runtime import Future, Runtime
+from quorate_client.runtime import Runtime
 from quorate_client.session_state import SessionState
 from quorate_client.signals import Turns
+from quorate_client.transport.call import Call, Kind
+from quorate_client.transport.connection import Connection
 
 if TYPE_CHECKING:
     from quorate_client.session import Session
@@ -44,6 +45,14 @@ STALL_TIMEOUT_MIN = 1.0
 """Minimum `stall_timeout` in seconds. A healthy server may be silent for almost as long, during a slow disk write or an
 election."""
 
+STALL_TOLERANCE = 0.1
+"""Seconds by which a wait may be shorter than the `stall_timeout` and still count as one. With one address, both are
+the time limit of calls, of which a little has passed when a call is sent."""
+
+CLOSE_TIMEOUT = 2.0
+"""Time limit for closing a session or a client, in seconds. A healthy ensemble replies much sooner, and without a reply
+the session expires."""
+
 log = logging.getLogger("quorate_client")
 
 
@@ -60,7 +69,7 @@ class Context:
     sessions: set[Session] = field(default_factory=set)
     """The sessions that have not ended."""
 
-    @property
+    @cached_property
     def stall_timeout(self) -> float:
         """Time without a reply after which a repeatable call is sent to another server."""
         # A client whose calls have no time limit also has to leave a stopped server.
@@ -100,24 +109,29 @@ class Context:
         """Closes all sessions, and ends everything else."""
         if not self.runtime.is_open:
             return
+        deadline = time.monotonic() + CLOSE_TIMEOUT
         try:
-            for closing in [session.start_closing() for session in list(self.sessions)]:
-                await self.runtime.wait_any(closing)
+            for closing in [session.start_closing(deadline) for session in list(self.sessions)]:
+                await self.runtime.wait_any(closing, timeout=deadline - time.monotonic())
+        except QuorateError:
+            pass  # `CLOSED`: another caller, such as a signal handler, has closed the client meanwhile
         finally:
             self.runtime.close()
             self.connections.close()
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Request:
     """A request with the rules for sending it."""
 
     method: Method
     message: Message
     deadline: float
-    is_write: bool
+    kind: Kind
     is_repeatable: bool
     """Sending it twice has the same effect as once."""
+    freshness: Freshness | None = None
+    """For reads."""
 
 
 class Calls:
@@ -133,6 +147,7 @@ class Calls:
         self.context = context
         self._options = options or RequestOptions()
         self._session = session
+        self._reads: dict[Consistency, tuple[Message, Kind]] = {}  # options and kind
         is_session = self._options.HasField("session")
         client_id = b"" if is_session else os.urandom(16)
         self._ids = RequestIds(context.runtime, client_id) if has_request_ids else None
@@ -154,19 +169,27 @@ class Calls:
     ) -> Message:
         """Makes a call that changes nothing. `fields` are those of the request."""
         self._ensure_open()
-        message = method.request(options=self.read_options(consistency), **fields)
-        return await self._repeat(Request(method, message, self._deadline(timeout), is_write=False, is_repeatable=True))
+        options, kind = self._reads.get(consistency) or self._prepare_reads(consistency)
+        kind = "read" if method is SYNC else kind
+        message, freshness = method.request(options=options, **fields), Freshness(self.context.observed)
+        return await self._repeat(Request(method, message, self._deadline(timeout), kind, True, freshness))
+
+    def _prepare_reads(self, consistency: Consistency) -> tuple[Message, Kind]:
+        options = self.read_options(consistency)
+        is_local = options.consistency == CONSISTENCY_LOCAL and len(options.ListFields()) == 1
+        self._reads[consistency] = options, "local read" if is_local else "read"
+        return self._reads[consistency]
 
     def read_options(self, consistency: Consistency = "session") -> Message:
-        """Returns the options of a read. Unless `local`, it must not return an older state than earlier replies."""
-        bound = None if consistency == "local" else self.context.observed.bound()
-        options = RequestOptions(consistency=f"CONSISTENCY_{consistency.upper()}", min_zxid=bound)
+        """Returns the options of a read, to which `Freshness` adds the state that it requires."""
+        options = RequestOptions(consistency=f"CONSISTENCY_{consistency.upper()}")
         options.MergeFrom(self._options)
         return options
 
     def watch_options(self) -> Message:
         """Returns the options of a watch. They name no session, so that the watch continues after the session ends."""
         options = self.read_options()
+        Freshness(self.context.observed).add_to(options)
         if self._session is not None:
             options.ClearField("session")
         return options
@@ -176,19 +199,25 @@ class Calls:
         self._ensure_open()
         deadline = self._deadline(timeout)
         message = method.request(options=self._options, **fields)
-        async with AsyncExitStack() as stack:
-            if self._turns is not None:
-                await stack.enter_async_context(self._turns.next(deadline))
-            if self._ids is not None:
-                request_id = await stack.enter_async_context(self._ids.next(deadline))
-                message.options.request_id.CopyFrom(request_id)
-            is_repeatable = message.options.HasField("request_id")
-            return await self._repeat(Request(method, message, deadline, is_write=True, is_repeatable=is_repeatable))
+        if self._turns is None:
+            return await self._write(method, message, deadline)
+        async with self._turns.next(deadline):
+            return await self._write(method, message, deadline)
+
+    async def _write(self, method: Method, message: Message, deadline: float) -> Message:
+        if self._ids is None:
+            return await self._repeat(Request(method, message, deadline, "write", self._options.HasField("request_id")))
+        sequence = await self._ids.begin(message.options.request_id, deadline)
+        try:
+            return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True))
+        finally:
+            self._ids.finish(sequence)
 
     async def manage_session(self, method: Method, *, timeout: float | None = None, **fields: Any) -> Message:
         """Opens or closes a session. Both can be repeated: if two sessions are opened, the unused one expires."""
+        self.context.runtime.ensure_open()
         message, deadline = method.request(**fields), self._deadline(timeout)
-        return await self._repeat(Request(method, message, deadline, is_write=True, is_repeatable=True))
+        return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True))
 
     def _deadline(self, timeout: float | None) -> float:
         return time.monotonic() + (self.context.timeout if timeout is None else timeout)
@@ -196,38 +225,67 @@ class Calls:
     async def _repeat(self, request: Request) -> Message:
         """Sends the request until it succeeds, fails permanently or reaches its deadline."""
         attempts = Attempts(
-            is_write=request.is_write, is_repeatable=request.is_repeatable, fail_fast=self.context.fail_fast
+            is_write=request.kind == "write",
+            is_repeatable=request.is_repeatable,
+            fail_fast=self.context.fail_fast,
+            freshness=request.freshness,
         )
-        return await self.context.repeat(attempts, request.deadline, lambda wait: self._send(request, wait))
+        return await self.context.repeat(attempts, request.deadline, lambda wait: self._send(request, attempts, wait))
 
-    async def _send(self, request: Request, wait: float) -> Message:
+    async def _send(self, request: Request, attempts: Attempts, wait: float) -> Message:
         """Sends the request once, or twice if the server rejects the token and there is a newer one."""
         credentials = self.context.credentials
-        connection, token = await self.context.connect(request.deadline, wait=wait)
+        connection, token = self.context.connections.usable(), credentials.latest()
+        if wait > 0 or connection is None or (token is None and credentials.has_token):
+            connection, token = await self.context.connect(request.deadline, wait=wait)
         try:
             return await self._send_with(token, request, connection)
         except QuorateError as error:
+            # A Channel ends when its token expires, perhaps after the server has applied the write.
+            attempts.record_doubt(error)
+            if error.maybe_applied and not request.is_repeatable:
+                raise
             if not await credentials.try_replace(token, error, request.deadline - time.monotonic()):
                 raise
         return await self._send_with(credentials.latest(), request, connection)
 
     async def _send_with(self, token: str | None, request: Request, connection: Connection) -> Message:
-        connections, stall_timeout = self.context.connections, self.context.stall_timeout
-        metadata = self.context.credentials.metadata(connection.address, token)
+        context = self.context
+        if request.freshness is not None:
+            request.freshness.add_to(request.message.options)
+        metadata = context.credentials.metadata(connection.address, token)
+        call = Call(request.method, request.method.encode(request.message), request.kind, metadata, request.deadline)
         remaining = request.deadline - time.monotonic()
         # A repeatable call leaves time for other servers.
-        limit = min(remaining, stall_timeout) if request.is_repeatable else remaining
+        limit = min(remaining, context.stall_timeout) if request.is_repeatable else remaining
         try:
-            reply = await connection.channel.call(request.method, request.message, max(limit, 0), metadata)
-        except grpc.RpcError as status:
-            error = from_status(status, self.context.observed)
-            if error.reason == "DEADLINE_EXCEEDED" and limit < remaining:
-                error = QuorateError("CONNECTION_LOST", "the server stopped replying")
-            elif error.reason == "DEADLINE_EXCEEDED" and error.stated_maybe_applied is None:
-                error = QuorateError("TIMEOUT", "no reply before the deadline")
-            # A healthy server may need longer than a short limit.
-            if not isinstance(error, Timeout) or limit >= stall_timeout:
-                connections.record_failure(connection, error)
-            raise error from None
-        connections.record_reply(connection, reply)
-        return reply
+            if limit > 0:
+                connection.send(call)
+                await context.runtime.wait_any(call, timeout=limit)
+        finally:
+            if not call.is_done:
+                connection.abandon(call)
+        if call.is_done and call.error is None:
+            context.connections.record_reply(connection, is_looking=call.is_looking)
+            return call.result()
+        error = _error_of(call, has_stalled=limit < remaining)
+        # A healthy server may need longer than a short limit.
+        if not call.is_cut and (not isinstance(error, Timeout) or limit + STALL_TOLERANCE >= context.stall_timeout):
+            context.connections.record_failure(connection, error)
+        raise error
+
+
+def _error_of(call: Call, *, has_stalled: bool) -> QuorateError:
+    """Returns why a call has no reply. `has_stalled`: its caller has waited for less than the time to its deadline."""
+    error = call.error
+    if isinstance(error, QuorateError) and not call.is_abandoned:
+        is_explained = error.stated_maybe_applied is not None and not call.is_cut
+        if error.reason != "DEADLINE_EXCEEDED" or is_explained:
+            return error
+    if has_stalled:
+        error = QuorateError("CONNECTION_LOST", "the server stopped replying")
+    else:
+        error = QuorateError("TIMEOUT", "no reply before the deadline")
+    if not call.is_sent:
+        error.stated_maybe_applied = False
+    return error

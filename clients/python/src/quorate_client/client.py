@@ -7,7 +7,7 @@ from typing import Any, ClassVar, TypeVar, overload
 
 from quorate_client.address import Address
 from quorate_client.calls import DEFAULT_TIMEOUT, Calls, Context
-from quorate_client.connection import Connections
+from quorate_client.connections import Connections
 from quorate_client.credentials import Credentials, TokenSource
 from quorate_client.errors import QuorateError
 from quorate_client.observed_state import ObservedState
@@ -17,7 +17,7 @@ from quorate_client.resource import Opening
 from quorate_client.runtime import Runtime
 from quorate_client.runtime.event_loop import EventLoop
 from quorate_client.session import Session, open_session
-from quorate_client.tls import Pem, Tls
+from quorate_client.transport.tls import Pem, Tls
 from quorate_client.znodes import Znodes
 
 T = TypeVar("T")
@@ -25,7 +25,7 @@ T = TypeVar("T")
 
 class Client(Znodes):
     """Access to an ensemble. A client of `quorate_client` is for any number of threads, and a client of
-    `quorate_client.aio` for one event loop.
+    `quorate_client.aio` for one event loop at a time.
 
     The client connects on first use, to one server at a time, and continues with another one if that server fails. It
     repeats reads, and also writes, which the servers recognize by an id. Concurrent calls take effect in any order.
@@ -36,7 +36,7 @@ class Client(Znodes):
       minute, and when a server rejects the token.
     - `tenant`: whose znodes to use, for callers that may choose one.
     - `ca`, `cert`, `key`: PEM files or their content as bytes: the CA of the servers, and this client's certificate.
-      Files are read again for each connection. Without `ca`, servers are verified by the CAs that gRPC trusts.
+      Files are read again for each connection. Without `ca`, servers are verified by the CAs of the system.
     - `server_name`: the name in the servers' certificates, if it differs from the host in the address.
     - `timeout`: time limit of calls in seconds.
     - `fail_fast`: calls fail as soon as no server can be reached, instead of after their timeout.
@@ -62,7 +62,7 @@ class Client(Znodes):
         parsed = [Address.parse(text, default_tls=has_certificates) for text in texts]
         if not parsed:
             raise QuorateError("BAD_ARGUMENTS", "the client needs the address of a server")
-        # With only one of them, gRPC would abort the process. Without TLS, neither is used.
+        # Without TLS, neither is used.
         if (cert is None) != (key is None) and any(address.has_tls for address in parsed):
             raise QuorateError("BAD_ARGUMENTS", "a client certificate needs both `cert` and `key`")
         runtime, observed = self._runtime_type(), ObservedState()
@@ -106,5 +106,5 @@ class Client(Znodes):
         return Opening(CachedZnodes(self.runtime, watch).start())
 
     async def close(self) -> None:
-        """Closes the sessions of this client, and ends its watches and caches."""
+        """Closes the sessions of this client, and ends its watches and caches. Takes at most 2 s."""
         await self._calls.context.close()

@@ -11,7 +11,10 @@ from typing import TypeAlias
 
 from quorate_client.address import Address
 from quorate_client.errors import QuorateError
-from quorate_client.runtime import Future, Metadata, Runtime
+from quorate_client.future import Future
+from quorate_client.messages import Metadata
+from quorate_client.runtime import Runtime
+from quorate_client.transport.reactor import start_thread
 
 TokenSource: TypeAlias = "str | Callable[[], str]"
 """A bearer token, or a function that returns the present one."""
@@ -35,9 +38,10 @@ class Credentials:
         if tenant is not None and not _is_visible_ascii(tenant):
             raise QuorateError("BAD_ARGUMENTS", f"{tenant!r} is not the name of a tenant")
         self.tenant = tenant
+        self.has_token = token is not None
         self._runtime = runtime
         self._source = token
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler can make a call while its thread holds the lock
         self._last: str | None = None
         self._read_at = 0.0  # start of the last call of the function that has returned
         self._reading: Future[None] | None = None
@@ -49,11 +53,12 @@ class Credentials:
         If the last token is too old, starts to replace it.
         """
         if not callable(self._source):
-            return None if self._source is None else _check_token(self._source)
-        with self._lock:
-            if self._last is not None and time.monotonic() - self._read_at >= REREAD_INTERVAL:
+            if self._last is None and self._source is not None:
+                self._last = _check_token(self._source)
+        elif self._last is not None and time.monotonic() - self._read_at >= REREAD_INTERVAL:
+            with self._lock:
                 self._start_reading(self._source)
-            return self._last
+        return self._last
 
     async def token(self, timeout: float) -> str | None:
         """Returns the token for a call; `None` for a client without tokens. Waits only for the first one."""
@@ -89,11 +94,16 @@ class Credentials:
 
     def _start_reading(self, source: Callable[[], str]) -> Future[None]:
         """Calls the function, unless a call is in progress. The caller holds the lock."""
-        if self._reading is None:
-            self._reading = self._runtime.call_in_thread(lambda: self._read(source))
-        return self._reading
+        reading = self._reading
+        if reading is None:
+            self._reading = reading = Future()
+            try:
+                start_thread("quorate-token", lambda: self._read(source, reading))
+            except OSError:  # in an `atexit` function
+                self._read(source, reading)
+        return reading
 
-    def _read(self, source: Callable[[], str]) -> None:
+    def _read(self, source: Callable[[], str], reading: Future[None]) -> None:
         """Replaces the token. If the function fails, keeps the last one, because it may still be valid."""
         started_at, token, problem = time.monotonic(), None, None
         try:
@@ -109,6 +119,7 @@ class Credentials:
             self._read_at, self._reading = started_at, None
         if problem is not None and not is_first:
             log.warning("no new token, keeping the last one error=%s", problem)
+        reading.set_result(None)
 
     def metadata(self, address: Address, token: str | None) -> Metadata:
         """Returns the metadata of a call. Refuses to send a token that others on the network could read."""

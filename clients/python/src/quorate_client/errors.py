@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Literal, TypeAlias, get_args
 
-import grpc
-
-from quorate_client import status_details
 from quorate_client.messages import Message, ReplyHeader, enum_name
 from quorate_client.observed_state import ObservedState
+from quorate_client.transport.status import Code, Status
 
 ServerReason: TypeAlias = Literal[
     "INVALID_PATH",
@@ -157,46 +156,47 @@ _CLASSES: dict[str, type[QuorateError]] = {
     "DEADLINE_EXCEEDED": Timeout,
 }
 
-_REASONS_BY_STATUS: dict[grpc.StatusCode, tuple[Reason, Reason]] = {
-    grpc.StatusCode.INVALID_ARGUMENT: ("BAD_ARGUMENTS", "BAD_ARGUMENTS"),
-    grpc.StatusCode.NOT_FOUND: ("PROTOCOL", "NO_NODE"),
-    grpc.StatusCode.ALREADY_EXISTS: ("PROTOCOL", "NODE_EXISTS"),
-    grpc.StatusCode.PERMISSION_DENIED: ("NO_AUTH", "NO_AUTH"),
-    grpc.StatusCode.UNAUTHENTICATED: ("AUTH_FAILED", "AUTH_FAILED"),
-    grpc.StatusCode.RESOURCE_EXHAUSTED: ("THROTTLED", "QUOTA_EXCEEDED"),
-    grpc.StatusCode.FAILED_PRECONDITION: ("PROTOCOL", "SERVERS_NOT_READY"),
-    grpc.StatusCode.ABORTED: ("CONNECTION_LOST", "BAD_VERSION"),
-    grpc.StatusCode.OUT_OF_RANGE: ("TOO_LARGE", "ZXID_UNKNOWN"),
-    grpc.StatusCode.UNIMPLEMENTED: ("UNIMPLEMENTED", "UNIMPLEMENTED"),
-    grpc.StatusCode.DEADLINE_EXCEEDED: ("DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED"),
-    grpc.StatusCode.UNAVAILABLE: ("CONNECTION_LOST", "UNAVAILABLE"),
-    grpc.StatusCode.DATA_LOSS: ("PROTOCOL", "DIGEST_MISMATCH"),
-    grpc.StatusCode.INTERNAL: ("CONNECTION_LOST", "INTERNAL"),
-    grpc.StatusCode.UNKNOWN: ("CONNECTION_LOST", "INTERNAL"),
-    grpc.StatusCode.CANCELLED: ("DEADLINE_EXCEEDED", "PROTOCOL"),
+_REASONS_BY_STATUS: dict[Code, tuple[Reason, Reason]] = {
+    Code.OK: ("CONNECTION_LOST", "CONNECTION_LOST"),  # the stream has ended without a reply
+    Code.INVALID_ARGUMENT: ("BAD_ARGUMENTS", "BAD_ARGUMENTS"),
+    Code.NOT_FOUND: ("PROTOCOL", "NO_NODE"),
+    Code.ALREADY_EXISTS: ("PROTOCOL", "NODE_EXISTS"),
+    Code.PERMISSION_DENIED: ("NO_AUTH", "NO_AUTH"),
+    Code.UNAUTHENTICATED: ("AUTH_FAILED", "AUTH_FAILED"),
+    Code.RESOURCE_EXHAUSTED: ("THROTTLED", "QUOTA_EXCEEDED"),
+    Code.FAILED_PRECONDITION: ("PROTOCOL", "SERVERS_NOT_READY"),
+    Code.ABORTED: ("CONNECTION_LOST", "BAD_VERSION"),
+    Code.OUT_OF_RANGE: ("TOO_LARGE", "ZXID_UNKNOWN"),
+    Code.UNIMPLEMENTED: ("UNIMPLEMENTED", "UNIMPLEMENTED"),
+    Code.DEADLINE_EXCEEDED: ("DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED"),
+    Code.UNAVAILABLE: ("CONNECTION_LOST", "UNAVAILABLE"),
+    Code.DATA_LOSS: ("PROTOCOL", "DIGEST_MISMATCH"),
+    Code.INTERNAL: ("CONNECTION_LOST", "INTERNAL"),
+    Code.UNKNOWN: ("CONNECTION_LOST", "INTERNAL"),
+    Code.CANCELLED: ("DEADLINE_EXCEEDED", "PROTOCOL"),
 }
-"""Two reasons for each status. The first is for a status that has no reason, because it is from the gRPC library or a
+"""Two reasons for each status. The first is for a status that has no reason, because it is from the transport or a
 proxy. The second is for a status whose reason this client does not know, because the server is newer."""
 
 
-def from_status(status: Any, observed: ObservedState) -> QuorateError:
-    """Converts a `grpc.RpcError`. If it contains the state of the server, records that in `observed`."""
-    trailers = status.trailing_metadata() or ()
-    details = status_details.parse(next((value for key, value in trailers if key == "grpc-status-details-bin"), b""))
-    foreign, unknown = _REASONS_BY_STATUS.get(status.code(), ("PROTOCOL", "PROTOCOL"))
-    metadata = details.metadata
+def from_status(status: Status, observed: ObservedState) -> QuorateError:
+    """Converts the status of a failed RPC. If it contains the state of the server, records that in `observed`."""
+    details, metadata = status.details, status.details.metadata
+    foreign, unknown = _REASONS_BY_STATUS[status.code]
     if "cluster_id" in metadata:
-        state = {key: int(metadata.get(key, "0"), 16) for key in ("cluster_id", "timeline_id", "zxid")}
+        state = {key: _number(metadata.get(key)) or 0 for key in ("cluster_id", "timeline_id", "zxid")}
         observed.record(ReplyHeader(**state))
     error = QuorateError(
         foreign if details.reason is None else _known(details.reason, unknown),
-        status.details() or status.code().name,
+        "the server has ended the stream" if status.code is Code.OK else status.message,
         path=metadata.get("path"),
-        zxid=int(metadata["zxid"], 16) if "zxid" in metadata else None,
+        zxid=_number(metadata.get("zxid")),
         retry_after=details.retry_after,
         name=metadata.get("name"),
     )
-    if "maybe_applied" in metadata:
+    if status.is_unsent:
+        error.stated_maybe_applied = False
+    elif "maybe_applied" in metadata:
         error.stated_maybe_applied = metadata["maybe_applied"] == "true"
     elif details.reason is None and error.reason == "THROTTLED":
         error.stated_maybe_applied = True  # a busy proxy may have passed the request on
@@ -204,14 +204,22 @@ def from_status(status: Any, observed: ObservedState) -> QuorateError:
 
 
 def from_message(message: Message) -> QuorateError:
-    """Converts the error of an operation in a transaction, or of a watch."""
-    return QuorateError(
+    """Converts the error of an operation on a Channel or in a transaction, or of a watch."""
+    error = QuorateError(
         _known(enum_name(message, "reason").upper(), "PROTOCOL"),
         message.message,
         path=message.path if message.HasField("path") else None,
         retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
         name=message.name if message.HasField("name") else None,
     )
+    if message.HasField("maybe_applied"):
+        error.stated_maybe_applied = message.maybe_applied
+    return error
+
+
+def _number(text: str | None) -> int | None:
+    """Parses a hexadecimal number of 64 bits."""
+    return int(text, 16) if text is not None and re.fullmatch("(0x)?[0-9a-fA-F]{1,16}", text) else None
 
 
 def _known(reason: str, otherwise: Reason) -> Reason:

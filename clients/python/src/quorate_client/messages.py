@@ -16,6 +16,9 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 Message: TypeAlias = Any
 """A protobuf message. Its fields have no static types."""
 
+Metadata: TypeAlias = tuple[tuple[str, str], ...]
+"""The headers that a caller adds to a request."""
+
 
 @dataclass(frozen=True)
 class Method:
@@ -25,6 +28,8 @@ class Method:
     request: Callable[..., Message]
     encode: Callable[[Message], bytes]
     decode: Callable[[bytes], Message]
+    operation: str = ""
+    """The field of `ChannelOperation` and `ChannelReply` for this method, if there is one."""
 
 
 def _load_pool() -> descriptor_pool.DescriptorPool:
@@ -47,7 +52,9 @@ def _method(service: str, name: str) -> Method:
     request = message_factory.GetMessageClass(descriptor.input_type)
     reply = message_factory.GetMessageClass(descriptor.output_type)
     path = f"/quorate.v1.{service}/{name}"
-    return Method(path, request, request.SerializeToString, reply.FromString)
+    fields = _pool.FindMessageTypeByName("quorate.v1.ChannelOperation").fields
+    operation = next((field.name for field in fields if field.message_type == descriptor.input_type), "")
+    return Method(path, request, request.SerializeToString, reply.FromString, operation)
 
 
 def _raw_method(path: str) -> Method:
@@ -81,6 +88,7 @@ COUNT_DESCENDANTS = _method("ZnodeService", "CountDescendants")
 OPEN_SESSION = _method("SessionService", "Open")
 KEEP_ALIVE = _method("SessionService", "KeepAlive")
 CLOSE_SESSION = _method("SessionService", "Close")
+CHANNEL = _method("SessionService", "Channel")
 WATCH = _method("WatchService", "Watch")
 
 HEALTH = _raw_method("/grpc.health.v1.Health/Check")
@@ -93,3 +101,6 @@ ZxidBound = _message("ZxidBound")
 SessionCredential = _message("SessionCredential")
 MultiOperation = _message("MultiOperation")
 WatchCreate = _message("WatchCreate")
+
+ROLE_LOOKING = ReplyHeader(role="ROLE_LOOKING").role
+CONSISTENCY_LOCAL = RequestOptions(consistency="CONSISTENCY_LOCAL").consistency

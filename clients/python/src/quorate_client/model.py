@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, fields
 from enum import IntFlag
+from operator import attrgetter
 from typing import Literal, TypeAlias
 
 from quorate_client.messages import Message, enum_name
@@ -51,7 +52,7 @@ class Stat:
     num_children: int
 
 
-_STAT_FIELDS = tuple(field.name for field in fields(Stat))
+_stat_fields = attrgetter(*(field.name for field in fields(Stat)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +127,7 @@ def data_of(message: Message) -> bytes | None:
 
 
 def stat_of(message: Message) -> Stat:
-    return Stat(*(getattr(message.stat, name) for name in _STAT_FIELDS))
+    return Stat(*_stat_fields(message.stat))
 
 
 def optional_stat_of(message: Message) -> Stat | None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import logging
-import threading
 import time
+from typing import NamedTuple
 
-from quorate_client.messages import Message, ZxidBound
+from quorate_client.messages import CONSISTENCY_LOCAL, Message, ZxidBound
 
 OLD_TIMELINE_MAX = 6.0
 """After a restore of a backup, servers that are behind send the old timeline for at most this time in seconds. If no
@@ -16,36 +16,70 @@ cluster id."""
 log = logging.getLogger("quorate_client")
 
 
+class State(NamedTuple):
+    cluster_id: int
+    timeline_id: int
+    zxid: int
+
+
 class ObservedState:
+    """Only the thread of the transport records states. Other threads read them without a lock."""
+
     def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._newest: Message | None = None  # header
-        self._replaced_since: float | None = None  # time of the first reply with another timeline than `_newest`
+        self.newest: State | None = None
+        self._replaced_since: float | None = None  # time of the first reply with another timeline than `newest`
 
-    def record(self, header: Message) -> None:
-        """Records the header of a reply, or the state in an error."""
-        with self._lock:
-            if self._newest is None or self._is_newer(header, self._newest):
-                self._newest = header
-
-    def _is_newer(self, header: Message, newest: Message) -> bool:
-        if header.cluster_id != newest.cluster_id:
+    def record(self, header: Message, zxid: int = 0) -> None:
+        """Records the header of a reply, or the state in an error. `zxid`: that of a reply on a Channel."""
+        fields, newest = (header.cluster_id, header.timeline_id, max(header.zxid, zxid)), self.newest
+        if fields == newest and self._replaced_since is None:
+            return
+        state = State(*fields)
+        if newest is None:
+            self.newest = state
+        elif state.cluster_id != newest.cluster_id:
             # Servers of the new ensemble would reject requests with the old id.
-            log.warning("cluster id changed old=%#x new=%#x", newest.cluster_id, header.cluster_id)
-            self._replaced_since = None
-            return True
-        if header.timeline_id == newest.timeline_id or not (header.timeline_id and newest.timeline_id):
-            self._replaced_since = None
-            return bool(header.zxid >= newest.zxid)
-        now = time.monotonic()
-        self._replaced_since = self._replaced_since or now
-        if header.zxid >= newest.zxid or now - self._replaced_since > OLD_TIMELINE_MAX:
-            self._replaced_since = None
-            return True
-        return False
+            self.newest = state
+            log.warning("cluster id changed old=%#x new=%#x", newest.cluster_id, state.cluster_id)
+        elif state.timeline_id == newest.timeline_id or not (state.timeline_id and newest.timeline_id):
+            self.newest = state if state.zxid >= newest.zxid else newest
+        else:
+            now = time.monotonic()
+            self._replaced_since = self._replaced_since or now
+            if state.zxid < newest.zxid and now - self._replaced_since <= OLD_TIMELINE_MAX:
+                return
+            self.newest = state
+        self._replaced_since = None
 
     def bound(self) -> Message | None:
         """Returns the newest state as the `min_zxid` of a request; `None` before the first reply."""
-        with self._lock:
-            newest = self._newest
-        return newest and ZxidBound(cluster_id=newest.cluster_id, zxid=newest.zxid)
+        newest = self.newest
+        return None if newest is None else ZxidBound(cluster_id=newest.cluster_id, zxid=newest.zxid)
+
+    def is_replaced(self, state: State) -> bool:
+        """Returns whether servers report other data than that of an earlier state."""
+        if self._replaced_since is not None:
+            return True
+        newest = self.newest or state
+        return (newest.cluster_id, newest.timeline_id) != (state.cluster_id, state.timeline_id)
+
+
+class Freshness:
+    """The `min_zxid` that the client adds to one read, anew for each attempt."""
+
+    def __init__(self, observed: ObservedState) -> None:
+        self._observed = observed
+        self._required: State | None = None
+
+    def add_to(self, options: Message) -> None:
+        """Requires the newest state, unless the read is local or has a `min_zxid` of its caller."""
+        if options.consistency == CONSISTENCY_LOCAL or (self._required is None and options.HasField("min_zxid")):
+            return
+        self._required = newest = self._observed.newest
+        if newest is not None:
+            bound = options.min_zxid
+            bound.cluster_id, bound.zxid = newest.cluster_id, newest.zxid
+
+    def is_replaced(self) -> bool:
+        """Returns whether the last attempt has required a state of data that was replaced."""
+        return self._required is not None and self._observed.is_replaced(self._required)

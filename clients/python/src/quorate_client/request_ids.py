@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 
 from quorate_client.errors import QuorateError
-from quorate_client.messages import Message, RequestId
+from quorate_client.messages import Message
 from quorate_client.runtime import Runtime
 from quorate_client.signals import Signal
 
@@ -23,31 +21,32 @@ class RequestIds:
         """`client_id`: 16 random bytes, or empty for a session."""
         self._runtime = runtime
         self._client_id = client_id
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler can write while its thread holds the lock
         self._last = 0
         self._unfinished: dict[int, None] = {}  # sequence numbers in ascending order
-        self._finished = Signal(runtime)
+        self._finished = Signal()
 
-    @asynccontextmanager
-    async def next(self, deadline: float) -> AsyncIterator[Message]:
-        """Gives the id of the next write, which is finished at the end of the block."""
-        sequence, acknowledged_through = await self._begin(deadline)
-        try:
-            yield RequestId(client_id=self._client_id, sequence=sequence, acknowledged_through=acknowledged_through)
-        finally:
-            with self._lock:
-                del self._unfinished[sequence]
-            self._finished.notify()
+    async def begin(self, request_id: Message, deadline: float) -> int:
+        """Fills in the id of the next write. Returns its sequence number, which the caller has to `finish`."""
+        sequence, acknowledged_through = await self._next(deadline)
+        request_id.client_id = self._client_id
+        request_id.sequence, request_id.acknowledged_through = sequence, acknowledged_through
+        return sequence
 
-    async def _begin(self, deadline: float) -> tuple[int, int]:
+    def finish(self, sequence: int) -> None:
+        with self._lock:
+            del self._unfinished[sequence]
+        self._finished.notify()
+
+    async def _next(self, deadline: float) -> tuple[int, int]:
         while True:
             with self._lock:
                 # All writes up to this one are finished, so the servers can delete their results.
                 acknowledged_through = next(iter(self._unfinished), self._last + 1) - 1
                 if self._last - acknowledged_through < SPAN_MAX:
-                    self._last += 1
-                    self._unfinished[self._last] = None
-                    return self._last, acknowledged_through
+                    self._last = sequence = self._last + 1
+                    self._unfinished[sequence] = None
+                    return sequence, acknowledged_through
                 finished = self._finished.next()
             if not await self._runtime.wait_any(finished, timeout=max(deadline - time.monotonic(), 0)):
                 message = f"the write was not sent, because the oldest of the last {SPAN_MAX} writes is still in flight"

@@ -6,6 +6,7 @@ import random
 from dataclasses import dataclass
 
 from quorate_client.errors import QuorateError, Reason
+from quorate_client.observed_state import Freshness
 
 LAST_ATTEMPT_MIN = 0.2
 """Minimum remaining time for another attempt at a write, in seconds. With less, the reply may arrive too late, and the
@@ -61,8 +62,11 @@ REJECTED = Backoff(0.050, 5)
 class Attempts:
     """The attempts at one call."""
 
-    def __init__(self, *, is_write: bool, is_repeatable: bool, fail_fast: bool = False) -> None:
-        """`is_repeatable`: sending the request twice has the same effect as once."""
+    def __init__(
+        self, *, is_write: bool, is_repeatable: bool, fail_fast: bool = False, freshness: Freshness | None = None
+    ) -> None:
+        """`is_repeatable`: sending the request twice has the same effect as once. `freshness` is that of a read."""
+        self._freshness = freshness
         self._is_write = is_write
         self._is_repeatable = is_repeatable
         self._fail_fast = fail_fast
@@ -74,8 +78,7 @@ class Attempts:
 
         Sets `error.maybe_applied`.
         """
-        if self._is_write:
-            self._record_doubt(error)
+        self.record_doubt(error)
         if self._can_repeat(error):
             self._failures += 1
             wait = max(RETRY.random_wait(self._failures), error.retry_after or 0)
@@ -85,7 +88,10 @@ class Attempts:
             error.retry_after = None  # another call has another request id, so it could apply the write twice
         return None
 
-    def _record_doubt(self, error: QuorateError) -> None:
+    def record_doubt(self, error: QuorateError) -> None:
+        """Sets `error.maybe_applied`, and remembers it for the errors of later attempts."""
+        if not self._is_write:
+            return
         stated = error.stated_maybe_applied
         error.maybe_applied = error.reason in IN_DOUBT if stated is None else stated
         self._is_in_doubt |= error.maybe_applied
@@ -99,5 +105,7 @@ class Attempts:
             case "THROTTLED" | "UNAVAILABLE" | "CONNECTION_LOST":
                 is_refused = error.reason == "THROTTLED" and error.stated_maybe_applied is not True
                 return self._is_repeatable or is_refused or error.stated_maybe_applied is False
+            case "ZXID_UNKNOWN":
+                return self._freshness is not None and self._freshness.is_replaced()
             case _:
                 return False

@@ -7,25 +7,22 @@ import math
 import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from quorate_client import messages, retry
-from quorate_client.calls import Calls, Context
+from quorate_client.calls import CLOSE_TIMEOUT, Calls, Context
 from quorate_client.errors import QuorateError, Reason, SessionExpired
+from quorate_client.future import Future
 from quorate_client.messages import Message, enum_name
 from quorate_client.recipes.election import lead
 from quorate_client.recipes.lock import Lock, acquire
 from quorate_client.resource import Opening
 from quorate_client.retry import Attempts
-from quorate_client.runtime import Future
 from quorate_client.session_state import SessionState, State, now
 from quorate_client.signals import Signal
 from quorate_client.stream import Stream
 from quorate_client.znodes import Znodes
-
-CLOSE_TIMEOUT = 2.0
-"""Time limit for closing a session, in seconds. A healthy ensemble replies much sooner, and without a reply the session
-expires."""
 
 RESUME_DELAY_MAX = 0.5
 """Maximum time in seconds after which a session notices that the machine was suspended: timers stop meanwhile."""
@@ -108,8 +105,8 @@ class Session(Znodes):
         self._credential = _credential(opened)
         self._state = SessionState(self.timeout, sent_at)
         super().__init__(calls.in_session(self._credential, self._state))
-        self._changed = Signal(self.runtime)
-        self._lock = threading.Lock()
+        self._changed = Signal()
+        self._lock = threading.RLock()  # a signal handler can close the session while its thread does
         self._closing: Future[None] | None = None
         self._keeper = self.runtime.spawn(self._stay_alive())
         calls.context.sessions.add(self)
@@ -173,7 +170,7 @@ class Session(Znodes):
                 changed = self._changed.next()
                 self.ensure_alive()
                 remaining = deadline - time.monotonic()
-                if task.done():
+                if task.is_done:
                     return task.result()
                 if remaining <= 0:
                     raise QuorateError("TIMEOUT", f"not done after {timeout} s")
@@ -185,25 +182,25 @@ class Session(Znodes):
     async def close(self) -> None:
         """Closes the session, and deletes its ephemeral znodes. If no server replies, the session expires later."""
         if self.runtime.is_open:
-            await self.runtime.wait_any(self.start_closing())
+            with suppress(QuorateError):  # `CLOSED`: the client was closed meanwhile
+                await self.runtime.wait_any(self.start_closing(time.monotonic() + CLOSE_TIMEOUT), timeout=CLOSE_TIMEOUT)
 
-    def start_closing(self) -> Future[None]:
+    def start_closing(self, deadline: float) -> Future[None]:
         """Closes the session in the background, so that it is also closed if the caller is cancelled."""
         with self._lock:
             if self._closing is None:
-                self._closing = self.runtime.spawn(self._close())
+                has_ended = self._state.end is not None
+                # The state is `LOST` from now on: work under a lock has to stop before another session gets the lock.
+                self._end(QuorateError("CLOSED", "the session is closed: open another one"))
+                self._closing = self.runtime.spawn(self._close(has_ended, deadline), is_brief=True)
             return self._closing
 
-    async def _close(self) -> None:
-        has_ended = self._state.end is not None
-        # The state is `LOST` from now on: work under a lock has to stop before another session can get the lock.
-        self._end(QuorateError("CLOSED", "the session is closed: open another one"))
+    async def _close(self, has_ended: bool, deadline: float) -> None:
         self._keeper.cancel()
-        del self._keeper  # the traceback of its cancellation refers to the connection, which would remain open
         try:
             if not has_ended:
                 method, credential = messages.CLOSE_SESSION, self._credential
-                await self._calls.manage_session(method, session=credential, timeout=CLOSE_TIMEOUT)
+                await self._calls.manage_session(method, session=credential, timeout=deadline - time.monotonic())
         except QuorateError as error:
             if error.reason != "SESSION_EXPIRED":
                 log.warning("session not closed, it expires later session=%#x error=%s", self.id, error)

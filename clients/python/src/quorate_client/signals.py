@@ -9,27 +9,23 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from quorate_client.errors import QuorateError
-from quorate_client.runtime import Future, Runtime
+from quorate_client.future import Future
+from quorate_client.runtime import Runtime
 
 
 class Signal:
     """Wakes all that wait for the next change of a state."""
 
-    def __init__(self, runtime: Runtime) -> None:
-        self._runtime = runtime
-        self._lock = threading.Lock()
-        self._next: Future[None] | None = None
+    def __init__(self) -> None:
+        # At most one entry. Unlike a lock, the atomic methods of `dict` cannot block a signal handler.
+        self._next: dict[None, Future[None]] = {}
 
     def next(self) -> Future[None]:
         """Returns a future for the next call of `notify`. Get it before reading the state: then no change is missed."""
-        with self._lock:
-            if self._next is None:
-                self._next = self._runtime.future()
-            return self._next
+        return self._next.setdefault(None, Future())
 
     def notify(self) -> None:
-        with self._lock:
-            notified, self._next = self._next, None
+        notified = self._next.pop(None, None)
         if notified is not None:
             notified.set_result(None)
 
@@ -39,18 +35,22 @@ class Turns:
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime
-        self._lock = threading.Lock()
-        self._callers: dict[Future[None], None] = {}  # in order; the first one has its turn
+        self._lock = threading.RLock()
+        self._callers: dict[Future[None], int | None] = {}  # in order; the first one has its turn
 
     @asynccontextmanager
     async def next(self, deadline: float = math.inf) -> AsyncIterator[None]:
-        """Waits until all earlier callers have left this block."""
-        turn = self._runtime.future()
+        """Waits until all earlier callers have left this block.
+
+        A signal handler passes at once if its thread is an earlier caller, which cannot leave before the handler does.
+        """
+        turn: Future[None] = Future()
+        caller = self._runtime.blocked_thread()
         with self._lock:
-            self._callers[turn] = None
-            is_first = len(self._callers) == 1
+            can_pass = not self._callers or (caller is not None and caller in self._callers.values())
+            self._callers[turn] = caller
         try:
-            if not is_first and not await self._runtime.wait_any(turn, timeout=max(deadline - time.monotonic(), 0)):
+            if not can_pass and not await self._runtime.wait_any(turn, timeout=max(deadline - time.monotonic(), 0)):
                 message = "the write was not sent, because an earlier write of the session is still in flight"
                 raise QuorateError("TIMEOUT", message)
             yield

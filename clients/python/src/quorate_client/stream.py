@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import time
-
-import grpc
+import weakref
 
 from quorate_client.calls import Context
-from quorate_client.connection import Connection
-from quorate_client.errors import QuorateError, from_status
-from quorate_client.messages import STREAM_TREE, WATCH, Message, Method
-from quorate_client.runtime import Future
+from quorate_client.errors import QuorateError
+from quorate_client.future import Future
+from quorate_client.messages import ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
+from quorate_client.transport.connection import Connection
 
 
 class EndOfStreamError(QuorateError):
@@ -18,12 +17,16 @@ class EndOfStreamError(QuorateError):
 
 
 class Stream:
+    """Closed when it is dropped."""
+
     def __init__(self, context: Context, connection: Connection, token: str | None, method: Method) -> None:
         self._context = context
         self._connection = connection
         self._method = method
         self._first_token = self._newest_token = token
-        self._call = connection.open_stream(method, context.credentials.metadata(connection.address, token))
+        self._rpc = connection.open_stream(method, context.credentials.metadata(connection.address, token))
+        self.close = weakref.finalize(self, self._rpc.cancel)
+        self.close.atexit = False  # `atexit` functions may still use the session
         self._message: Future[Message | None] | None = None
         self._awaited_since = 0.0
 
@@ -47,7 +50,7 @@ class Stream:
         return cls(context, *await context.connect(deadline, wait=wait, interrupts=interrupts), method)
 
     def send(self, message: Message, *, is_last: bool = False) -> None:
-        self._call.send(message, is_last=is_last)
+        self._rpc.send(message, is_last=is_last)
 
     async def receive(self, timeout: float, *interrupts: Future[None]) -> Message | None:
         """Returns the next message; `None` if none arrives before the timeout, or before an interrupt is done.
@@ -55,13 +58,13 @@ class Stream:
         If the caller is cancelled, the next call returns the message. After an error the stream has ended.
         """
         if self._message is None:
-            self._message, self._awaited_since = self._call.receive(), time.monotonic()
+            self._message, self._awaited_since = self._rpc.receive(), time.monotonic()
         # A tree ends soon, and could not continue on another server.
         retired = () if self._method is STREAM_TREE else (self._connection.retired,)
         await self._context.runtime.wait_any(self._message, *interrupts, *retired, timeout=max(timeout, 0))
-        if self._message.done():
+        if self._message.is_done:
             return await self._take_message(self._message)
-        if any(future.done() for future in retired):
+        if any(future.is_done for future in retired):
             raise await self.fail(QuorateError("CONNECTION_LOST", "the client has left the server"))
         return None
 
@@ -79,9 +82,6 @@ class Stream:
             return None
         self._newest_token = token
         return token
-
-    def close(self) -> None:
-        self._connection.close_stream(self._call)
 
     async def fail(self, error: QuorateError) -> QuorateError:
         """Ends the stream, and leaves the server if the error shows that it cannot serve.
@@ -102,15 +102,15 @@ class Stream:
 
     async def _take_message(self, received: Future[Message | None]) -> Message:
         self._message = None
-        if received.cancelled():
+        if not self.close.alive:
             raise QuorateError("CLOSED", "the stream is closed")
         try:
             message = received.result()
-        except grpc.RpcError as status:
-            error = from_status(status, self._context.observed)
+        except QuorateError as failure:
+            error = failure
         else:
             if message is not None:
-                self._context.connections.record_reply(self._connection, message)
+                self._context.connections.record_reply(self._connection, is_looking=message.header.role == ROLE_LOOKING)
                 return message
             error = EndOfStreamError("CONNECTION_LOST", "the server has ended the stream")
             if self._method is STREAM_TREE:

@@ -10,9 +10,9 @@ from contextlib import suppress
 from quorate_client import retry
 from quorate_client.calls import Calls
 from quorate_client.errors import QuorateError, from_message
+from quorate_client.future import Future
 from quorate_client.messages import WATCH, Message
 from quorate_client.resource import Resource
-from quorate_client.runtime import Future
 from quorate_client.signals import Signal, Turns
 from quorate_client.stream import Stream
 from quorate_client.watch_state import Batch, Event, WatchState
@@ -40,7 +40,7 @@ class Watch(Resource):
         self._events: deque[Event] = deque()
         self._error: QuorateError | None = None
         self._is_closed = False
-        self._closed = Signal(calls.context.runtime)
+        self._closed = Signal()
         self._readers = Turns(calls.context.runtime)
 
     async def __aenter__(self) -> Watch:
@@ -55,6 +55,7 @@ class Watch(Resource):
         return self
 
     async def __anext__(self) -> Event:
+        self._calls.context.runtime.ensure_same_process()
         while True:
             with suppress(IndexError):  # other readers and `close` can empty the queue at any time
                 return self._events.popleft()
@@ -116,7 +117,7 @@ class Watch(Resource):
             message = await stream.receive(SILENCE_MAX - stream.silence, closed)
             if message is not None:
                 await self._process(message)
-            elif not closed.done():
+            elif not closed.is_done:
                 raise await stream.fail(QuorateError("CONNECTION_LOST", "the server sends nothing"))
         except QuorateError as error:
             if not self._is_closed:
@@ -127,7 +128,7 @@ class Watch(Resource):
         stream = await Stream.open(context, WATCH, wait + context.timeout, wait=wait, interrupts=(closed,))
         stream.send(WATCH.request(create=self._state.next_request(self._calls.watch_options())))
         self._stream = stream
-        if closed.done():  # `close` found no stream
+        if closed.is_done:  # `close` found no stream
             self._close_stream()
 
     async def _process(self, message: Message) -> None:

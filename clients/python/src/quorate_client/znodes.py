@@ -25,6 +25,7 @@ from quorate_client.model import (
     stat_of,
     tree_node,
 )
+from quorate_client.observed_state import Freshness
 from quorate_client.recipes.update import update
 from quorate_client.resource import Resource
 from quorate_client.retry import Attempts
@@ -165,20 +166,21 @@ class Znodes(Resource):
         If the connection breaks after the first znode, the iteration raises an error: begin again.
         """
         context = self._calls.context
-        options = self._calls.read_options(consistency)
+        options, freshness = self._calls.read_options(consistency), Freshness(context.observed)
         request = {"path": path, "with_data": data, "with_acl": acl, "depth_max": depth, "options": options}
         deadline = time.monotonic() + context.timeout
 
         async def start(wait: float) -> tuple[Stream, Message]:
             stream = await Stream.open(context, messages.STREAM_TREE, deadline - time.monotonic(), wait=wait)
             try:
+                freshness.add_to(options)
                 stream.send(messages.STREAM_TREE.request(**request), is_last=True)
                 return stream, await stream.receive_within(context.stall_timeout)
             except BaseException:
                 stream.close()
                 raise
 
-        attempts = Attempts(is_write=False, is_repeatable=True, fail_fast=context.fail_fast)
+        attempts = Attempts(is_write=False, is_repeatable=True, fail_fast=context.fail_fast, freshness=freshness)
         stream, message = await context.repeat(attempts, deadline, start)
         try:
             while True:

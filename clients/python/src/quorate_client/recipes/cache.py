@@ -2,7 +2,7 @@
 
 A cache always shows the complete state at one zxid, never a part of a txn or of the initial state. It goes back in time
 only if the ensemble's data is replaced by older data. Reads are local and may be stale. Without a connection, the cache
-shows its last state.
+shows its last state. In a forked process, where nothing updates it, reads fail with `CLOSED`.
 """
 
 from __future__ import annotations
@@ -34,13 +34,13 @@ class Cache(Resource):
         """The cache shows all changes up to this txn."""
         self._runtime = runtime
         self._watch = watch
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler can read while its thread holds the lock
         self._znodes: dict[str, Znode] = {}
         self._initial: dict[str, Znode] | None = {}  # the initial state until it is complete
         self._error: QuorateError | None = None
         self._version = 0
         self._is_following = True
-        self._changed = Signal(runtime)
+        self._changed = Signal()
 
     async def start(self: Self) -> Self:
         """Returns when the initial state is complete."""
@@ -59,6 +59,7 @@ class Cache(Resource):
         """
         seen = None
         while True:
+            self._runtime.ensure_same_process()
             changed = self._changed.next()
             if seen != self._version:
                 seen = self._version
@@ -75,6 +76,7 @@ class Cache(Resource):
 
         If the txn changes nothing in the cache, this takes up to 10 s.
         """
+        self._runtime.ensure_same_process()
         while self.zxid < zxid:
             changed = self._changed.next()
             if not self._is_following:
@@ -127,12 +129,17 @@ class CachedValue(Cache, Generic[T]):
     """A value in a znode, for frequent reads: see `Client.cache`."""
 
     def __init__(self, runtime: Runtime, watch: Watch, decode: Callable[[bytes], T]) -> None:
-        self.value: T | None = None
-        """The newest valid value; `None` if there was none yet, or the znode does not exist or may not be read."""
+        self._value: T | None = None
         self.problem: Exception | None = None
         """Why `decode` rejects the present data. `value` is then the last valid one."""
         self._decode = decode
         super().__init__(runtime, watch)
+
+    @property
+    def value(self) -> T | None:
+        """The newest valid value; `None` if there was none yet, or the znode does not exist or may not be read."""
+        self._runtime.ensure_same_process()
+        return self._value
 
     def _process(self, events: list[Event]) -> None:
         super()._process(events)
@@ -140,7 +147,7 @@ class CachedValue(Cache, Generic[T]):
             return
         znode = next(iter(self._znodes.values()), None)
         try:
-            self.value = None if znode is None else self._decode(znode.data or b"")
+            self._value = None if znode is None else self._decode(znode.data or b"")
             self.problem = None
         except Exception as problem:
             # Without the text of the error, which often contains the data.
@@ -157,6 +164,7 @@ class CachedZnodes(Cache, Mapping[str, Znode]):
         super().__init__(runtime, watch)
 
     def __getitem__(self, key: str) -> Znode:
+        self._runtime.ensure_same_process()
         with self._lock:  # otherwise a reader could see a part of a txn
             return self._znodes[self._prefix + key]
 
@@ -164,6 +172,7 @@ class CachedZnodes(Cache, Mapping[str, Znode]):
         return iter(self._copy())
 
     def __len__(self) -> int:
+        self._runtime.ensure_same_process()
         with self._lock:
             return len(self._znodes)
 
@@ -175,6 +184,7 @@ class CachedZnodes(Cache, Mapping[str, Znode]):
 
     def _copy(self) -> dict[str, Znode]:
         """Returns the present znodes, ordered by key. Another thread may change the cache during an iteration."""
+        self._runtime.ensure_same_process()
         with self._lock:
             return {path.removeprefix(self._prefix): self._znodes[path] for path in sorted(self._znodes)}
 

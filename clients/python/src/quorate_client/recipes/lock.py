@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 LEAVE_TIMEOUT = 1.0
 """Maximum time in seconds to wait for the deletion of the znode of a contender that gives up."""
 
+RELEASE_TIMEOUT = 2.0
+"""Time in seconds after which a release continues in the background, so that a process can end in time."""
+
 log = logging.getLogger("quorate_client")
 
 
@@ -80,13 +83,13 @@ class Lock(Resource):
         return QuorateError("NO_NODE", "the lock is lost: its znode was deleted", path=self.path)
 
     async def release(self) -> None:
-        """Releases the lock. Raises the reason if it was lost before."""
+        """Releases the lock. Raises the reason if it was lost before. After 2 s, continues in the background."""
         if self._is_released:
             return
         self._is_released = True
         try:
             self._session.ensure_alive()
-            await self._session.delete(self.path)
+            await self._session.delete(self.path, timeout=RELEASE_TIMEOUT)
         except NoNode:
             raise QuorateError("NO_NODE", "the lock was lost: its znode was deleted", path=self.path) from None
         except QuorateError as error:

@@ -13,7 +13,7 @@ from quorate_client.recipes.cache import CachedZnodes
 from quorate_client.recipes.directory import create_in_directory
 from quorate_client.recipes.waiting import persist, wait_until_gone
 from quorate_client.resource import Opening, Resource
-from quorate_client.runtime import Future
+from quorate_client.runtime import Task
 from quorate_client.session_state import now
 from quorate_client.signals import Signal
 
@@ -76,8 +76,8 @@ class Registration(Resource):
         self._timeout = timeout
         self._has_succeeded = False
         self._failures = 0  # since a session lasted longer than its timeout
-        self._changed = Signal(client.runtime)
-        self._maintainer: Future[None] | None = None
+        self._changed = Signal()
+        self._maintainer: Task[None] | None = None
 
     async def start(self) -> Registration:
         """Returns when the znode exists."""
@@ -87,7 +87,7 @@ class Registration(Resource):
                 changed = self._changed.next()
                 if not self._has_succeeded:
                     await self._client.runtime.wait_any(changed, self._maintainer)
-                if self._maintainer.done():
+                if self._maintainer.is_done:
                     self._maintainer.result()  # raises why the ensemble refuses the instance
         except BaseException:
             await self.close()

@@ -6,52 +6,32 @@ the coroutine. With threads they block the thread, so that `threads.run` runs a 
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import os
-import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, Protocol, TypeAlias, TypeVar
+from collections.abc import Coroutine, Sequence
+from typing import Any, TypeVar
 
 from quorate_client.errors import QuorateError
-from quorate_client.messages import Message, Method
+from quorate_client.future import Future
 
 T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
-Metadata: TypeAlias = tuple[tuple[str, str], ...]
-
-
-class Future(Protocol[T_co]):
-    """The common part of `asyncio.Future` and `concurrent.futures.Future`."""
-
-    def done(self) -> bool: ...
-    def cancel(self) -> bool: ...
-    def cancelled(self) -> bool: ...
-    def result(self) -> T_co: ...
-    def exception(self) -> BaseException | None: ...
-    def set_result(self, result: Any, /) -> None: ...
-    def add_done_callback(self, callback: Callable[[Any], object], /) -> None: ...
+log = logging.getLogger("quorate_client")
 
 
-class Call(Protocol):
-    """A gRPC call with streams in both directions."""
+class Task(Future[T], ABC):
+    """Background work."""
 
-    def send(self, message: Message, *, is_last: bool = False) -> None:
-        """Sends a message in the background. If the call has failed, `receive` reports it."""
+    @abstractmethod
+    def cancel(self) -> None:
+        """Raises `CancelledError` in the work, at its next wait."""
 
-    def receive(self) -> Future[Message | None]:
-        """Returns the next message; `None` at the end. Only one message may be awaited at a time."""
-
-    def cancel(self) -> None: ...
-
-
-class Channel(Protocol):
-    """A gRPC channel. It is closed when the last reference to it and its calls is gone."""
-
-    async def call(self, method: Method, request: Message, timeout: float, metadata: Metadata) -> Message:
-        """Makes a call with one request and one reply. Raises `grpc.RpcError`."""
-
-    def open(self, method: Method, metadata: Metadata) -> Call: ...
+    def fail(self, error: BaseException) -> None:
+        if not isinstance(error, QuorateError | asyncio.CancelledError):
+            log.error("background work failed", exc_info=error)
+        self.set_exception(error)
 
 
 class Runtime(ABC):
@@ -59,59 +39,47 @@ class Runtime(ABC):
 
     def __init__(self) -> None:
         self._process = os.getpid()
-        self._is_closed = False
+        self._closed: Future[None] = Future()
 
     @abstractmethod
-    def channel(self, address: str, tls: Any, options: Sequence[tuple[str, Any]]) -> Channel:
-        """Creates a gRPC channel, which connects on its first call. `tls` are `grpc.ChannelCredentials` or `None`."""
+    def spawn(self, work: Coroutine[Any, Any, T], *, is_brief: bool = False) -> Task[T]:
+        """Runs a coroutine in the background, until it is done or cancelled, or the runtime is closed.
 
-    @abstractmethod
-    def future(self) -> Future[Any]:
-        """Creates a future for `set_result`."""
-
-    @abstractmethod
-    def spawn(self, work: Coroutine[Any, Any, T]) -> Future[T]:
-        """Runs a coroutine in the background, until it is done or cancelled, or the runtime is closed."""
+        If no thread can be started for it, brief work is done at once, and other work fails with `CLOSED`.
+        """
 
     @abstractmethod
     async def wait_any(self, *futures: Future[Any], timeout: float | None = None) -> bool:
         """Waits until one of the futures is done. Returns whether one is. Without futures, waits for the timeout."""
 
+    @abstractmethod
+    def blocked_thread(self) -> int | None:
+        """Identifies the thread that a wait of the caller blocks, if any. Only a signal handler can call from there."""
+
     def _is_any_done(self, futures: Sequence[Future[Any]]) -> bool:
         """Returns the result of `wait_any`. Raises `CLOSED` if the runtime was closed before a future was done."""
-        if not any(future.done() and not future.cancelled() for future in futures):
-            self.ensure_open()
-        return any(future.done() for future in futures)
-
-    @abstractmethod
-    def notify(self, future: Future[None]) -> None:
-        """Completes a future. Can be called in any thread."""
-
-    def call_in_thread(self, function: Callable[[], object]) -> Future[None]:
-        """Calls a function that may block. The future is done when the function has returned."""
-        returned = self.future()
-
-        def run() -> None:
-            try:
-                function()
-            finally:
-                self.notify(returned)
-
-        threading.Thread(target=run, name="quorate-call", daemon=True).start()
-        return returned
+        for future in futures:
+            if future.is_done and not isinstance(future.error, asyncio.CancelledError):
+                return True
+        self.ensure_open()
+        return any(future.is_done for future in futures)
 
     def close(self) -> None:
         """Ends all background work. Later waits fail with `CLOSED`."""
-        self._is_closed = True
+        self._closed.set_result(None)
 
     @property
     def is_open(self) -> bool:
-        return not self._is_closed and self._process == os.getpid()
+        return not self._closed.is_done and self._process == os.getpid()
 
     def ensure_open(self) -> None:
         """Raises `CLOSED` if the runtime is closed or belongs to another process."""
-        if self._is_closed:
+        if self._closed.is_done:
             raise QuorateError("CLOSED", "the client is closed: create another one")
-        if not self.is_open:
+        self.ensure_same_process()
+
+    def ensure_same_process(self) -> None:
+        """Raises `CLOSED` in a forked process."""
+        if self._process != os.getpid():
             text = "the process has forked since the client was created: create a client in each process"
             raise QuorateError("CLOSED", text)

@@ -1,0 +1,194 @@
+"""`Connections`: keeps one connection to the ensemble, and replaces it when its server fails."""
+
+from __future__ import annotations
+
+import logging
+import random
+import threading
+import time
+import weakref
+from collections.abc import Sequence
+
+from quorate_client import retry
+from quorate_client.address import Address
+from quorate_client.errors import QuorateError
+from quorate_client.future import Future
+from quorate_client.messages import HEALTH, REFLECTION, Method
+from quorate_client.observed_state import ObservedState
+from quorate_client.runtime import Runtime
+from quorate_client.transport.connection import Connection
+from quorate_client.transport.http_proxy import HttpProxy
+from quorate_client.transport.reactor import Reactor
+from quorate_client.transport.route import CONNECT_TIMEOUT, Route
+from quorate_client.transport.status import Code, Status
+from quorate_client.transport.tls import Tls
+
+LOOKING_MAX = 1.0
+"""Time in seconds after which the client leaves a server that looks for a leader. Elections are shorter, so the server
+is probably partitioned from the others."""
+
+REFLECTION_REQUEST = b"\x22\x2aquorate.v1.WhoAmIResponse.token_expires_ms"
+"""An encoded `ServerReflectionRequest` for a field that only servers with tokens and tenants have."""
+
+NO_REPLY = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.INTERNAL, Code.UNKNOWN, Code.CANCELLED})
+"""Statuses of the transport or a proxy for a server that does not reply, or not with gRPC."""
+
+log = logging.getLogger("quorate_client")
+
+
+class Connections:
+    """All callers share one connection. A caller that finds it broken retires it, and the next caller dials."""
+
+    def __init__(
+        self, runtime: Runtime, addresses: Sequence[Address], tls: Tls, observed: ObservedState, *, has_tenant: bool
+    ) -> None:
+        self._runtime = runtime
+        self._addresses = random.sample(addresses, len(addresses))
+        self._tls = tls
+        self._observed = observed
+        self._has_tenant = has_tenant
+        self._lock = threading.RLock()  # a signal handler can make a call while its thread holds the lock
+        self._current: Connection | None = None
+        self._dialing: Future[Connection | str] | None = None
+        self._failures = 0  # failed rounds and retired connections since the last reply
+        self._last_failure: str | None = None  # of the last round; `None` if it connected
+        self._reactor = Reactor()
+        weakref.finalize(self, self._reactor.stop).atexit = False  # `atexit` functions may still make calls
+
+    def __len__(self) -> int:
+        """The number of addresses."""
+        return len(self._addresses)
+
+    def usable(self) -> Connection | None:
+        """Returns the connection, if there is one that takes calls."""
+        current = self._current
+        return current if current is not None and current.is_usable else None
+
+    async def get(self, timeout: float, *interrupts: Future[None]) -> Connection:
+        """Returns the connection. Dials if there is none.
+
+        Raises `UNREACHABLE`, or `TIMEOUT` if the first round through all addresses takes longer than `timeout` or is
+        interrupted.
+        """
+        self._runtime.ensure_open()
+        if (broken := self._current) is not None and not broken.is_usable:
+            self.retire(broken)
+        with self._lock:
+            if self._current is not None:
+                return self._current
+            if self._dialing is None or self._dialing.is_done:
+                self._dialing = self._runtime.spawn(self._dial_all())
+            dialing = self._dialing
+        await self._runtime.wait_any(dialing, *interrupts, timeout=max(timeout, 0))
+        outcome = dialing.result() if dialing.is_done else self._last_failure
+        if isinstance(outcome, Connection):
+            return outcome
+        if outcome is not None:
+            raise QuorateError("UNREACHABLE", outcome)
+        raise QuorateError("TIMEOUT", "the client was still connecting at the deadline")
+
+    async def _dial_all(self) -> Connection | str:
+        """Dials the addresses until a server replies. Returns the failures if none does."""
+        connection, failures = None, []
+        try:
+            await self._runtime.wait_any(timeout=retry.DIAL.random_wait(self._failures))
+            for _ in range(len(self._addresses)):
+                address, *others = self._addresses
+                self._addresses = [*others, address]
+                try:
+                    connection = await self._dial(address)
+                    break
+                except OSError as error:
+                    failures.append(f"cannot connect to {address}: {error}")
+        finally:
+            with self._lock:
+                self._current = connection if self._runtime.is_open else None
+                self._dialing = None
+                self._last_failure = None if connection else "; ".join(failures)
+                self._failures += connection is None
+        return connection or "; ".join(failures)
+
+    async def _dial(self, address: Address) -> Connection:
+        """Dials directly, then through the proxy of the environment. Raises `OSError`."""
+        self._reactor.start()
+        try:
+            return await self._dial_route(Route(address, self._tls))
+        except ConnectionError as error:
+            failure, proxy = str(error), HttpProxy.find(address)
+            if proxy is None:
+                raise
+        try:
+            return await self._dial_route(Route(address, self._tls, proxy))
+        except ConnectionError as error:
+            raise ConnectionError(f"{failure}; through the proxy {proxy} (HTTPS_PROXY or ALL_PROXY): {error}") from None
+
+    async def _dial_route(self, route: Route) -> Connection:
+        connection = Connection(self._reactor, route, self._observed)
+        try:
+            status = await self._ask(connection, HEALTH, b"")
+            if status.code in NO_REPLY:  # any other status is a reply, too
+                raise ConnectionError(status.message)
+            if self._has_tenant:
+                await self._check_tenant_support(connection)
+        except BaseException:
+            connection.retire()
+            raise
+        return connection
+
+    async def _check_tenant_support(self, connection: Connection) -> None:
+        """Rejects servers of the first release. They ignore the tenant, so calls would use znodes outside of it."""
+        status = await self._ask(connection, REFLECTION, REFLECTION_REQUEST)
+        if status.code is Code.NOT_FOUND:
+            raise ConnectionError("the server ignores tenants: update it")
+        if status.code not in (Code.OK, Code.UNIMPLEMENTED):  # a proxy may not pass this question on
+            raise ConnectionError(f"cannot check whether the server supports tenants: {status.message}")
+
+    async def _ask(self, connection: Connection, method: Method, request: bytes) -> Status:
+        """Makes a call of which only the status matters."""
+        deadline = time.monotonic() + CONNECT_TIMEOUT
+        rpc = connection.open_stream(method, ())
+        try:
+            rpc.send(request, is_last=True)
+            while (remaining := deadline - time.monotonic()) > 0:
+                if await self._runtime.wait_any(rpc.receive(), timeout=remaining) and rpc.status is not None:
+                    return rpc.status
+            return Status(Code.DEADLINE_EXCEEDED, f"no reply within {CONNECT_TIMEOUT:g} s")
+        finally:
+            rpc.cancel()
+
+    def retire(self, connection: Connection) -> None:
+        """Stops using the connection. The next caller dials the next address."""
+        with self._lock:
+            if self._current is not connection:
+                return
+            self._current = None
+            self._failures += 1
+        connection.retire()
+        log.debug("connection retired address=%s", connection.address)
+
+    def close(self) -> None:
+        """Closes all sockets, and ends the thread of the transport."""
+        self._current = None
+        self._reactor.stop()
+
+    def record_reply(self, connection: Connection, *, is_looking: bool) -> None:
+        """Records whether the server was looking for a leader when it sent a reply."""
+        self._failures = 0
+        if is_looking:
+            self._record_looking(connection)
+        else:
+            connection.looking_since = None
+
+    def record_failure(self, connection: Connection, error: QuorateError) -> None:
+        """Leaves the server if the failure shows that it cannot serve."""
+        if error.reason in ("CONNECTION_LOST", "TIMEOUT", "DEADLINE_EXCEEDED"):
+            self.retire(connection)
+        elif error.reason == "UNAVAILABLE":
+            # Usually the server has no leader. A status does not show its role.
+            self._record_looking(connection)
+
+    def _record_looking(self, connection: Connection) -> None:
+        now = time.monotonic()
+        connection.looking_since = connection.looking_since or now
+        if len(self) > 1 and now - connection.looking_since > LOOKING_MAX:
+            self.retire(connection)

@@ -1,0 +1,95 @@
+"""`Connection`: the calls and streams of a client to one server."""
+
+from __future__ import annotations
+
+from typing import get_args
+
+from quorate_client.future import Future
+from quorate_client.messages import Metadata, Method
+from quorate_client.observed_state import ObservedState
+from quorate_client.transport.call import Call, Kind
+from quorate_client.transport.lane import Fallback, Lane
+from quorate_client.transport.link import Link
+from quorate_client.transport.reactor import Reactor
+from quorate_client.transport.route import Route
+from quorate_client.transport.rpc import Rpc
+
+STREAMS_MAX = 64
+"""Maximum number of long-lived streams on one link. Servers and proxies allow at least 100."""
+
+
+class Connection:
+    """Calls use the first link. Public methods are for any thread; the others run in the reactor's."""
+
+    def __init__(self, reactor: Reactor, route: Route, observed: ObservedState) -> None:
+        self.address = route.address
+        self.retired: Future[None] = Future()
+        """Done when the client has left the server. The streams then continue on another connection."""
+        self.is_usable = True
+        """False when the first link has broken, or the server is closing it."""
+        self.looking_since: float | None = None
+        self._reactor = reactor
+        self._route = route
+        self._observed = observed
+        self._lanes: dict[Kind, Lane] = {}
+        self._links: dict[Link, set[Rpc]] = {}
+        reactor.submit(self._connect)
+
+    def send(self, call: Call) -> None:
+        self._reactor.submit(self._send, call)
+
+    def abandon(self, call: Call) -> None:
+        """Drops a call whose caller waits no longer, and its reply."""
+        call.is_abandoned = True
+        self._reactor.submit(self._forget, call)
+
+    def open_stream(self, method: Method, metadata: Metadata) -> Rpc:
+        """Opens a long-lived stream, on a new link if all others have `STREAMS_MAX` streams."""
+        rpc = Rpc(self._reactor, method, self._observed)
+        self._reactor.submit(self._open_stream, rpc, metadata)
+        return rpc
+
+    def retire(self) -> None:
+        """Sends no more calls, and closes each link after its last reply and stream."""
+        self.retired.set_result(None)
+        self._reactor.submit(self._drain)
+
+    def _connect(self) -> None:
+        link, fallback = Link(self._reactor, self._route, self._on_drain), Fallback()
+        self._links[link] = set()
+        self._lanes = {kind: Lane(self._reactor, link, fallback, self._observed) for kind in get_args(Kind)}
+
+    def _send(self, call: Call) -> None:
+        self._lanes[call.kind].add(call)
+
+    def _forget(self, call: Call) -> None:
+        if call.forget is not None:
+            call.forget(call)
+
+    def _open_stream(self, rpc: Rpc, metadata: Metadata) -> None:
+        link = self._link_for_stream()
+        self._links[link].add(rpc)
+        rpc.start(link, metadata, self._links[link].discard)
+
+    def _link_for_stream(self) -> Link:
+        first, *others = self._links
+        if not first.is_usable:
+            return first  # which refuses the stream
+        for link in others:
+            if not link.is_usable:
+                del self._links[link]
+        for link, streams in self._links.items():
+            if len(streams) < STREAMS_MAX:
+                return link
+        link = Link(self._reactor, self._route)
+        self._links[link] = set()
+        return link
+
+    def _drain(self) -> None:
+        for link in self._links:
+            link.drain()
+
+    def _on_drain(self) -> None:
+        self.is_usable = False
+        for lane in self._lanes.values():
+            lane.advance()
