@@ -44,20 +44,23 @@ type SetACLOption interface {
 // ACL returns the ACL of a znode. Digests are masked for callers who may not change it.
 func (z *znodes) ACL(ctx context.Context, path string, options ...ReadOption) (ACL, Stat, error) {
 	request := &quoratepb.GetAclRequest{Path: path, Options: readOptions(options)}
-	reply, err := read[*quoratepb.GetAclResponse](ctx, z, request)
+	reply := &quoratepb.GetAclResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	return aclOf(reply.GetAcl().GetEntries()), statOf(reply.GetStat()), err
 }
 
 // SetACL replaces the ACL of a znode.
 func (z *znodes) SetACL(ctx context.Context, path string, acl ACL, options ...SetACLOption) (Stat, error) {
-	reply, err := write[*quoratepb.SetAclResponse](ctx, z, setACLRequest(path, acl, options))
+	request, reply := setACLRequest(path, acl, options), &quoratepb.SetAclResponse{}
+	err := z.write(ctx, request, &request.Options, reply)
 	return statOf(reply.GetStat()), err
 }
 
 // Access returns the caller's permissions on a znode, and the entries of its ACL that grant them.
 func (z *znodes) Access(ctx context.Context, path string, options ...ReadOption) (Perms, ACL, error) {
 	request := &quoratepb.CheckAccessRequest{Path: path, Options: readOptions(options)}
-	reply, err := read[*quoratepb.CheckAccessResponse](ctx, z, request)
+	reply := &quoratepb.CheckAccessResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	return Perms(reply.GetPerms()), aclOf(reply.GetEntries()), err
 }
 

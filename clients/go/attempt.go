@@ -13,45 +13,45 @@ import (
 var errStalled = errors.New("the server stopped replying")
 
 // attempt sends a call once, or twice if the server rejects the token and there is a newer one.
-func (c *core) attempt(ctx *callContext, call *call) (response, *Error) {
+func (c *core) attempt(ctx *callContext, call *call) *Error {
 	link := c.pool.calls
 	connection, err := link.acquire(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer link.release(connection)
 	token, err := c.authorizer.forServer(ctx, connection.server)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if ctx.Err() != nil {
-		return nil, contextError(ctx, "the call was not sent")
+		return contextError(ctx, "the call was not sent")
 	}
-	reply, err := c.send(ctx, connection, token, call)
+	err = c.send(ctx, connection, token, call)
 	newer, isReplaced := c.authorizer.replacement(ctx, token, err)
 	if isReplaced && (!call.isWrite() || call.canRepeat()) {
 		// A Channel ends when its token expires, also while it has writes in progress.
 		isInDoubt := err.MaybeApplied
-		if reply, err = c.send(ctx, connection, newer, call); err != nil && isInDoubt {
+		if err = c.send(ctx, connection, newer, call); err != nil && isInDoubt {
 			err.recordEarlierDoubt()
 		}
 	}
-	return reply, err
+	return err
 }
 
 // send sends a call on a Channel if it can, or else as a unary RPC. It gives up when the server has not replied for the
 // stall timeout.
-func (c *core) send(ctx *callContext, connection *connection, token string, call *call) (response, *Error) {
+func (c *core) send(ctx *callContext, connection *connection, token string, call *call) *Error {
 	link, startedAt := c.pool.calls, time.Now()
 	link.recordCall(connection, startedAt)
 	call.requireObservedState(c.observed)
 	stalledAt := startedAt.Add(c.stallTimeout)
-	reply, isSent, err := c.sendOnChannel(ctx, connection, token, call, stalledAt)
+	isSent, err := c.sendOnChannel(ctx, connection, token, call, stalledAt)
 	if err == errNoChannel {
-		reply, isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt)
+		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt)
 	}
 	if err == nil {
-		return reply, nil
+		return nil
 	}
 	if isSent && call.isWrite() {
 		err.recordDoubt()
@@ -60,31 +60,32 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 		link.leave(connection)
 	}
 	link.recordFailure(connection, err, c.stallTimeout)
-	return nil, err
+	return err
 }
 
 func (c *core) sendOnChannel(ctx *callContext, connection *connection, token string, call *call,
-	stalledAt time.Time) (reply response, isSent bool, err *Error) {
-	pending := unusedCalls.Get().(*channelCall)
-	defer pending.recycle()
-	var invalid error
-	if pending.request, invalid = (proto.MarshalOptions{}).MarshalAppend(pending.request, call.request); invalid != nil {
-		return nil, false, newError(ErrBadArguments, "the request cannot be encoded: %v", invalid)
+	stalledAt time.Time) (isSent bool, err *Error) {
+	pending := c.unusedCalls.get()
+	defer c.unusedCalls.put(pending)
+	request, invalid := proto.MarshalOptions{}.MarshalAppend(pending.request, call.request)
+	if invalid != nil {
+		return false, newError(ErrBadArguments, "the request cannot be encoded: %v", invalid)
 	}
 	if _, hasMetadata := metadata.FromOutgoingContext(ctx); hasMetadata {
 		// Only a unary RPC has metadata of its own.
-		return nil, false, errNoChannel
+		return false, errNoChannel
 	}
 	operation := operationOf(call.request)
-	pending.field, pending.token, pending.deadline, pending.expiresAt = operation.request, token, ctx.deadline, stalledAt
+	pending.field, pending.request, pending.token = operation.field, request, token
+	pending.deadline, pending.expiresAt = ctx.deadline, stalledAt
 	if ctx.deadline.Before(stalledAt) {
 		pending.expiresAt = ctx.deadline
 	}
 	// The channels keep the time, so the context needs no timer.
 	connection.channels.send(ctx.Context, call.kind, pending)
 	switch err = pending.err; {
-	case pending.reply != nil:
-		reply, err = operation.responseIn(pending.reply)
+	case pending.hasReply:
+		err = pending.reply.decode(operation, call.response)
 	case err == nil:
 		err = c.unanswered(ctx, newError(ErrConnectionLost, "%v", errStalled))
 	case err.header != nil:
@@ -92,25 +93,24 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 	case err != errNoChannel && err.Reason == ErrConnectionLost:
 		err = c.unanswered(ctx, err)
 	}
-	return reply, pending.id != 0, err
+	return pending.id != 0, err
 }
 
 func (c *core) sendUnary(ctx *callContext, connection *connection, token string, call *call,
-	stalledAt time.Time) (reply response, isSent bool, err *Error) {
+	stalledAt time.Time) (isSent bool, err *Error) {
 	if connection.isBroken() || ctx.Err() != nil {
-		return nil, false, c.unanswered(ctx, newError(ErrConnectionLost, "the connection broke"))
+		return false, c.unanswered(ctx, newError(ErrConnectionLost, "the connection broke"))
 	}
 	attempt, cancel := context.WithCancelCause(c.authorizer.authorize(ctx, token))
 	defer cancel(nil)
 	// Not a deadline: the server would receive it, and reply that it has passed.
 	defer time.AfterFunc(time.Until(stalledAt), func() { cancel(errStalled) }).Stop()
-	operation := operationOf(call.request)
-	reply = operation.newResponse()
-	if err := connection.grpc.Invoke(attempt, operation.method, call.request, reply); err != nil {
-		return nil, true, c.failure(ctx, attempt, err)
+	method := operationOf(call.request).method
+	if err := connection.grpc.Invoke(attempt, method, call.request, call.response); err != nil {
+		return true, c.failure(ctx, attempt, err)
 	}
-	c.pool.calls.record(connection, reply.GetHeader())
-	return reply, true, nil
+	c.pool.calls.record(connection, call.response.GetHeader())
+	return true, nil
 }
 
 // failure returns the error of a failed RPC. ctx is the context of the caller. attempt is that of the RPC, which the

@@ -10,18 +10,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/quorate/quorate/clients/go/internal/wire"
-	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 // keptBufferBytesMax is the size of the largest buffer that is used again. Most requests are much smaller.
 const keptBufferBytesMax = 16 << 10
-
-// The numbers of the fields that surround a request.
-const (
-	operationsField protowire.Number = 2 // ChannelRequest.operations
-	idField         protowire.Number = 1 // ChannelOperation.id
-	timeoutField    protowire.Number = 2 // ChannelOperation.timeout_ms
-)
 
 // channelCall is an attempt at a call on a Channel. It is in the queue of its channel, or on its stream, or finished.
 type channelCall struct {
@@ -45,19 +37,34 @@ type channelCall struct {
 	conn       *wire.Conn
 	isFinished bool
 	// A finished call has a reply or an error. With neither, it has expired.
-	reply *quoratepb.ChannelReply
-	err   *Error
+	hasReply bool
+	reply    channelReply
+	err      *Error
 }
 
-// unusedCalls saves the allocation of a call, its signal and its buffer.
-var unusedCalls = sync.Pool{New: func() any { return &channelCall{signal: make(chan struct{}, 1)} }}
+// callPool saves the allocation of a call, its signal and its buffers. Each client has its own, because a signal cannot
+// leave a bubble of testing/synctest.
+type callPool struct{ unused sync.Pool }
 
-// recycle ends the use of a call.
-func (c *channelCall) recycle() {
-	if cap(c.request) <= keptBufferBytesMax {
-		*c = channelCall{request: c.request[:0], signal: c.signal}
-		unusedCalls.Put(c)
+func (p *callPool) get() *channelCall {
+	if call, isUnused := p.unused.Get().(*channelCall); isUnused {
+		return call
 	}
+	return &channelCall{signal: make(chan struct{}, 1)}
+}
+
+// put ends the use of a call.
+func (p *callPool) put(c *channelCall) {
+	if max(cap(c.request), cap(c.reply.result)) <= keptBufferBytesMax {
+		*c = channelCall{request: c.request[:0], reply: channelReply{result: c.reply.result[:0]}, signal: c.signal}
+		p.unused.Put(c)
+	}
+}
+
+// setReply keeps a copy of a reply.
+func (c *channelCall) setReply(reply channelReply) {
+	reply.result = append(c.reply.result, reply.result...)
+	c.reply, c.hasReply = reply, true
 }
 
 // await waits for the signal, and reads from the connection if there is one. It returns false if the context has ended.
@@ -94,11 +101,5 @@ func (c *channelCall) interrupt() {
 func (c *channelCall) appendTo(message []byte, id uint64, now time.Time) []byte {
 	// Rounded up, so that the server does not give up before the caller.
 	timeoutMs := uint64(min(max(c.deadline.Sub(now).Milliseconds()+1, 1), math.MaxUint32))
-	length := protowire.SizeTag(idField) + protowire.SizeVarint(id) +
-		protowire.SizeTag(timeoutField) + protowire.SizeVarint(timeoutMs) +
-		protowire.SizeTag(c.field) + protowire.SizeBytes(len(c.request))
-	message = protowire.AppendVarint(protowire.AppendTag(message, operationsField, protowire.BytesType), uint64(length))
-	message = protowire.AppendVarint(protowire.AppendTag(message, idField, protowire.VarintType), id)
-	message = protowire.AppendVarint(protowire.AppendTag(message, timeoutField, protowire.VarintType), timeoutMs)
-	return protowire.AppendBytes(protowire.AppendTag(message, c.field, protowire.BytesType), c.request)
+	return appendOperation(message, id, timeoutMs, c.field, c.request)
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/quorate/quorate/clients/go/internal/wire"
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
@@ -28,9 +26,6 @@ const (
 	// at 1 MiB.
 	proxiedBytesMax = 1_000_000
 )
-
-// probe is a ChannelRequest with one operation without content, whose id is 0. Each server rejects it at once.
-var probe = []byte{byte(operationsField<<3 | 2), 0}
 
 // channelStream is one Channel RPC. It gets calls from the reply to its probe until it is retired. The mutex of the
 // channels guards it.
@@ -141,15 +136,16 @@ func (s *channelStream) OnChange() {
 
 // OnMessage finishes the calls that have a reply in the message.
 func (s *channelStream) OnMessage(message []byte) {
-	received := &quoratepb.ChannelResponse{}
-	if err := proto.Unmarshal(message, received); err != nil {
+	// Space for the replies of most messages, on the stack.
+	header, replies, err := parseResponse(message, make([]channelReply, 0, 16))
+	if err != nil {
 		s.OnEnd(fmt.Errorf("%w: %w", wire.ErrMalformed, err))
 		return
 	}
 	// Before the callers continue, so that their next reads require this state.
-	if header := received.Header; header != nil {
-		for _, item := range received.Items {
-			header.Zxid = max(header.Zxid, item.GetReply().GetZxid())
+	if header != nil {
+		for _, reply := range replies {
+			header.Zxid = max(header.Zxid, reply.zxid)
 		}
 		s.owner.record(header)
 	}
@@ -157,10 +153,10 @@ func (s *channelStream) OnMessage(message []byte) {
 		if !s.hasProbeReply {
 			s.hasProbeReply, s.isProxied, s.owner.isUnary = true, s.wire.HasServerHeader(), false
 		}
-		for _, item := range received.Items {
-			if call := s.calls[item.GetReply().GetId()]; call != nil {
+		for _, reply := range replies {
+			if call := s.calls[reply.id]; call != nil {
 				s.owner.finish(call)
-				call.reply = item.GetReply()
+				call.setReply(reply)
 				call.notify()
 			}
 		}

@@ -64,8 +64,8 @@ func (z *znodes) List(ctx context.Context, path string, options ...ListOption) (
 }
 
 func (z *znodes) list(ctx context.Context, request *quoratepb.ListChildrenRequest) (Page, error) {
-	reply, err := read[*quoratepb.ListChildrenResponse](ctx, z, request)
-	if err != nil {
+	reply := &quoratepb.ListChildrenResponse{}
+	if err := z.read(ctx, request, &request.Options, reply); err != nil {
 		return Page{}, err
 	}
 	return pageOf(reply), nil

@@ -132,7 +132,8 @@ func (c *conformance) set(ctx context.Context, s *step) (any, error) {
 
 func (c *conformance) delete(ctx context.Context, s *step) (any, error) {
 	request := deleteRequest(s.Path, s.deleteOptions(c))
-	reply, err := write[*quoratepb.DeleteResponse](ctx, c.znodes(s), request)
+	reply := &quoratepb.DeleteResponse{}
+	err := c.znodes(s).write(ctx, request, &request.Options, reply)
 	return object{"deleted": reply.GetDeleted()}, err
 }
 

@@ -80,7 +80,8 @@ func (d *dialer) dialThrough(ctx context.Context, proxy *proxy, server address, 
 		return d.connect(ctx, server, config, proxy.tunnel(toProxy, server))
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w; nor through the proxy %s (HTTPS_PROXY or ALL_PROXY): %w", direct, proxy.hostPort, err)
+		return nil, fmt.Errorf("%w; nor through the proxy %s (HTTPS_PROXY or ALL_PROXY): %w",
+			direct, proxy.hostPort, err)
 	}
 	return connection, nil
 }

@@ -3,12 +3,16 @@ package quorate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
-	"os"
-	"os/exec"
+	"strings"
 	"testing"
+	"testing/synctest"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
@@ -33,32 +37,85 @@ func TestReplacedServerIsChecked(t *testing.T) {
 	}
 }
 
-// A process reads HTTPS_PROXY only once, so the test runs itself again in another process.
-func TestConnectionWithoutTLSUsesNoProxy(t *testing.T) {
-	const variable = "QUORATE_TEST_ADDRESS"
-	if address := os.Getenv(variable); address != "" {
-		client := connect(t, Config{Addresses: []string{address}, FailFast: true})
-		if _, err := client.Get(t.Context(), "/a"); err != nil {
-			t.Error(err)
+func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
+	certificate, ca := testCertificate()
+	for _, test := range []struct {
+		listener, address string
+		tls               *TLS
+	}{
+		{"127.0.0.1:0", "127.0.0.1:%s", nil},
+		{"127.0.0.1:0", "localhost:%s", nil},
+		{"127.0.0.1:0", "http://127.0.0.1:%s/", nil},
+		{"127.0.0.1:0", "[::ffff:127.0.0.1]:%s", nil},
+		{"127.0.0.1:0", "127.0.0.1:%s", &TLS{CA: ca}},
+		{"127.0.0.1:0", "https://localhost:%s", &TLS{CA: ca, ServerName: certifiedName}},
+		{"[::1]:0", "[::1]:%s", nil},
+		{"[::1]:0", "https://[::1]:%s", &TLS{CA: ca}},
+	} {
+		t.Run(test.address, func(t *testing.T) {
+			listener, err := net.Listen("tcp", test.listener)
+			if err != nil {
+				t.Skipf("this machine lacks the address: %v", err)
+			}
+			server := &fakeServer{get: func(ctx context.Context, r *getRequest) (*getResponse, error) {
+				authority := metadata.ValueFromIncomingContext(ctx, ":authority")[0]
+				if strings.Contains(authority, "::") && !strings.HasPrefix(authority, "[") {
+					t.Errorf("the authority is %s", authority)
+				}
+				return echoPath(ctx, r)
+			}}
+			var options []grpc.ServerOption
+			if test.tls != nil {
+				options = append(options, grpc.Creds(credentials.NewServerTLSFromCert(&certificate)))
+			}
+			server.serve(t, listener, options...)
+			_, port, _ := net.SplitHostPort(server.address)
+			client := connect(t, Config{Addresses: []string{fmt.Sprintf(test.address, port)}, TLS: test.tls})
+			mustGet(t, client, "/a")
+			// A unary call uses the other socket.
+			if _, err := client.Get(metadata.AppendToOutgoingContext(t.Context(), "a", "b"), "/a"); err != nil {
+				t.Error(err)
+			}
+			await(t, "a Channel", func() bool { return server.channels.Load() > 0 })
+		})
+	}
+}
+
+func TestEachIPAddressOfANameHasItsOwnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, server := newFakeNetwork(), &fakeServer{get: echoPath}
+		network.hosts[testHost] = []string{"drops", "refuses", "hangs", "works"}
+		network.drop("drops:1")
+		network.listen(t, "hangs:1")
+		server.serve(t, network.listen(t, "works:1"))
+		client := network.connect(t, Config{FailFast: true})
+		if took := timeOf(func() { mustGet(t, client, "/a") }); took != 2*nextIPDelay {
+			t.Errorf("connected after %v", took)
 		}
-		return
-	}
-	server := &fakeServer{get: func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		return &quoratepb.GetResponse{Header: header(1)}, nil
-	}}
-	server.start(t)
-	_, port, err := net.SplitHostPort(server.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	command.Env = append(os.Environ(),
-		// 0.0.0.0 is this host, too. For 127.0.0.1, no proxy would be used anyway.
-		variable+"=0.0.0.0:"+port,
-		// The server cannot serve as a proxy, so a connection through it would fail.
-		"HTTPS_PROXY=http://"+server.address,
-		"NO_PROXY=other.example")
-	if output, err := command.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, output)
-	}
+		synctest.Wait()
+		if server.channels.Load() != 1 || network.open.Load() != 2 {
+			t.Errorf("%d Channels, %d sockets", server.channels.Load(), network.open.Load())
+		}
+	})
+}
+
+// A load balancer passes the second socket to a server of the first release.
+func TestServerOfTheChannelsIsChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := newFakeNetwork()
+		current, old := &fakeServer{get: echoPath}, &fakeServer{get: echoPath, ignoresTenants: true}
+		current.serve(t, network.listen(t, testAddress))
+		client := network.connect(t, Config{Tenant: "shop"})
+		connection, err := client.pool.calls.acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.pool.calls.release(connection)
+		old.serve(t, network.listen(t, testAddress))
+		mustGet(t, client, "/a")
+		synctest.Wait()
+		if old.channels.Load() != 0 || network.dialed.Load() != 2 || network.open.Load() != 1 {
+			t.Errorf("%d Channels, %d of %d sockets", old.channels.Load(), network.open.Load(), network.dialed.Load())
+		}
+	})
 }

@@ -52,7 +52,8 @@ func (f *fakeServer) answerProbe(stream channelServer) error {
 // answer returns the message with the reply to an operation.
 func (f *fakeServer) answer(ctx context.Context, operation *quoratepb.ChannelOperation) *quoratepb.ChannelResponse {
 	reply := &quoratepb.ChannelReply{Id: operation.Id}
-	message := &quoratepb.ChannelResponse{Items: []*quoratepb.ChannelItem{{Item: &quoratepb.ChannelItem_Reply{Reply: reply}}}}
+	item := &quoratepb.ChannelItem{Item: &quoratepb.ChannelItem_Reply{Reply: reply}}
+	message := &quoratepb.ChannelResponse{Items: []*quoratepb.ChannelItem{item}}
 	result, err := f.execute(ctx, operation)
 	if err != nil {
 		failure, _ := errorOfStatus(err)
@@ -68,10 +69,11 @@ func (f *fakeServer) answer(ctx context.Context, operation *quoratepb.ChannelOpe
 		return message
 	}
 	message.Header = result.GetHeader()
-	for _, known := range operations {
-		if value := result.ProtoReflect(); value.IsValid() && value.Descriptor() == known.result.Message() {
-			reply.ProtoReflect().Set(known.result, protoreflect.ValueOfMessage(value))
-		}
+	if value := result.ProtoReflect(); value.IsValid() {
+		request := operation.ProtoReflect()
+		name := request.WhichOneof(request.Descriptor().Oneofs().ByName("operation")).Name()
+		field := reply.ProtoReflect().Descriptor().Fields().ByName(name)
+		reply.ProtoReflect().Set(field, protoreflect.ValueOfMessage(value))
 	}
 	return message
 }

@@ -41,7 +41,8 @@ func (z *znodes) MultiRead(ctx context.Context, reads ...Read) ([]Result, error)
 	for _, read := range reads {
 		request.Operations = append(request.Operations, read.message)
 	}
-	reply, err := read[*quoratepb.MultiReadResponse](ctx, z, request)
+	reply := &quoratepb.MultiReadResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	if err != nil {
 		return nil, err
 	}

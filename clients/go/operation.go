@@ -18,17 +18,17 @@ type response interface {
 
 // operation tells how requests of one type travel: on a Channel, and as a unary RPC.
 type operation struct {
-	// request is the field in ChannelOperation, and result the field in ChannelReply.
-	request protowire.Number
-	result  protoreflect.FieldDescriptor
+	// field is the number of the request in ChannelOperation, and of its result in ChannelReply.
+	field protowire.Number
 	// method is the full name of the RPC.
 	method string
 }
 
 // operations has the operation for each type of request that has both a field in ChannelOperation and an RPC.
-var operations = describeOperations()
+// resultFields has the fields of these operations.
+var operations, resultFields = describeOperations()
 
-func describeOperations() map[protoreflect.MessageDescriptor]*operation {
+func describeOperations() (map[protoreflect.MessageDescriptor]operation, map[protowire.Number]bool) {
 	methods := make(map[protoreflect.MessageDescriptor]string)
 	for _, service := range []protoreflect.ServiceDescriptor{
 		quoratepb.File_quorate_v1_znode_proto.Services().ByName("ZnodeService"),
@@ -40,34 +40,17 @@ func describeOperations() map[protoreflect.MessageDescriptor]*operation {
 		}
 	}
 	requests := new(quoratepb.ChannelOperation).ProtoReflect().Descriptor().Fields()
-	results := new(quoratepb.ChannelReply).ProtoReflect().Descriptor().Fields()
-	described := make(map[protoreflect.MessageDescriptor]*operation)
+	described, fields := make(map[protoreflect.MessageDescriptor]operation), make(map[protowire.Number]bool)
 	for i := range requests.Len() {
 		field := requests.Get(i)
 		if method, hasRPC := methods[field.Message()]; hasRPC {
-			described[field.Message()] = &operation{field.Number(), results.ByName(field.Name()), method}
+			described[field.Message()] = operation{field.Number(), method}
+			fields[field.Number()] = true
 		}
 	}
-	return described
+	return described, fields
 }
 
-func operationOf(request proto.Message) *operation {
+func operationOf(request proto.Message) operation {
 	return operations[request.ProtoReflect().Descriptor()]
-}
-
-// newResponse returns an empty result.
-func (o *operation) newResponse() response {
-	return new(quoratepb.ChannelReply).ProtoReflect().NewField(o.result).Message().Interface().(response)
-}
-
-// responseIn returns the result or the error in a reply on a Channel.
-func (o *operation) responseIn(reply *quoratepb.ChannelReply) (response, *Error) {
-	if failed := reply.GetError(); failed != nil {
-		return nil, errorOfReply(failed, reply.Zxid)
-	}
-	result := reply.ProtoReflect().Get(o.result).Message()
-	if !result.IsValid() {
-		return nil, newError(ErrProtocol, "the server sent a result of an unexpected type")
-	}
-	return result.Interface().(response), nil
 }

@@ -9,8 +9,8 @@ import (
 // Get returns a znode.
 func (z *znodes) Get(ctx context.Context, path string, options ...ReadOption) (Znode, error) {
 	request := &quoratepb.GetRequest{Path: path, Options: readOptions(options)}
-	reply, err := read[*quoratepb.GetResponse](ctx, z, request)
-	if err != nil {
+	reply := &quoratepb.GetResponse{}
+	if err := z.read(ctx, request, &request.Options, reply); err != nil {
 		return Znode{}, err
 	}
 	return Znode{Path: path, Data: reply.Data, Stat: statOf(reply.Stat)}, nil
@@ -19,25 +19,28 @@ func (z *znodes) Get(ctx context.Context, path string, options ...ReadOption) (Z
 // Exists returns the metadata of a znode, and whether it exists.
 func (z *znodes) Exists(ctx context.Context, path string, options ...ReadOption) (Stat, bool, error) {
 	request := &quoratepb.ExistsRequest{Path: path, Options: readOptions(options)}
-	reply, err := read[*quoratepb.ExistsResponse](ctx, z, request)
+	reply := &quoratepb.ExistsResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	return statOf(reply.GetStat()), reply.GetStat() != nil, err
 }
 
 // Count returns the number of descendants of a znode.
 func (z *znodes) Count(ctx context.Context, path string, options ...ReadOption) (int, error) {
 	request := &quoratepb.CountDescendantsRequest{Path: path, Options: readOptions(options)}
-	reply, err := read[*quoratepb.CountDescendantsResponse](ctx, z, request)
+	reply := &quoratepb.CountDescendantsResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	return int(reply.GetCount()), err
 }
 
 // Sync waits until the server has applied all txns that were committed before the call.
 func (z *znodes) Sync(ctx context.Context) error {
-	_, err := read[*quoratepb.SyncResponse](ctx, z, &quoratepb.SyncRequest{})
-	return err
+	request, reply := &quoratepb.SyncRequest{}, &quoratepb.SyncResponse{}
+	return z.read(ctx, request, &request.Options, reply)
 }
 
 func (z *znodes) ephemerals(ctx context.Context, prefix string) ([]string, error) {
 	request := &quoratepb.GetEphemeralsRequest{Prefix: prefix}
-	reply, err := read[*quoratepb.GetEphemeralsResponse](ctx, z, request)
+	reply := &quoratepb.GetEphemeralsResponse{}
+	err := z.read(ctx, request, &request.Options, reply)
 	return reply.GetPaths(), err
 }

@@ -17,7 +17,9 @@ const lastAttemptMin = 200 * time.Millisecond
 // id, or a harmless operation on a session.
 type call struct {
 	request proto.Message
-	kind    channelKind
+	// response gets the result.
+	response response
+	kind     channelKind
 	// canRepeat tells whether a write may be sent again; nil for other calls.
 	canRepeat func() bool
 	// readOptions are those in the request of a read; nil for other calls. ownMinZxid is the bound of its caller.
@@ -42,22 +44,20 @@ func (c *call) addedMinZxid() *quoratepb.ZxidBound {
 	return nil
 }
 
-// invoke makes a call whose result has the type R.
-func invoke[R response](ctx context.Context, c *core, call *call) (R, error) {
+// invoke makes a call.
+func (c *core) invoke(ctx context.Context, call *call) error {
 	limited := c.newCallContext(ctx)
 	defer limited.release()
-	reply, err := c.retry(limited, call)
-	result, _ := reply.(R)
-	return result, err
+	return c.retry(limited, call)
 }
 
 // retry makes attempts until one succeeds, fails for a permanent reason, or the context ends.
-func (c *core) retry(ctx *callContext, call *call) (response, error) {
+func (c *core) retry(ctx *callContext, call *call) error {
 	isInDoubt := false
 	for failures := 1; ; failures++ {
-		reply, err := c.attempt(ctx, call)
+		err := c.attempt(ctx, call)
 		if err == nil {
-			return reply, nil
+			return nil
 		}
 		if isInDoubt {
 			err.recordEarlierDoubt()
@@ -72,19 +72,19 @@ func (c *core) retry(ctx *callContext, call *call) (response, error) {
 		// If the caller cancelled the wait for another token, the sleep below ends with the context's error.
 		hasEnded := err.Reason == ErrAuthFailed && ctx.Err() != nil
 		if !hasEnded && !c.canRetry(err, call.addedMinZxid()) {
-			return nil, err
+			return err
 		}
 		if time.Until(ctx.deadline)-minRemaining(call.isWrite()) <= wait {
-			return nil, err
+			return err
 		}
 		c.log.Debug("retrying call", "error", err, "wait", wait)
 		if sleep(ctx, wait) != nil {
 			ended := contextError(ctx, err.Error())
 			ended.MaybeApplied = isInDoubt
-			return nil, ended
+			return ended
 		}
 		if call.isWrite() && !call.canRepeat() {
-			return nil, err
+			return err
 		}
 	}
 }

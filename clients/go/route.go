@@ -36,7 +36,8 @@ func (n network) routes(ctx context.Context, hostPort string) ([]route, error) {
 	ips, err := n.lookUp(ctx, host)
 	routes := make([]route, len(ips))
 	for i, ip := range ips {
-		routes[i] = func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, "tcp", net.JoinHostPort(ip, port)) }
+		address := net.JoinHostPort(ip, port)
+		routes[i] = func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, "tcp", address) }
 	}
 	return routes, err
 }

@@ -139,8 +139,8 @@ func always() bool { return true }
 // openSession opens a session without keeping it alive.
 func (c *Client) openSession(ctx context.Context, timeout time.Duration) (*Session, error) {
 	request := &quoratepb.OpenRequest{TimeoutMs: uint32(min(timeout.Milliseconds(), math.MaxUint32))}
-	reply, err := invoke[*quoratepb.OpenResponse](ctx, c.core, &call{request: request, kind: writes, canRepeat: always})
-	if err != nil {
+	reply := &quoratepb.OpenResponse{}
+	if err := c.invoke(ctx, &call{request: request, response: reply, kind: writes, canRepeat: always}); err != nil {
 		return nil, err
 	}
 	credential := &quoratepb.SessionCredential{SessionId: reply.SessionId, Secret: reply.Secret}
@@ -153,9 +153,8 @@ func (c *Client) sessionOf(credential *quoratepb.SessionCredential, timeout time
 
 // keepAliveOnce restarts the timeout of the session.
 func (s *Session) keepAliveOnce(ctx context.Context) (*quoratepb.KeepAliveResponse, error) {
-	request := &quoratepb.KeepAliveRequest{Session: s.session}
-	reply, err := invoke[*quoratepb.KeepAliveResponse](ctx, s.core, &call{request: request, kind: reads})
-	if err != nil {
+	request, reply := &quoratepb.KeepAliveRequest{Session: s.session}, &quoratepb.KeepAliveResponse{}
+	if err := s.invoke(ctx, &call{request: request, response: reply, kind: reads}); err != nil {
 		return nil, err
 	}
 	if end := endOfSession(reply.State); end != nil {
@@ -166,7 +165,6 @@ func (s *Session) keepAliveOnce(ctx context.Context) (*quoratepb.KeepAliveRespon
 
 // closeSession closes the session on the server. It fails with [ErrSessionExpired] if the session has ended.
 func (s *Session) closeSession(ctx context.Context) error {
-	request := &quoratepb.CloseRequest{Session: s.session}
-	_, err := invoke[*quoratepb.CloseResponse](ctx, s.core, &call{request: request, kind: writes, canRepeat: always})
-	return err
+	request, reply := &quoratepb.CloseRequest{Session: s.session}, &quoratepb.CloseResponse{}
+	return s.invoke(ctx, &call{request: request, response: reply, kind: writes, canRepeat: always})
 }

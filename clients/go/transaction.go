@@ -76,7 +76,8 @@ func (z *znodes) transaction(ctx context.Context, request *quoratepb.MultiReques
 	for _, operation := range operations {
 		request.Operations = append(request.Operations, operation.message)
 	}
-	reply, err := write[*quoratepb.MultiResponse](ctx, z, request)
+	reply := &quoratepb.MultiResponse{}
+	err := z.write(ctx, request, &request.Options, reply)
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,7 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 		return failed
 	}
 	defer stream.close()
-	options := z.options(request)
+	options := z.options(&request.Options)
 	options.MinZxid = z.observed.minZxid(options.Consistency, nil)
 	tree, err := quoratepb.NewZnodeServiceClient(stream.connection.grpc).StreamTree(stream.ctx, request)
 	if err != nil {

@@ -23,8 +23,8 @@ type DeleteOption interface {
 
 // Create creates a znode. With a sequential mode, the path in the result ends with the number.
 func (z *znodes) Create(ctx context.Context, path string, data []byte, options ...CreateOption) (Znode, error) {
-	reply, err := write[*quoratepb.CreateResponse](ctx, z, createRequest(path, data, options))
-	if err != nil {
+	request, reply := createRequest(path, data, options), &quoratepb.CreateResponse{}
+	if err := z.write(ctx, request, &request.Options, reply); err != nil {
 		return Znode{}, err
 	}
 	return Znode{Path: reply.Path, Data: data, Stat: statOf(reply.Stat)}, nil
@@ -32,14 +32,15 @@ func (z *znodes) Create(ctx context.Context, path string, data []byte, options .
 
 // Set replaces the data of a znode.
 func (z *znodes) Set(ctx context.Context, path string, data []byte, options ...SetOption) (Stat, error) {
-	reply, err := write[*quoratepb.SetDataResponse](ctx, z, setRequest(path, data, options))
+	request, reply := setRequest(path, data, options), &quoratepb.SetDataResponse{}
+	err := z.write(ctx, request, &request.Options, reply)
 	return statOf(reply.GetStat()), err
 }
 
 // Delete deletes a znode without children; with [Recursive] also its descendants.
 func (z *znodes) Delete(ctx context.Context, path string, options ...DeleteOption) error {
-	_, err := write[*quoratepb.DeleteResponse](ctx, z, deleteRequest(path, options))
-	return err
+	request, reply := deleteRequest(path, options), &quoratepb.DeleteResponse{}
+	return z.write(ctx, request, &request.Options, reply)
 }
 
 // Upsert creates a missing znode as a persistent one.

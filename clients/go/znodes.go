@@ -16,41 +16,41 @@ type znodes struct {
 	session *quoratepb.SessionCredential
 }
 
-// read makes a call that changes nothing.
-func read[R response](ctx context.Context, z *znodes, request proto.Message) (R, error) {
-	options, kind := z.options(request), reads
+// read makes a call that changes nothing. field is the one of the request's options.
+func (z *znodes) read(ctx context.Context, request proto.Message, field **quoratepb.RequestOptions,
+	reply response) error {
+	options, kind := z.options(field), reads
 	canWait := options.Session != nil || options.MinZxid != nil || options.TimelineId != nil
 	if options.Consistency == quoratepb.Consistency_CONSISTENCY_LOCAL && !canWait {
 		kind = localReads
 	}
-	return invoke[R](ctx, z.core, &call{request: request, kind: kind, readOptions: options, ownMinZxid: options.MinZxid})
+	return z.invoke(ctx,
+		&call{request: request, response: reply, kind: kind, readOptions: options, ownMinZxid: options.MinZxid})
 }
 
-// write makes a call that changes znodes, with a request id.
-func write[R response](ctx context.Context, z *znodes, request proto.Message) (result R, err error) {
+// write makes a call that changes znodes, with a request id. field is the one of the request's options.
+func (z *znodes) write(ctx context.Context, request proto.Message, field **quoratepb.RequestOptions,
+	reply response) error {
 	limited := z.newCallContext(ctx)
 	defer limited.release()
 	id, err := z.ids.begin(limited)
 	if err != nil {
-		return result, err
+		return err
 	}
 	defer z.ids.finish(id.Sequence)
-	options := z.options(request)
-	if options.RequestId == nil {
+	if options := z.options(field); options.RequestId == nil {
 		options.RequestId = id
 	}
 	// The writes of a session take effect in order, so a write is not sent again once a later one was made.
 	canRepeat := func() bool { return z.session == nil || z.ids.last() == id.Sequence }
-	reply, err := z.retry(limited, &call{request: request, kind: writes, canRepeat: canRepeat})
-	result, _ = reply.(R)
-	return result, err
+	return z.retry(limited, &call{request: request, response: reply, kind: writes, canRepeat: canRepeat})
 }
 
-// options adds the session to the options of a request, and returns them. All requests of the service have options.
-func (z *znodes) options(request proto.Message) *quoratepb.RequestOptions {
-	message := request.ProtoReflect()
-	field := message.Descriptor().Fields().ByName("options")
-	options := message.Mutable(field).Message().Interface().(*quoratepb.RequestOptions)
-	options.Session = z.session
-	return options
+// options adds the session to the options in a field of a request, and returns them.
+func (z *znodes) options(field **quoratepb.RequestOptions) *quoratepb.RequestOptions {
+	if *field == nil {
+		*field = &quoratepb.RequestOptions{}
+	}
+	(*field).Session = z.session
+	return *field
 }

@@ -1,0 +1,457 @@
+package quorate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
+)
+
+// getTransport is a handler of a fakeServer: each znode has the name of the RPC as data.
+func getTransport(ctx context.Context, _ *getRequest) (*getResponse, error) {
+	method, _ := grpc.Method(ctx)
+	return &getResponse{Header: header(1), Data: []byte(method[strings.LastIndex(method, "/")+1:])}, nil
+}
+
+// expectGet checks the RPC and the duration of a read from getTransport.
+func expectGet(t *testing.T, client *Client, method string, duration time.Duration) {
+	t.Helper()
+	startedAt := time.Now()
+	znode, err := client.Get(t.Context(), "/a")
+	if took := time.Since(startedAt); err != nil || string(znode.Data) != method || took != duration {
+		t.Errorf("%s after %v, not %s after %v: %v", znode.Data, took, method, duration, err)
+	}
+}
+
+func expectCount(t *testing.T, what string, counter *atomic.Int32, expected int32) {
+	t.Helper()
+	synctest.Wait()
+	if count := counter.Load(); count != expected {
+		t.Errorf("%d %s, not %d", count, what, expected)
+	}
+}
+
+func expectError(t *testing.T, err error, reason Reason, maybeApplied bool) {
+	t.Helper()
+	if e, _ := errors.AsType[*Error](err); e == nil || e.Reason != reason || e.MaybeApplied != maybeApplied {
+		t.Errorf("%#v, not %s with MaybeApplied %v", err, reason, maybeApplied)
+	}
+}
+
+func createAtOnce(_ context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+	return &quoratepb.CreateResponse{Header: header(1), Path: r.Path}, nil
+}
+
+func forbidCreation(context.Context, *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+	return nil, serverError(codes.PermissionDenied, ErrNoAuth, nil)
+}
+
+// endAfterOperations makes the first Channel of a server end with an error, when it has received some calls.
+func (f *fakeServer) endAfterOperations(count int, end func() error) {
+	f.channel = func(stream channelServer) error {
+		if f.channels.Load() > 1 {
+			return f.serveChannel(stream)
+		}
+		err := f.answerProbe(stream)
+		for received := 0; err == nil && received < count; {
+			var message *quoratepb.ChannelRequest
+			message, err = stream.Recv()
+			received += len(message.GetOperations())
+		}
+		return end()
+	}
+}
+
+func TestEachOperationHasTheSameFieldAsItsResult(t *testing.T) {
+	results := new(quoratepb.ChannelReply).ProtoReflect().Descriptor().Fields()
+	for request, operation := range operations {
+		name := string(results.ByNumber(operation.field).Message().Name())
+		if strings.TrimSuffix(name, "Response") != strings.TrimSuffix(string(request.Name()), "Request") {
+			t.Errorf("%s: %s", request.Name(), name)
+		}
+	}
+}
+
+func TestSlowCallsDelayNoCallsOfOtherKinds(t *testing.T) {
+	server := &fakeServer{
+		create: func(ctx context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+			time.Sleep(2 * time.Second)
+			return createAtOnce(ctx, r)
+		},
+		get: func(ctx context.Context, r *getRequest) (*getResponse, error) {
+			if r.Path == "/slow" {
+				time.Sleep(time.Second)
+			}
+			return echoPath(ctx, r)
+		},
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		var slow sync.WaitGroup
+		defer slow.Wait()
+		slow.Go(func() { client.Create(t.Context(), "/a", nil) })
+		synctest.Wait()
+		if took := timeOf(func() { mustGet(t, client, "/a") }); took != 0 {
+			t.Errorf("a read waited for %v", took)
+		}
+		slow.Go(func() { mustGet(t, client, "/slow") })
+		// A local read of a session can wait for the session.
+		slow.Go(func() { client.sessionOf(&quoratepb.SessionCredential{}, 0).Get(t.Context(), "/slow", Local) })
+		synctest.Wait()
+		if took := timeOf(func() { mustGet(t, client, "/a", Local) }); took != 0 {
+			t.Errorf("a local read waited for %v", took)
+		}
+		expectCount(t, "Channels", &server.channels, 3)
+		expectCount(t, "sockets", &network.dialed, 2)
+	})
+}
+
+func TestWaitingCallsShareMessagesOfLimitedSize(t *testing.T) {
+	for _, test := range []struct {
+		calls, pathBytes int
+		messages         []int
+	}{
+		{messageOperationsMax + 1, 1, []int{messageOperationsMax, 1}},
+		{5, messageBytes / 3, []int{3, 2}},
+	} {
+		var messages []int
+		server := &fakeServer{get: echoPath}
+		server.channel = func(stream channelServer) error {
+			time.Sleep(100 * time.Millisecond)
+			for server.answerProbe(stream); ; {
+				message, err := stream.Recv()
+				if err != nil {
+					return err
+				}
+				messages = append(messages, len(message.Operations))
+				replies := &quoratepb.ChannelResponse{}
+				for _, operation := range message.Operations {
+					if operation.TimeoutMs != 9_901 {
+						t.Errorf("timeout_ms is %d", operation.TimeoutMs)
+					}
+					proto.Merge(replies, server.answer(stream.Context(), operation))
+				}
+				stream.Send(replies)
+			}
+		}
+		inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+			var calls sync.WaitGroup
+			for i := range test.calls {
+				calls.Go(func() { mustGet(t, client, fmt.Sprint(i, strings.Repeat("x", test.pathBytes))) })
+			}
+			calls.Wait()
+		})
+		if !slices.Equal(messages, test.messages) {
+			t.Errorf("messages of %v calls", messages)
+		}
+	}
+}
+
+func TestLateReplyIsDropped(t *testing.T) {
+	server := &fakeServer{get: func(ctx context.Context, r *getRequest) (*getResponse, error) {
+		time.Sleep(time.Second)
+		return echoPath(ctx, r)
+	}}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		mustGet(t, client, "/first")
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Millisecond, cancel)
+		var err error
+		took := timeOf(func() { _, err = client.Get(ctx, "/late") })
+		if !errors.Is(err, context.Canceled) || took != 10*time.Millisecond {
+			t.Errorf("%v after %v", err, took)
+		}
+		mustGet(t, client, "/next")
+		expectCount(t, "Channels", &server.channels, 1)
+	})
+}
+
+func TestServerThatOnlyAnswersTheProbeIsLeft(t *testing.T) {
+	server := &fakeServer{}
+	server.endAfterOperations(2, func() error { return nil })
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		var err error
+		if took := timeOf(func() { _, err = client.Create(t.Context(), "/a", nil) }); took != defaultTimeout {
+			t.Errorf("the call took %v", took)
+		}
+		expectError(t, err, ErrTimeout, true)
+		expectCount(t, "sockets", &network.open, 0)
+	})
+}
+
+func TestZxidOfAReplyIsRequiredByReadsOnOtherChannels(t *testing.T) {
+	server := &fakeServer{get: func(_ context.Context, r *getRequest) (*getResponse, error) {
+		return &getResponse{Data: fmt.Append(nil, r.Options.MinZxid.GetZxid())}, nil
+	}}
+	server.channel = func(stream channelServer) error {
+		if server.channels.Load() > 1 {
+			return server.serveChannel(stream)
+		}
+		server.answerProbe(stream)
+		message, _ := stream.Recv()
+		reply := server.answer(stream.Context(), message.Operations[0])
+		reply.Items[0].GetReply().Zxid = 9
+		stream.Send(reply)
+		return server.serveChannel(stream)
+	}
+	server.create = createAtOnce
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		client.Create(t.Context(), "/a", nil)
+		if znode, err := client.Get(t.Context(), "/a"); string(znode.Data) != "9" {
+			t.Errorf("min_zxid %s, %v", znode.Data, err)
+		}
+	})
+}
+
+func TestResultOfAnotherTypeViolatesTheProtocol(t *testing.T) {
+	server := &fakeServer{get: echoPath}
+	server.channel = func(stream channelServer) error {
+		server.answerProbe(stream)
+		message, _ := stream.Recv()
+		message.Operations[0].Operation = &quoratepb.ChannelOperation_Get{Get: &getRequest{}}
+		return stream.Send(server.answer(stream.Context(), message.Operations[0]))
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		_, err := client.Create(t.Context(), "/a", nil)
+		expectError(t, err, ErrProtocol, true)
+	})
+}
+
+func TestTruncatedResponsesAreRejected(t *testing.T) {
+	server := &fakeServer{get: echoPath}
+	get := &quoratepb.ChannelOperation{Id: 7, Operation: &quoratepb.ChannelOperation_Get{Get: &getRequest{Path: "/a"}}}
+	message, _ := proto.Marshal(server.answer(t.Context(), get))
+	for length := range len(message) + 1 {
+		_, replies, err := parseResponse(message[:length], nil)
+		expected := proto.Unmarshal(message[:length], &quoratepb.ChannelResponse{})
+		if (err == nil) != (expected == nil) || (len(replies) == 1) != (length == len(message)) {
+			t.Errorf("%d bytes: %v, %v", length, replies, err)
+		}
+	}
+}
+
+func TestIdleChannelIsClosed(t *testing.T) {
+	server := &fakeServer{get: getTransport}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		for range 2 {
+			expectGet(t, client, "Channel", 0)
+			time.Sleep(channelIdleMax - time.Second)
+			expectCount(t, "open Channels", &server.openChannels, 1)
+		}
+		time.Sleep(time.Second)
+		expectCount(t, "open Channels", &server.openChannels, 0)
+		expectGet(t, client, "Channel", 0)
+		expectCount(t, "Channels", &server.channels, 2)
+		expectCount(t, "sockets", &network.dialed, 2)
+	})
+}
+
+func TestNewTokenWaitsForTheRepliesOnTheOldChannel(t *testing.T) {
+	server := &fakeServer{get: func(ctx context.Context, _ *getRequest) (*getResponse, error) {
+		time.Sleep(time.Second)
+		return &getResponse{Data: []byte(metadata.ValueFromIncomingContext(ctx, "authorization")[0])}, nil
+	}}
+	config := Config{Addresses: []string{"localhost:1"}, Token: "old"}
+	inMemory(t, server, config, func(t *testing.T, client *Client, network *fakeNetwork) {
+		network.hosts["localhost"] = []string{testHost}
+		go mustGet(t, client, "Bearer old")
+		synctest.Wait()
+		client.authorizer.token = "new"
+		if took := timeOf(func() { mustGet(t, client, "Bearer new") }); took != 2*time.Second {
+			t.Errorf("the call took %v", took)
+		}
+		expectCount(t, "open Channels", &server.openChannels, 1)
+	})
+}
+
+func TestWriteStaysInDoubtAfterItsTokenHasExpired(t *testing.T) {
+	server := &fakeServer{create: forbidCreation}
+	server.endAfterOperations(1, func() error {
+		time.Sleep(time.Second)
+		return serverError(codes.Unauthenticated, ErrAuthFailed, map[string]string{"maybe_applied": "true"})
+	})
+	tokens := 0
+	config := Config{Addresses: []string{"localhost:1"}, TokenFunc: func(context.Context) (string, error) {
+		tokens++
+		return fmt.Sprint(tokens), nil
+	}}
+	inMemory(t, server, config, func(t *testing.T, client *Client, network *fakeNetwork) {
+		network.hosts["localhost"] = []string{testHost}
+		_, err := client.Create(t.Context(), "/a", nil)
+		expectError(t, err, ErrNoAuth, true)
+	})
+}
+
+func TestRefusedChannelFailsCallsAsNeverSent(t *testing.T) {
+	server := &fakeServer{channel: func(channelServer) error { return serverError(codes.Internal, ErrInternal, nil) }}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		_, err := client.Create(t.Context(), "/a", nil)
+		expectError(t, err, ErrInternal, false)
+	})
+}
+
+func TestTooLargeMessageFailsOnlyTheLargestCall(t *testing.T) {
+	server := &fakeServer{create: createAtOnce}
+	server.endAfterOperations(2, func() error { return serverError(codes.InvalidArgument, ErrTooLarge, nil) })
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		go func() {
+			_, err := client.Create(t.Context(), "/large", make([]byte, 100))
+			expectError(t, err, ErrTooLarge, false)
+		}()
+		if _, err := client.Create(t.Context(), "/small", nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestCallsAreUnaryUntilAProbeHasItsReply(t *testing.T) {
+	noStreamLeft := serverError(codes.ResourceExhausted, ErrQuotaExceeded, nil)
+	for name, test := range map[string]struct {
+		channel func(channelServer) error
+		wait    time.Duration
+	}{
+		"buffered": {func(stream channelServer) error { <-stream.Context().Done(); return nil }, probeTimeout},
+		"unknown":  {func(channelServer) error { return status.Error(codes.Unimplemented, "a proxy") }, 0},
+		"ended":    {func(channelServer) error { return nil }, 0},
+		"quota":    {func(channelServer) error { return noStreamLeft }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := &fakeServer{get: getTransport, create: createAtOnce}
+			server.channel = func(stream channelServer) error {
+				if server.channels.Load() <= 2 {
+					return test.channel(stream)
+				}
+				time.Sleep(time.Millisecond)
+				return server.serveChannel(stream)
+			}
+			inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+				expectGet(t, client, "Get", test.wait)
+				for probes := range int32(2) {
+					time.Sleep(probeInterval - time.Second)
+					client.Create(t.Context(), "/a", nil)
+					expectCount(t, "probes", &server.channels, probes+1)
+					time.Sleep(2 * time.Second)
+					expectGet(t, client, "Get", 0)
+					expectCount(t, "probes", &server.channels, probes+2)
+				}
+				time.Sleep(time.Second)
+				expectGet(t, client, "Channel", 0)
+				expectCount(t, "sockets", &network.dialed, 2)
+			})
+		})
+	}
+}
+
+func TestLateReplyToTheProbeEndsUnaryCalls(t *testing.T) {
+	server := &fakeServer{get: getTransport}
+	server.channel = func(stream channelServer) error {
+		time.Sleep(2 * probeTimeout)
+		return server.serveChannel(stream)
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		expectGet(t, client, "Get", probeTimeout)
+		time.Sleep(2 * probeTimeout)
+		expectGet(t, client, "Channel", 0)
+	})
+}
+
+func TestCallWithMetadataIsUnary(t *testing.T) {
+	inMemory(t, &fakeServer{get: getTransport}, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		znode, err := client.Get(metadata.AppendToOutgoingContext(t.Context(), "a", "b"), "/a")
+		if string(znode.Data) != "Get" {
+			t.Errorf("%s, %v", znode.Data, err)
+		}
+	})
+}
+
+func TestChannelThroughAProxyCarriesLessThanAMegabyte(t *testing.T) {
+	for responseHeader, channels := range map[string]int32{"server": 4, "other": 1} {
+		server := &fakeServer{get: echoPath}
+		server.channel = func(stream channelServer) error {
+			stream.SetHeader(metadata.Pairs(responseHeader, "nginx"))
+			return server.serveChannel(stream)
+		}
+		inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+			for _, bytes := range []int{499_000, 499_000, 2_000, 2_000_000, 1} {
+				mustGet(t, client, strings.Repeat("x", bytes))
+			}
+			expectCount(t, "Channels", &server.channels, channels)
+			expectCount(t, "open Channels", &server.openChannels, 1)
+			expectCount(t, "sockets", &network.dialed, 2)
+		})
+	}
+}
+
+func TestCutChannelIsReplacedOnTheSameConnection(t *testing.T) {
+	for _, end := range []error{nil, status.Error(codes.Unavailable, "cut"), status.Error(codes.OutOfRange, "cut")} {
+		server := &fakeServer{create: forbidCreation}
+		server.endAfterOperations(1, func() error { return end })
+		inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+			_, err := client.Create(t.Context(), "/a", nil)
+			expectError(t, err, ErrNoAuth, true)
+			expectCount(t, "Channels", &server.channels, 2)
+			expectCount(t, "sockets", &network.dialed, 2)
+		})
+	}
+}
+
+// Sessions and watches do not stay with a server that calls have left.
+func TestSocketsLeaveAServerTogether(t *testing.T) {
+	server := &fakeServer{}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		session := openTestSession(t, client)
+		defer session.Close()
+		server.get = func(ctx context.Context, r *getRequest) (*getResponse, error) {
+			if network.dialed.Load() == 2 {
+				network.breakNewest()
+			}
+			return echoPath(ctx, r)
+		}
+		mustGet(t, client, "/a")
+		time.Sleep(time.Second)
+		expectCount(t, "sockets", &network.dialed, 4)
+		expectCount(t, "open sockets", &network.open, 2)
+	})
+}
+
+// Proxies close sockets without streams. That is no reason to interrupt the sessions and watches on the other one.
+func TestSocketThatClosesBetweenCallsIsReplacedAlone(t *testing.T) {
+	inMemory(t, &fakeServer{get: getTransport}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		expectGet(t, client, "Channel", 0)
+		network.breakNewest()
+		time.Sleep(time.Second)
+		expectGet(t, client, "Channel", 0)
+		expectCount(t, "sockets", &network.dialed, 3)
+		expectCount(t, "open sockets", &network.open, 2)
+	})
+}
+
+func TestServerThatStopsGracefullyWaitsOnlyForSentCalls(t *testing.T) {
+	server := &fakeServer{create: createAtOnce, get: func(ctx context.Context, r *getRequest) (*getResponse, error) {
+		time.Sleep(time.Second)
+		return echoPath(ctx, r)
+	}}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		client.Create(t.Context(), "/a", nil)
+		var call sync.WaitGroup
+		defer call.Wait()
+		call.Go(func() { mustGet(t, client, "/a") })
+		synctest.Wait()
+		if took := timeOf(server.grpc.GracefulStop); took > 3*time.Second {
+			t.Errorf("the server waited for %v", took)
+		}
+	})
+}
