@@ -167,6 +167,9 @@ func (cs *channels) connect(then func()) {
 		case err != nil:
 			// The server may accept no more connections. If it has failed, unary calls find that out.
 			cs.useUnaryCalls(err)
+		case conn.IsDraining():
+			// The next socket would probably be no better.
+			cs.useUnaryCalls(wire.ErrBroken)
 		default:
 			cs.conn = conn
 			then()

@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -436,6 +438,24 @@ func TestSocketThatClosesBetweenCallsIsReplacedAlone(t *testing.T) {
 		expectGet(t, client, "Channel", 0)
 		expectCount(t, "sockets", &network.dialed, 3)
 		expectCount(t, "open sockets", &network.open, 2)
+	})
+}
+
+func TestCallsAreUnaryIfTheSecondSocketIsRejected(t *testing.T) {
+	inMemory(t, &fakeServer{get: getTransport}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		connectWithoutCall(t, client)
+		listener := network.listen(t, testAddress)
+		go func() {
+			for socket, err := listener.Accept(); err == nil; socket, err = listener.Accept() {
+				var frames bytes.Buffer
+				framer := http2.NewFramer(&frames, nil)
+				framer.WriteSettings()
+				framer.WriteGoAway(0, http2.ErrCodeNo, nil)
+				frames.WriteTo(socket)
+			}
+		}()
+		expectGet(t, client, "Get", 0)
+		expectCount(t, "open sockets", &network.open, 1)
 	})
 }
 

@@ -106,11 +106,7 @@ func TestServerOfTheChannelsIsChecked(t *testing.T) {
 		current, old := &fakeServer{get: echoPath}, &fakeServer{get: echoPath, ignoresTenants: true}
 		current.serve(t, network.listen(t, testAddress))
 		client := network.connect(t, Config{Tenant: "shop"})
-		connection, err := client.pool.calls.acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		client.pool.calls.release(connection)
+		connectWithoutCall(t, client)
 		old.serve(t, network.listen(t, testAddress))
 		mustGet(t, client, "/a")
 		synctest.Wait()

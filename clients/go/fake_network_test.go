@@ -158,6 +158,16 @@ var testCertificate = sync.OnceValues(func() (tls.Certificate, string) {
 	return server.TLS.Certificates[0], string(pem.EncodeToMemory(block))
 })
 
+// connectWithoutCall opens the first socket of a connection.
+func connectWithoutCall(t *testing.T, client *Client) {
+	t.Helper()
+	connection, err := client.pool.calls.acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.pool.calls.release(connection)
+}
+
 // echoPath is a handler of a fakeServer: each znode has its path as data.
 func echoPath(_ context.Context, r *getRequest) (*getResponse, error) {
 	return &getResponse{Header: header(1), Data: []byte(r.Path)}, nil
