@@ -83,7 +83,7 @@
   <build>
     <plugins>
       <!-- Copies the API's definition to `target/proto`, with names for the Java classes, and without what this client
-           does not use: the calls `Channel` and `Subscribe`, their messages, and the imports for these messages. -->
+           does not use: the call `Subscribe` and its messages. -->
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-antrun-plugin</artifactId>
@@ -106,11 +106,9 @@
                         <tokenfilter>
                           <filetokenizer/>
                           <replaceregex flags="gm" replace=""
-                              pattern="^(  //.*\R)*  rpc (Channel|Subscribe)\(.*\R"/>
+                              pattern="^(  //.*\R)*  rpc Subscribe\(.*\R"/>
                           <replaceregex flags="gm" replace=""
-                              pattern="^(//.*\R)*message (Channel|Subscribe)\w+ \{[\s\S]*?\R\}\R"/>
-                          <replaceregex flags="g" replace=""
-                              pattern="import &quot;quorate/v1/(watch|znode).proto&quot;;\R"/>
+                              pattern="^(//.*\R)*message Subscribe\w+ \{[\s\S]*?\R\}\R"/>
                           <replaceregex pattern="(package quorate.v1;)"
                               replace="\1 option java_package = &quot;io.github.quorate.client.internal.proto&quot;;"/>
                           <replaceregex pattern="(package quorate.v1;)"
@@ -246,12 +244,12 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.4</version>
       </plugin>
-      <!-- For the programs `conformance` and `contender`. -->
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.8.1</version>
         <executions>
+          <!-- For the programs `conformance` and `contender`. -->
           <execution>
             <phase>generate-test-resources</phase>
             <goals>
@@ -261,6 +259,30 @@
               <outputFile>${project.build.directory}/test.classpath</outputFile>
             </configuration>
           </execution>
+          <!-- For `ReadmeIT`: what Maven chooses if a project lists an older `grpc-netty` before this client. -->
+          <execution>
+            <id>older-grpc</id>
+            <phase>pre-integration-test</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <skip>${skipTests}</skip>
+              <outputDirectory>${project.build.directory}/older-grpc</outputDirectory>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-api</artifactId>
+                  <version>1.76.0</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-core</artifactId>
+                  <version>1.76.0</version>
+                </artifactItem>
+              </artifactItems>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
       <!-- Integration tests start the server program in the environment variable QUORATE_BIN. -->
@@ -268,6 +290,11 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-failsafe-plugin</artifactId>
         <version>3.5.4</version>
+        <configuration>
+          <systemPropertyVariables>
+            <quorate.jar>${project.build.directory}/${project.build.finalName}.jar</quorate.jar>
+          </systemPropertyVariables>
+        </configuration>
         <executions>
           <execution>
             <goals>

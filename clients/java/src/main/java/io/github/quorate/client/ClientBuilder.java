@@ -1,7 +1,9 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Address;
+import io.github.quorate.client.internal.ChannelTimes;
 import io.github.quorate.client.internal.Credentials;
+import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -97,6 +99,8 @@ public final class ClientBuilder {
             new Credentials(token, tenant),
             connectTimeout,
             requestTimeout,
-            failFast));
+            failFast,
+            Network.ofSystem(),
+            ChannelTimes.DEFAULT));
   }
 }

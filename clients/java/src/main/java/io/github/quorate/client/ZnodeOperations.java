@@ -41,12 +41,12 @@ public interface ZnodeOperations {
    * @throws NodeExistsException if the path has a znode
    */
   default Created create(String path, byte @Nullable [] data, CreateOption... options) {
-    return Blocking.await(async().create(path, data, options));
+    return Blocking.await(awaited().create(path, data, options));
   }
 
   /** Creates a znode with text, in UTF-8. */
   default Created create(String path, String text, CreateOption... options) {
-    return Blocking.await(async().create(path, text, options));
+    return Blocking.await(awaited().create(path, text, options));
   }
 
   /**
@@ -55,12 +55,12 @@ public interface ZnodeOperations {
    * @throws NoNodeException if the znode does not exist
    */
   default Znode get(String path) {
-    return Blocking.await(async().get(path));
+    return Blocking.await(awaited().get(path));
   }
 
   /** Reads the metadata of a znode, if it exists. */
   default Optional<Stat> exists(String path) {
-    return Blocking.await(async().exists(path));
+    return Blocking.await(awaited().exists(path));
   }
 
   /**
@@ -69,12 +69,12 @@ public interface ZnodeOperations {
    * @throws BadVersionException if a condition in the options does not hold
    */
   default Stat set(String path, byte @Nullable [] data, SetOption... options) {
-    return Blocking.await(async().set(path, data, options));
+    return Blocking.await(awaited().set(path, data, options));
   }
 
   /** Replaces the data of a znode by text, in UTF-8. */
   default Stat set(String path, String text, SetOption... options) {
-    return Blocking.await(async().set(path, text, options));
+    return Blocking.await(awaited().set(path, text, options));
   }
 
   /**
@@ -83,7 +83,7 @@ public interface ZnodeOperations {
    * @throws NotEmptyException if the znode has children; see {@link Options#withDescendants()}
    */
   default int delete(String path, DeleteOption... options) {
-    return Blocking.await(async().delete(path, options));
+    return Blocking.await(awaited().delete(path, options));
   }
 
   /**
@@ -91,7 +91,7 @@ public interface ZnodeOperations {
    * whole call.
    */
   default List<Child> children(String path, ChildrenOption... options) {
-    return Blocking.await(async().children(path, options));
+    return Blocking.await(awaited().children(path, options));
   }
 
   /**
@@ -101,32 +101,32 @@ public interface ZnodeOperations {
    * @param limit maximum number of children; 0 for the upper limit, 10,000
    */
   default ChildPage childPage(String path, String after, int limit, ChildrenOption... options) {
-    return Blocking.await(async().childPage(path, after, limit, options));
+    return Blocking.await(awaited().childPage(path, after, limit, options));
   }
 
   /** Reads a znode and its descendants from one state, parents first. */
   default List<TreeNode> tree(String path, TreeOption... options) {
-    return Blocking.await(async().tree(path, options));
+    return Blocking.await(awaited().tree(path, options));
   }
 
   /** Counts the descendants of a znode. */
   default long count(String path) {
-    return Blocking.await(async().count(path));
+    return Blocking.await(awaited().count(path));
   }
 
   /** Reads the ACL of a znode. */
   default ZnodeAcl acl(String path) {
-    return Blocking.await(async().acl(path));
+    return Blocking.await(awaited().acl(path));
   }
 
   /** Replaces the ACL of a znode. Returns its new metadata. */
   default Stat setAcl(String path, Acl acl, AclCondition... conditions) {
-    return Blocking.await(async().setAcl(path, acl, conditions));
+    return Blocking.await(awaited().setAcl(path, acl, conditions));
   }
 
   /** Reads what the caller may do with a znode. */
   default Access access(String path) {
-    return Blocking.await(async().access(path));
+    return Blocking.await(awaited().access(path));
   }
 
   /**
@@ -141,7 +141,7 @@ public interface ZnodeOperations {
    * @throws QuorateException the failure of the operation that failed
    */
   default List<OperationResult> transaction(Consumer<Transaction> operations) {
-    return Blocking.await(async().transaction(operations));
+    return Blocking.await(awaited().transaction(operations));
   }
 
   /**
@@ -149,7 +149,7 @@ public interface ZnodeOperations {
    * zxid of its state.
    */
   default long sync() {
-    return Blocking.await(async().sync());
+    return Blocking.await(awaited().sync());
   }
 
   /**
@@ -161,5 +161,13 @@ public interface ZnodeOperations {
    */
   default String update(String path, UnaryOperator<@Nullable String> change) {
     return new Update(this, path).run(change);
+  }
+
+  /** Returns the calls for a thread that only waits for them, which saves a hand-off. */
+  private AsyncZnodeOperations awaited() {
+    AsyncZnodeOperations operations = async();
+    return operations instanceof ZnodeCalls own
+        ? new ZnodeCalls(own.calls().blocking())
+        : operations;
   }
 }

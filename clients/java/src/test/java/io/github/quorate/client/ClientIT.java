@@ -26,6 +26,7 @@ import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
@@ -312,5 +313,25 @@ class ClientIT {
       // The znode exists, but has had no valid value since the cache was started.
       assertThrows(NoNodeException.class, limit::value);
     }
+  }
+
+  @Test
+  void messagesOfSeveralMegabytesPassInBothDirections() {
+    var data = new byte[200_000];
+    new Random(1).nextBytes(data);
+    client.create("/large", "");
+    List<CompletableFuture<Created>> writes = new ArrayList<>();
+    for (int i = 0; i < 20; i++) {
+      writes.add(client.async().create("/large/" + i, data));
+    }
+    // The server rejects this request as a whole, which must not end the Channel of the others.
+    var tooLarge =
+        assertThrows(QuorateException.class, () -> client.set("/large", new byte[9 << 20]));
+    assertEquals(Reason.TOO_LARGE, tooLarge.reason());
+    assertFalse(tooLarge.maybeApplied());
+    writes.forEach(CompletableFuture::join);
+    List<Child> children = client.children("/large", withData());
+    assertEquals(20, children.size());
+    children.forEach(child -> assertArrayEquals(data, child.data()));
   }
 }

@@ -5,6 +5,11 @@ import static io.github.quorate.client.Options.withData;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.quorate.client.internal.Address;
+import io.github.quorate.client.internal.ChannelTimes;
+import io.github.quorate.client.internal.Credentials;
+import io.github.quorate.client.internal.Network;
+import io.github.quorate.client.internal.Settings;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -58,6 +63,34 @@ class FailoverIT {
   private static int sizeOf(List<String> seen) {
     synchronized (seen) {
       return seen.size();
+    }
+  }
+
+  @Test
+  void firstReadSucceedsAfterTheServerHasLostItsData() throws IOException, InterruptedException {
+    try (var before = TestEnsemble.start(1);
+        var after = TestEnsemble.start(1)) {
+      var servers =
+          List.of(
+              Address.parse(before.addresses()[0], false),
+              Address.parse(after.addresses()[0], false));
+      var settings =
+          new Settings(
+              servers,
+              Tls.systemTrust()::read,
+              new Credentials(null, null),
+              Duration.ofSeconds(20),
+              Duration.ofSeconds(30),
+              /* failFast= */ false,
+              Network.ofSystem(),
+              ChannelTimes.DEFAULT);
+      try (var client = new QuorateClient(settings)) {
+        for (int i = 0; i < 10; i++) {
+          client.create("/" + i, "");
+        }
+        before.stop();
+        assertTrue(client.exists("/0").isEmpty());
+      }
     }
   }
 }

@@ -10,33 +10,93 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class ReadmeIT {
   private static final Path EXAMPLE = Path.of("example/Example.java");
+  private static final Path README = Path.of("README.md");
+  private static final Path OUTPUT = Path.of("src/test/resources/example.txt");
+  private static final Path LIBRARIES = Path.of("target/test.classpath");
 
   @Test
   void readmeShowsTheExample() throws IOException {
     String shown = "```java\n" + Files.readString(EXAMPLE) + "```";
-    assertTrue(Files.readString(Path.of("README.md")).contains(shown));
+    assertTrue(Files.readString(README).contains(shown));
   }
 
   @Test
   void exampleRunsAsItStands() throws IOException, InterruptedException {
     try (var ensemble = TestEnsemble.start(1)) {
-      List<String> command = new ArrayList<>();
-      command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
-      command.addAll(List.of("--class-path", classPath(), EXAMPLE.toString()));
-      command.addAll(List.of(ensemble.addresses()));
-      Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
-      String output = new String(process.getInputStream().readAllBytes(), UTF_8);
-      assertEquals(0, process.waitFor(), output);
-      assertEquals(Files.readString(Path.of("src/test/resources/example.txt")), output);
+      Outcome outcome = run("java", "--class-path", classPath(), EXAMPLE, ensemble.addresses()[0]);
+      assertEquals(new Outcome(0, Files.readString(OUTPUT)), outcome);
     }
   }
 
+  @Test
+  void exampleRunsAsTheModuleInTheReadme(@TempDir Path directory)
+      throws IOException, InterruptedException {
+    Matcher declaration = Pattern.compile("module app \\{[^}]*}").matcher(Files.readString(README));
+    assertTrue(declaration.find());
+    Path module = Files.writeString(directory.resolve("module-info.java"), declaration.group());
+    Path source = directory.resolve("Example.java");
+    Files.writeString(source, "package app;\n" + Files.readString(EXAMPLE));
+    Path classes = directory.resolve("classes");
+    String modules = System.getProperty("quorate.jar") + File.pathSeparator + runtimeLibraries();
+    assertEquals(
+        new Outcome(0, ""), run("javac", "-d", classes, "--module-path", modules, module, source));
+    try (var ensemble = TestEnsemble.start(1)) {
+      String all = classes + File.pathSeparator + modules;
+      Outcome outcome =
+          run("java", "--module-path", all, "--module", "app/app.Example", ensemble.addresses()[0]);
+      assertEquals(0, outcome.status(), outcome.output());
+      assertTrue(outcome.output().endsWith(Files.readString(OUTPUT)), outcome.output());
+    }
+  }
+
+  @Test
+  void exampleBesideAnOlderGrpcNamesTheVersions() throws IOException, InterruptedException {
+    try (var ensemble = TestEnsemble.start(1)) {
+      String libraries = "target/older-grpc/*" + File.pathSeparator + classPath();
+      String output =
+          run("java", "--class-path", libraries, EXAMPLE, ensemble.addresses()[0]).output();
+      String thrown =
+          output
+              .lines()
+              .filter(line -> line.startsWith("Exception in thread"))
+              .findAny()
+              .orElse("");
+      for (String part : List.of("grpc-core-1.76.0", "grpc-netty-shaded-", "grpc-bom")) {
+        assertTrue(thrown.contains(part), output);
+      }
+    }
+  }
+
+  private record Outcome(int status, String output) {}
+
+  /** Runs a program of the JDK. */
+  private static Outcome run(String program, Object... arguments)
+      throws IOException, InterruptedException {
+    List<String> command = new ArrayList<>();
+    command.add(Path.of(System.getProperty("java.home"), "bin", program).toString());
+    Stream.of(arguments).map(Object::toString).forEach(command::add);
+    Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
+    String output = new String(process.getInputStream().readAllBytes(), UTF_8);
+    return new Outcome(process.waitFor(), output);
+  }
+
   private static String classPath() throws IOException {
-    String libraries = Files.readString(Path.of("target/test.classpath"));
-    return "target/classes" + File.pathSeparator + libraries;
+    return "target/classes" + File.pathSeparator + Files.readString(LIBRARIES);
+  }
+
+  /** Returns the libraries without those of the tests, whose modules would require SLF4J. */
+  private static String runtimeLibraries() throws IOException {
+    return Stream.of(Files.readString(LIBRARIES).split(File.pathSeparator))
+        .filter(library -> !library.matches(".*(junit|slf4j-simple).*"))
+        .collect(Collectors.joining(File.pathSeparator));
   }
 }

@@ -6,13 +6,21 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.quorate.client.internal.Address;
+import io.github.quorate.client.internal.ChannelTimes;
+import io.github.quorate.client.internal.Credentials;
+import io.github.quorate.client.internal.FakeHttpProxy;
+import io.github.quorate.client.internal.Network;
+import io.github.quorate.client.internal.Settings;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -88,6 +96,19 @@ class TlsIT {
         .tls(Tls.ca(directory.resolve("server.pem")));
   }
 
+  private static QuorateClient client(String host, Network network) {
+    return new QuorateClient(
+        new Settings(
+            List.of(Address.parse(host + ":" + port, true)),
+            Tls.ca(directory.resolve("server.pem"))::read,
+            new Credentials(TlsIT::token, null),
+            Duration.ofSeconds(20),
+            Duration.ofSeconds(20),
+            /* failFast= */ true,
+            network,
+            ChannelTimes.DEFAULT));
+  }
+
   private static String token() {
     try {
       return Files.readString(directory.resolve("token"));
@@ -105,6 +126,26 @@ class TlsIT {
           Watch watch = client.watch("/a", Options.initial())) {
         assertEquals("/a", watch.next().orElseThrow().path());
         assertTrue(lock.isHeld());
+      }
+    }
+  }
+
+  @Test
+  void certificateIsCheckedThroughAnHttpProxy() throws IOException {
+    try (var proxy = new FakeHttpProxy(Integer.parseInt(port))) {
+      var environment = Map.of("HTTPS_PROXY", "127.0.0.1:" + proxy.port());
+      var network =
+          new Network(
+              host -> {
+                throw new UnknownHostException(host);
+              },
+              environment);
+      try (var client = client("localhost", network)) {
+        assertTrue(client.exists("/").isPresent());
+      }
+      try (var client = client("other.test", network)) {
+        var failure = assertThrows(QuorateException.class, () -> client.exists("/"));
+        assertTrue(failure.getMessage().contains("matching other.test"), failure.getMessage());
       }
     }
   }

@@ -73,10 +73,14 @@ public record Address(String host, int port, boolean isEncrypted) {
     }
   }
 
+  /** Returns {@code host:port}, with brackets around an IPv6 address. */
+  String authority() {
+    return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
+  }
+
   /** Returns the address as users write it. */
   @Override
   public String toString() {
-    String name = host.contains(":") ? "[" + host + "]" : host;
-    return (isEncrypted ? ENCRYPTED : "") + name + ":" + port;
+    return (isEncrypted ? ENCRYPTED : "") + authority();
   }
 }

@@ -2,14 +2,13 @@ package io.github.quorate.client.internal;
 
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
-import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The failure of one attempt at a call.
  *
- * @param statedMaybeApplied whether the server states that it may have applied the write; null if
- *     it states nothing
+ * @param statedMaybeApplied whether the write may have been applied, as the server states or the
+ *     client knows; null if only the reason tells
  */
 record AttemptFailure(Failure failure, @Nullable Boolean statedMaybeApplied) {
 
@@ -17,20 +16,18 @@ record AttemptFailure(Failure failure, @Nullable Boolean statedMaybeApplied) {
     return new AttemptFailure(new Failure(reason, message), null);
   }
 
-  /**
-   * Returns the failure of a request that was sent.
-   *
-   * @param cause a gRPC status, or a {@link TimeoutException} after the stall timeout
-   * @param isOverdue whether the deadline of the call has passed
-   */
-  static AttemptFailure ofReply(Throwable cause, boolean isOverdue) {
-    if (cause instanceof TimeoutException) {
-      return of(Reason.CONNECTION_LOST, "the server stopped replying");
-    }
-    AttemptFailure failure = GrpcFailures.ofStatus(cause);
-    boolean isOfClient =
-        failure.reason() == Reason.DEADLINE_EXCEEDED && failure.statedMaybeApplied() == null;
-    return isOfClient && isOverdue ? of(Reason.TIMEOUT, "no reply before the deadline") : failure;
+  static AttemptFailure timeout() {
+    return of(Reason.TIMEOUT, "no reply before the deadline");
+  }
+
+  /** Returns what this failure means if it arrives after the deadline of the call. */
+  AttemptFailure afterDeadline() {
+    return reason() == Reason.DEADLINE_EXCEEDED && statedMaybeApplied == null ? timeout() : this;
+  }
+
+  /** Returns this failure with what the client knows about the write. */
+  AttemptFailure withMaybeApplied(boolean maybeApplied) {
+    return new AttemptFailure(failure, maybeApplied);
   }
 
   Reason reason() {

@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import com.google.protobuf.Message;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import java.time.Duration;
 import java.util.List;
@@ -13,9 +14,15 @@ import org.jspecify.annotations.Nullable;
  * @param options options of each call
  * @param ids numbers the writes; null if writes have no request ids, and are not sent again
  * @param timeout time limit of each call, including the time to connect and to wait
+ * @param isBlocking whether futures are only waited for, and get no callbacks of users. The network
+ *     thread then completes them itself
  */
 public record Calls(
-    Transport transport, RequestOptions options, @Nullable RequestIds ids, Duration timeout) {
+    Transport transport,
+    RequestOptions options,
+    @Nullable RequestIds ids,
+    Duration timeout,
+    boolean isBlocking) {
 
   /** Upper bound of time limits, so that times do not overflow. */
   private static final Duration TIMEOUT_MAX = Duration.ofDays(365);
@@ -30,7 +37,8 @@ public record Calls(
         transport,
         RequestOptions.getDefaultInstance(),
         RequestIds.forClient(),
-        transport.settings().requestTimeout());
+        transport.settings().requestTimeout(),
+        /* isBlocking= */ false);
   }
 
   /** Leaves out the options: they contain the session's secret. */
@@ -40,19 +48,24 @@ public record Calls(
   }
 
   public Calls withOptions(RequestOptions newOptions) {
-    return new Calls(transport, newOptions, ids, timeout);
+    return new Calls(transport, newOptions, ids, timeout, isBlocking);
   }
 
   public Calls withIds(@Nullable RequestIds newIds) {
-    return new Calls(transport, options, newIds, timeout);
+    return new Calls(transport, options, newIds, timeout, isBlocking);
   }
 
   public Calls withTimeout(Duration newTimeout) {
-    return new Calls(transport, options, ids, newTimeout);
+    return new Calls(transport, options, ids, newTimeout, isBlocking);
+  }
+
+  /** Returns the same calls for a thread that only waits for their futures. */
+  public Calls blocking() {
+    return new Calls(transport, options, ids, timeout, /* isBlocking= */ true);
   }
 
   /** Makes a call. Cancelling the future cancels the call. */
-  public <Q, R, T> CompletableFuture<T> call(
+  public <Q extends Message, R, T> CompletableFuture<T> call(
       Rpc<Q, R> rpc, Function<RequestOptions, Q> request, Function<R, T> result) {
     return collect(rpc, request, responses -> result.apply(responses.get(0)));
   }
@@ -66,7 +79,7 @@ public record Calls(
   }
 
   /** Makes a call with several responses. */
-  public <Q, R, T> CompletableFuture<T> collect(
+  public <Q extends Message, R, T> CompletableFuture<T> collect(
       Rpc<Q, R> rpc, Function<RequestOptions, Q> request, Function<List<R>, T> result) {
     return new RetryingCall<>(this, rpc, request, result).start();
   }

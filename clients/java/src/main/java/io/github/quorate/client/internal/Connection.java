@@ -1,9 +1,183 @@
 package io.github.quorate.client.internal;
 
+import com.google.protobuf.Message;
+import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** A connection to one server. */
-record Connection(Address address, ManagedChannel channel) {
+/**
+ * A connection to one server. It sends calls on Channels, or as RPCs of their own if streams do not
+ * reach the server.
+ */
+final class Connection {
+  private static final Logger log = LoggerFactory.getLogger(Connection.class);
+
+  private final ConnectionManager manager;
+  private final Address address;
+  private final ManagedChannel channel;
+  private final Settings settings;
+  private final Delays delays;
+  private final Map<ChannelKind, ChannelLane> lanes = new EnumMap<>(ChannelKind.class);
+
+  /** Whether the last probe has failed. */
+  private volatile boolean isUnary;
+
+  /** While calls are unary, the time at which a probe last failed or was sent. */
+  private final AtomicLong probedAt = new AtomicLong();
+
+  Connection(
+      ConnectionManager manager,
+      Address address,
+      ManagedChannel channel,
+      Settings settings,
+      Delays delays) {
+    this.manager = manager;
+    this.address = address;
+    this.channel = channel;
+    this.settings = settings;
+    this.delays = delays;
+    for (ChannelKind kind : ChannelKind.values()) {
+      lanes.put(kind, new ChannelLane(this, settings, delays));
+    }
+  }
+
+  Address address() {
+    return address;
+  }
+
+  ManagedChannel channel() {
+    return channel;
+  }
+
+  /** Sends a call, and completes it. The client has to have its first token. */
+  void send(Attempt<?, ?> call, ChannelKind kind) {
+    ChannelLane lane = lanes.get(kind);
+    if (call.remaining().isNegative()) {
+      call.expire();
+    } else if (lane == null || !fitsChannel(call)) {
+      sendUnary(call);
+    } else if (isUnary) {
+      sendUnary(call);
+      if (takeTurnToProbe()) {
+        lane.probe();
+      }
+    } else {
+      lane.send(call);
+    }
+  }
+
+  /**
+   * Whether a Channel can carry the call. A large request is an RPC of its own: if it exceeded a
+   * limit of the server or of a proxy, it would end the Channel, and the calls of other threads.
+   */
+  private static boolean fitsChannel(Attempt<?, ?> call) {
+    return call.rpc().channelForm() != null && call.bytes() <= PendingCalls.MESSAGE_BYTES_MAX;
+  }
+
+  private boolean takeTurnToProbe() {
+    long last = probedAt.get();
+    long now = System.nanoTime();
+    return now - last >= settings.channelTimes().probeInterval().toNanos()
+        && probedAt.compareAndSet(last, now);
+  }
+
+  /** Handles the reply to a probe. */
+  void useChannels() {
+    isUnary = false;
+  }
+
+  /** Handles the failure of a probe. */
+  void useUnaryCalls() {
+    log.debug("no Channel to the server, making unary calls address={}", address);
+    probedAt.set(System.nanoTime());
+    isUnary = true;
+  }
+
+  /** Sends a call as an RPC of its own, and completes it. */
+  <Q extends Message, R> void sendUnary(Attempt<Q, R> call) {
+    CompletableFuture<Void> end;
+    List<R> responses = new ArrayList<>(1);
+    try {
+      Token token = settings.credentials().token();
+      var authorized = settings.credentials().authorize(this, token);
+      call.setToken(token);
+      call.markSent();
+      end =
+          UnaryCall.send(
+              authorized,
+              call.rpc().method(),
+              call.request(),
+              call.remaining(),
+              response -> {
+                call.onResponse();
+                onReply(call.rpc().header().apply(response));
+                responses.add(response);
+              });
+    } catch (RuntimeException | Error e) {
+      var failure = new AttemptFailure(Unexpected.toException(e).failure(), true);
+      call.fail(failure, /* blamesServer= */ false);
+      return;
+    }
+    call.whenComplete((done, failure) -> end.cancel(true));
+    end.whenComplete(
+        (done, status) -> {
+          if (status != null) {
+            onError(status);
+            call.fail(GrpcFailures.ofStatus(status));
+          } else if (responses.isEmpty()) {
+            call.fail(AttemptFailure.of(Reason.PROTOCOL, "the server sent no response"));
+          } else {
+            call.complete(responses);
+          }
+        });
+    expireInTime(call);
+  }
+
+  private void expireInTime(Attempt<?, ?> call) {
+    long nanos = call.expiresAt() - System.nanoTime();
+    if (nanos <= 0) {
+      call.expire();
+    } else {
+      delays.runUnlessDone(call, Duration.ofNanos(nanos), () -> expireInTime(call));
+    }
+  }
+
+  /** Handles the header of a reply. */
+  void onReply(ReplyHeader header) {
+    manager.onReply(this, header);
+  }
+
+  /** Handles the status with which an RPC has failed. */
+  void onError(Throwable status) {
+    manager.onError(GrpcFailures.headerOf(status));
+  }
+
+  /** Whether the connection takes new streams. */
+  boolean isOpen() {
+    return !isGivenUp() && channel.getState(false) == ConnectivityState.READY;
+  }
+
+  /** Whether {@link #drain} or {@link #close} was called. */
+  boolean isGivenUp() {
+    return channel.isShutdown();
+  }
+
+  /** Closes the connection when its calls and streams have ended. */
+  void drain() {
+    channel.shutdown();
+    lanes.values().forEach(ChannelLane::retire);
+  }
+
   /** Ends all calls and streams on the connection. */
   void close() {
     channel.shutdownNow();

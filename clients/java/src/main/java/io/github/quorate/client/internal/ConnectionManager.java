@@ -25,6 +25,7 @@ final class ConnectionManager {
    */
   private static final long LOOKING_MAX_NANOS = Duration.ofSeconds(1).toNanos();
 
+  private final Settings settings;
   private final List<Address> addresses;
   private final Dialer dialer;
   private final Delays delays;
@@ -47,6 +48,7 @@ final class ConnectionManager {
   private boolean isClosed;
 
   ConnectionManager(Settings settings, Dialer dialer, Delays delays, ObservedState observed) {
+    this.settings = settings;
     this.addresses = settings.addresses();
     this.dialer = dialer;
     this.delays = delays;
@@ -72,6 +74,14 @@ final class ConnectionManager {
     return current.copy();
   }
 
+  /** Returns the connection if there is one, without connecting. */
+  synchronized @Nullable Connection established() {
+    if (isClosed || current == null || !current.isDone() || current.isCompletedExceptionally()) {
+      return null;
+    }
+    return current.join();
+  }
+
   /** Dials the next addresses until one accepts. */
   private CompletableFuture<Connection> dial(int remaining, List<String> errors) {
     if (remaining == 0) {
@@ -82,10 +92,13 @@ final class ConnectionManager {
     Address address = nextAddress();
     return dialer
         .dial(address)
-        .thenApply(this::supervise)
+        .thenApply(channel -> supervise(new Connection(this, address, channel, settings, delays)))
         .exceptionallyCompose(
             failure -> {
               Throwable cause = Futures.cause(failure);
+              if (!(cause instanceof ConnectException)) {
+                throw Unexpected.toException(cause);
+              }
               errors.add("cannot connect to %s: %s".formatted(address, cause.getMessage()));
               return dial(remaining - 1, errors);
             });
@@ -102,7 +115,7 @@ final class ConnectionManager {
         ConnectivityState.READY,
         () -> {
           forget(connection);
-          channel.shutdown();
+          connection.drain();
         });
     return connection;
   }
@@ -133,6 +146,11 @@ final class ConnectionManager {
       }
     }
     onUnavailable(connection);
+  }
+
+  /** Handles the header of an error. Unlike that of a reply, it lacks the server's role. */
+  void onError(ReplyHeader header) {
+    observed.record(header);
   }
 
   /**
@@ -189,10 +207,7 @@ final class ConnectionManager {
   }
 
   private boolean isCurrent(Connection connection) {
-    return current != null
-        && current.isDone()
-        && !current.isCompletedExceptionally()
-        && current.join().equals(connection);
+    return connection.equals(established());
   }
 
   void close() {

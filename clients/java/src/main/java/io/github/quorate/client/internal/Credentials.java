@@ -50,6 +50,11 @@ public final class Credentials {
     return tokens == null ? null : tokens.current();
   }
 
+  /** Whether {@link #token} returns without a call of the token function. */
+  boolean isReady() {
+    return tokens == null || tokens.hasOther(null);
+  }
+
   /** Calls the token function, unless there is already another token than the rejected one. */
   void replace(@Nullable Token rejected) {
     if (tokens != null && rejected != null) {

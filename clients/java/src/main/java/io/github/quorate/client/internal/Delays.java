@@ -20,6 +20,12 @@ record Delays(Executor executor) {
             CompletableFuture.delayedExecutor(delay.toNanos(), TimeUnit.NANOSECONDS, executor));
   }
 
+  /** Runs a task after a time. Unlike in a future, its exceptions reach the thread's handler. */
+  void run(Duration delay, Runnable task) {
+    CompletableFuture.delayedExecutor(delay.toNanos(), TimeUnit.NANOSECONDS, executor)
+        .execute(task);
+  }
+
   /** Runs a task after a time, unless the work is done before. */
   void runUnlessDone(CompletableFuture<?> work, Duration delay, Runnable task) {
     if (work.isDone()) {

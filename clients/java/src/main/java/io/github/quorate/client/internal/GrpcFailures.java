@@ -9,6 +9,7 @@ import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import java.time.Duration;
@@ -27,6 +28,9 @@ public final class GrpcFailures {
 
   /** Returns the failure of one attempt at a call. */
   static AttemptFailure ofStatus(Throwable cause) {
+    if (Unexpected.findError(cause).isPresent()) {
+      return new AttemptFailure(Unexpected.toException(cause).failure(), null);
+    }
     Status status = Status.fromThrowable(cause);
     com.google.rpc.Status details = StatusProto.fromThrowable(cause);
     ErrorInfo info = detail(details, ErrorInfo.class).orElse(ErrorInfo.getDefaultInstance());
@@ -57,15 +61,29 @@ public final class GrpcFailures {
    */
   static ReplyHeader headerOf(Throwable cause) {
     Map<String, String> metadata =
-        detail(StatusProto.fromThrowable(cause), ErrorInfo.class)
-            .filter(info -> info.getDomain().equals(DOMAIN))
-            .map(ErrorInfo::getMetadataMap)
-            .orElse(Map.of());
+        infoOfServer(cause).map(ErrorInfo::getMetadataMap).orElse(Map.of());
     return ReplyHeader.newBuilder()
         .setClusterId(number(metadata, "cluster_id"))
         .setTimelineId(number(metadata, "timeline_id"))
         .setZxid(number(metadata, "zxid"))
         .build();
+  }
+
+  /** Whether a status is from a server, and not from a proxy or from the gRPC library. */
+  static boolean isOfServer(Throwable cause) {
+    return infoOfServer(cause).isPresent();
+  }
+
+  private static Optional<ErrorInfo> infoOfServer(Throwable cause) {
+    return detail(StatusProto.fromThrowable(cause), ErrorInfo.class)
+        .filter(info -> info.getDomain().equals(DOMAIN));
+  }
+
+  /** Returns the failure in a reply on a Channel. */
+  static AttemptFailure ofReply(ChannelReply reply) {
+    CommonProto.Error error = reply.getError();
+    return new AttemptFailure(
+        ofError(error, reply.getZxid()), error.hasMaybeApplied() ? error.getMaybeApplied() : null);
   }
 
   /**
@@ -74,7 +92,7 @@ public final class GrpcFailures {
    * @param zxid see {@link Failure#zxid}
    */
   public static Failure ofError(CommonProto.Error error, long zxid) {
-    Reason reason = reason(error.getReason().name().replaceFirst(REASON_PREFIX, ""));
+    Reason reason = reason(error.getReason().name().replace(REASON_PREFIX, ""));
     return new Failure(
         reason == null ? Reason.PROTOCOL : reason,
         error.getMessage(),

@@ -34,6 +34,9 @@ final class ObservedState {
    */
   private @Nullable Long replacedSince;
 
+  /** Number of times that {@code newest} was given up for the state of other data. */
+  private long replacements;
+
   ObservedState(LongSupplier clock) {
     this.clock = clock;
   }
@@ -61,7 +64,7 @@ final class ObservedState {
       return;
     }
     replacedSince = null;
-    if (!isOlder) {
+    if (!isOlder && header.getZxid() != newest.getZxid()) {
       newest = bound(header);
     }
     if (timelineId == 0) {
@@ -75,6 +78,9 @@ final class ObservedState {
   }
 
   private void replace(ReplyHeader header) {
+    if (newest != null) {
+      replacements++;
+    }
     newest = bound(header);
     timelineId = header.getTimelineId();
     replacedSince = null;
@@ -90,5 +96,15 @@ final class ObservedState {
   /** Returns the newest state; null before the first reply. */
   synchronized @Nullable ZxidBound newest() {
     return newest;
+  }
+
+  /** Returns a mark for {@link #isReplacedSince}. */
+  synchronized long mark() {
+    return replacements;
+  }
+
+  /** Whether the state at the time of a mark was given up, or servers now report other data. */
+  synchronized boolean isReplacedSince(long mark) {
+    return replacements != mark || replacedSince != null;
   }
 }

@@ -61,7 +61,9 @@ public final class RequestIds {
       CompletableFuture<RequestId> turn;
       RequestId next;
       synchronized (this) {
-        waiting.removeIf(CompletableFuture::isDone);
+        while (!waiting.isEmpty() && waiting.element().isDone()) {
+          waiting.remove();
+        }
         if (waiting.isEmpty() || !hasSpace()) {
           return;
         }

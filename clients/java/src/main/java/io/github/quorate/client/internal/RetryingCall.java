@@ -1,14 +1,15 @@
 package io.github.quorate.client.internal;
 
+import com.google.protobuf.Message;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.RequestId;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
-import io.grpc.Channel;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -18,8 +19,10 @@ import org.slf4j.LoggerFactory;
 /**
  * A call that is retried until its deadline, if a retry is harmless and can succeed. Cancelling the
  * call cancels the present attempt.
+ *
+ * <p>Any step can run in the network thread, so none may block or run a callback of the user.
  */
-final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
+final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
   private static final Logger log = LoggerFactory.getLogger(RetryingCall.class);
 
   /**
@@ -27,12 +30,6 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
    * late, and the outcome of a write that was certainly not applied would become unknown.
    */
   private static final Duration LAST_WRITE_MIN = Duration.ofMillis(200);
-
-  /**
-   * Tolerance of the stall timeout. With one address, the default time limit of a call equals the
-   * stall timeout, and a little of it has passed when the request is sent.
-   */
-  private static final Duration STALL_TOLERANCE = Duration.ofMillis(100);
 
   private final Calls calls;
   private final Transport transport;
@@ -94,12 +91,17 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
                           + RequestIds.WINDOW
                           + " writes is still in flight")));
     } else {
-      connect();
+      proceed(this::connect);
     }
     return this;
   }
 
   private void connect() {
+    Connection established = connections.established();
+    if (established != null && transport.settings().credentials().isReady()) {
+      send(established);
+      return;
+    }
     await(
         transport.delays().limit(connections.get(), remaining()),
         this::authorize,
@@ -128,55 +130,52 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
       fail(QuorateException.of(resendReason));
       return;
     }
-    Credentials credentials = transport.settings().credentials();
-    Token token;
-    Channel channel;
-    try {
-      token = credentials.token();
-      channel = credentials.authorize(connection, token);
-    } catch (QuorateException e) {
-      retryOrFail(new AttemptFailure(e.failure(), null));
-      return;
-    }
     boolean wasInDoubt = isInDoubt;
+    long stateMark = transport.observed().mark();
+    RequestOptions options = options();
+    Duration stallTimeout = transport.settings().stallTimeout();
+    var attempt =
+        new Attempt<>(rpc, request.apply(options), deadline, stallTimeout, isRepeatable());
     // Set before `isDone` is checked: a caller cancels the call first, and then reads `isInDoubt`.
     isInDoubt = isWrite();
     if (isDone()) {
       return;
     }
-    isSent = true;
-    long sentAt = System.nanoTime();
-    Duration remaining = remaining();
-    Duration stallTimeout = transport.settings().stallTimeout();
-    UnaryCall<R> attempt =
-        UnaryCall.send(channel, rpc.method(), request.apply(options()), remaining);
-    if (isRepeatable() && remaining.compareTo(stallTimeout) > 0) {
-      attempt.limitSilence(transport.delays(), stallTimeout);
-    }
     await(
-        attempt.result(),
-        responses -> {
-          if (responses.isEmpty()) {
-            retryOrFail(AttemptFailure.of(Reason.PROTOCOL, "the server sent no response"));
-            return;
-          }
-          responses.forEach(
-              response -> connections.onReply(connection, rpc.header().apply(response)));
-          complete(result.apply(responses));
-        },
+        attempt,
+        responses -> succeed(result.apply(responses)),
         cause -> {
-          AttemptFailure failure = AttemptFailure.ofReply(cause, remaining().isNegative());
-          transport.onError(GrpcFailures.headerOf(cause));
-          Duration silence = Duration.ofNanos(System.nanoTime() - sentAt).plus(STALL_TOLERANCE);
-          boolean hasStalled = !attempt.hasResponse() && silence.compareTo(stallTimeout) >= 0;
-          connections.onFailure(connection, failure.reason(), hasStalled);
+          if (!(cause instanceof Attempt.Failed failed)) {
+            throw new IllegalStateException("an attempt has failed without a reason", cause);
+          }
+          AttemptFailure failure = failed.failure();
+          if (failed.blamesServer()) {
+            connections.onFailure(connection, failure.reason(), attempt.hasStalled());
+          }
+          isSent |= attempt.isSent();
           isInDoubt = wasInDoubt || (isWrite() && failure.leavesWriteInDoubt());
-          if (failure.reason() == Reason.AUTH_FAILED && token != null && !hasNewToken) {
+          Token token = attempt.token();
+          if (failure.reason() == Reason.AUTH_FAILED && token != null && mayTryOtherToken()) {
             retryWithOtherToken(token, failure);
+          } else if (isOwnBoundOutdated(failure, options, stateMark)) {
+            retryInTime(failure);
           } else {
             retryOrFail(failure);
           }
         });
+    connection.send(attempt, ChannelKind.of(rpc, options));
+  }
+
+  /** A Channel can end with its token while the server applies a write. */
+  private boolean mayTryOtherToken() {
+    return !hasNewToken && (isRepeatable() || !isInDoubt);
+  }
+
+  /** Whether a read has failed because the client added a zxid of data that was replaced. */
+  private boolean isOwnBoundOutdated(AttemptFailure failure, RequestOptions sent, long stateMark) {
+    return failure.reason() == Reason.ZXID_UNKNOWN
+        && !sent.getMinZxid().equals(calls.options().getMinZxid())
+        && transport.observed().isReplacedSince(stateMark);
   }
 
   private void retryWithOtherToken(Token rejected, AttemptFailure failure) {
@@ -185,7 +184,7 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
         isReplaced -> {
           if (isReplaced) {
             hasNewToken = true;
-            resendReason = toFailureOfCall(failure);
+            resendReason = isSent ? toFailureOfCall(failure) : null;
             connect();
           } else {
             retryOrFail(failure);
@@ -204,6 +203,15 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
   }
 
   private void retryOrFail(AttemptFailure attempt) {
+    if (attempt.allowsRetry(isRepeatable(), transport.settings().failFast())) {
+      retryInTime(attempt);
+    } else {
+      fail(QuorateException.of(toFailureOfCall(attempt)));
+    }
+  }
+
+  /** Makes another attempt after a wait, or fails if the deadline is too near. */
+  private void retryInTime(AttemptFailure attempt) {
     last = attempt;
     Failure failure = toFailureOfCall(attempt);
     failures++;
@@ -213,8 +221,7 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
       wait = retryAfter;
     }
     Duration needed = isWrite() ? wait.plus(LAST_WRITE_MIN) : wait;
-    if (!attempt.allowsRetry(isRepeatable(), transport.settings().failFast())
-        || needed.compareTo(remaining()) >= 0) {
+    if (needed.compareTo(remaining()) >= 0) {
       fail(QuorateException.of(failure));
       return;
     }
@@ -222,7 +229,10 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
       resendReason = failure;
     }
     log.debug("retrying call method={} error={}", rpc.method().getBareMethodName(), failure);
-    await(transport.after(wait), waited -> connect(), cause -> fail(QuorateException.of(failure)));
+    await(
+        transport.delays().after(wait),
+        waited -> connect(),
+        cause -> fail(QuorateException.of(failure)));
   }
 
   /** Returns the failure of the whole call if this attempt is the last one. */
@@ -256,29 +266,46 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
     if (isDone()) {
       next.cancel(true);
     }
-    next.whenComplete(
+    // Unlike `whenComplete`, this does not wrap each failure in an exception with a stack trace.
+    next.handle(
         (value, failure) -> {
-          if (isDone()) {
-            return;
-          }
-          try {
-            if (failure == null) {
-              onSuccess.accept(value);
-            } else {
-              onFailure.accept(Futures.cause(failure));
-            }
-          } catch (QuorateException e) {
-            fail(e);
-          } catch (RuntimeException e) {
-            var unexpected = new Failure(Reason.PROTOCOL, "unexpected reply: " + e);
-            fail(QuorateException.of(unexpected.withMaybeApplied(isInDoubt)));
-          }
+          proceed(
+              failure == null
+                  ? () -> onSuccess.accept(value)
+                  : () -> onFailure.accept(Futures.cause(failure)));
+          return null;
         });
+  }
+
+  /** Continues the call, unless it was cancelled. Each exception becomes the call's failure. */
+  private void proceed(Runnable continuation) {
+    try {
+      if (!isDone()) {
+        continuation.run();
+      }
+    } catch (QuorateException e) {
+      fail(e);
+    } catch (RuntimeException | Error e) {
+      Failure unexpected = Unexpected.toException(e).failure();
+      fail(QuorateException.of(unexpected.withMaybeApplied(isInDoubt)));
+    }
+  }
+
+  private void succeed(T value) {
+    deliver(() -> complete(value));
   }
 
   private void fail(QuorateException failure) {
     isInDoubt = failure.maybeApplied();
-    completeExceptionally(failure);
+    deliver(() -> completeExceptionally(failure));
+  }
+
+  private void deliver(Runnable completion) {
+    if (calls.isBlocking()) {
+      completion.run();
+    } else {
+      transport.callbacks().execute(completion);
+    }
   }
 
   private void cancelStep() {
@@ -322,8 +349,8 @@ final class RetryingCall<Q, R, T> extends CompletableFuture<T> {
 
   /** Returns the failure of a wait that precedes the request. */
   private AttemptFailure ofWaiting(Throwable cause, String timeoutMessage) {
-    if (cause instanceof QuorateException known) {
-      return new AttemptFailure(known.failure(), null);
+    if (!(cause instanceof TimeoutException)) {
+      return new AttemptFailure(Unexpected.toException(cause).failure(), null);
     }
     // The last failure says more than that the time has passed.
     if (last != null) {

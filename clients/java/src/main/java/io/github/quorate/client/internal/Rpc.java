@@ -1,6 +1,10 @@
 package io.github.quorate.client.internal;
 
+import com.google.protobuf.Message;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelOperation;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelReply.ResultCase;
 import io.github.quorate.client.internal.proto.SessionProto.CloseRequest;
 import io.github.quorate.client.internal.proto.SessionProto.CloseResponse;
 import io.github.quorate.client.internal.proto.SessionProto.KeepAliveRequest;
@@ -40,14 +44,33 @@ import io.github.quorate.client.internal.proto.ZnodeProto.SyncRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.SyncResponse;
 import io.github.quorate.client.internal.proto.ZnodeServiceGrpc;
 import io.grpc.MethodDescriptor;
+import java.util.Objects;
+import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
- * An RPC with a single request.
+ * A kind of call: an RPC with a single request, and the same as an operation of a Channel.
  *
  * @param header returns the header of a response
+ * @param channelForm null if Channels do not have the operation
  */
-public record Rpc<Q, R>(MethodDescriptor<Q, R> method, Kind kind, Function<R, ReplyHeader> header) {
+public record Rpc<Q extends Message, R>(
+    MethodDescriptor<Q, R> method,
+    Kind kind,
+    Function<R, ReplyHeader> header,
+    @Nullable ChannelForm<Q, R> channelForm) {
+
+  /**
+   * How a Channel carries a call.
+   *
+   * @param response returns the response in a reply, with the header that it lacks there
+   */
+  record ChannelForm<Q, R>(
+      BiConsumer<ChannelOperation.Builder, Q> setRequest,
+      ResultCase resultCase,
+      BiFunction<ChannelReply, ReplyHeader, R> response) {}
 
   /** Decides whether a call can be sent twice. */
   public enum Kind {
@@ -59,58 +82,191 @@ public record Rpc<Q, R>(MethodDescriptor<Q, R> method, Kind kind, Function<R, Re
      * Harmless to repeat: a second session that nothing keeps alive expires, and closing a session
      * twice has no effect.
      */
-    SESSION
+    SESSION,
+    /** Harmless to repeat, and without options. */
+    KEEP_ALIVE
   }
 
   public static final Rpc<GetRequest, GetResponse> GET =
-      read(ZnodeServiceGrpc.getGetMethod(), GetResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getGetMethod(),
+          Kind.READ,
+          GetResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setGet,
+              ResultCase.GET,
+              (reply, header) -> reply.getGet().toBuilder().setHeader(header).build()));
+
   public static final Rpc<ExistsRequest, ExistsResponse> EXISTS =
-      read(ZnodeServiceGrpc.getExistsMethod(), ExistsResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getExistsMethod(),
+          Kind.READ,
+          ExistsResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setExists,
+              ResultCase.EXISTS,
+              (reply, header) -> reply.getExists().toBuilder().setHeader(header).build()));
+
   public static final Rpc<ListChildrenRequest, ListChildrenResponse> LIST_CHILDREN =
-      read(ZnodeServiceGrpc.getListChildrenMethod(), ListChildrenResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getListChildrenMethod(),
+          Kind.READ,
+          ListChildrenResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setListChildren,
+              ResultCase.LIST_CHILDREN,
+              (reply, header) -> reply.getListChildren().toBuilder().setHeader(header).build()));
+
   public static final Rpc<GetAclRequest, GetAclResponse> GET_ACL =
-      read(ZnodeServiceGrpc.getGetAclMethod(), GetAclResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getGetAclMethod(),
+          Kind.READ,
+          GetAclResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setGetAcl,
+              ResultCase.GET_ACL,
+              (reply, header) -> reply.getGetAcl().toBuilder().setHeader(header).build()));
+
   public static final Rpc<CheckAccessRequest, CheckAccessResponse> CHECK_ACCESS =
-      read(ZnodeServiceGrpc.getCheckAccessMethod(), CheckAccessResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getCheckAccessMethod(),
+          Kind.READ,
+          CheckAccessResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setCheckAccess,
+              ResultCase.CHECK_ACCESS,
+              (reply, header) -> reply.getCheckAccess().toBuilder().setHeader(header).build()));
+
   public static final Rpc<CountDescendantsRequest, CountDescendantsResponse> COUNT =
-      read(ZnodeServiceGrpc.getCountDescendantsMethod(), CountDescendantsResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getCountDescendantsMethod(),
+          Kind.READ,
+          CountDescendantsResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setCountDescendants,
+              ResultCase.COUNT_DESCENDANTS,
+              (reply, header) ->
+                  reply.getCountDescendants().toBuilder().setHeader(header).build()));
+
   public static final Rpc<GetEphemeralsRequest, GetEphemeralsResponse> GET_EPHEMERALS =
-      read(ZnodeServiceGrpc.getGetEphemeralsMethod(), GetEphemeralsResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getGetEphemeralsMethod(),
+          Kind.READ,
+          GetEphemeralsResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setGetEphemerals,
+              ResultCase.GET_EPHEMERALS,
+              (reply, header) -> reply.getGetEphemerals().toBuilder().setHeader(header).build()));
+
   public static final Rpc<MultiReadRequest, MultiReadResponse> MULTI_READ =
-      read(ZnodeServiceGrpc.getMultiReadMethod(), MultiReadResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getMultiReadMethod(),
+          Kind.READ,
+          MultiReadResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setMultiRead,
+              ResultCase.MULTI_READ,
+              (reply, header) -> reply.getMultiRead().toBuilder().setHeader(header).build()));
+
   public static final Rpc<StreamTreeRequest, StreamTreeResponse> STREAM_TREE =
-      read(ZnodeServiceGrpc.getStreamTreeMethod(), StreamTreeResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getStreamTreeMethod(),
+          Kind.READ,
+          StreamTreeResponse::getHeader,
+          /* channelForm= */ null);
+
   public static final Rpc<SyncRequest, SyncResponse> SYNC =
-      read(ZnodeServiceGrpc.getSyncMethod(), SyncResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getSyncMethod(),
+          Kind.READ,
+          SyncResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setSync,
+              ResultCase.SYNC,
+              (reply, header) -> reply.getSync().toBuilder().setHeader(header).build()));
 
   public static final Rpc<CreateRequest, CreateResponse> CREATE =
-      write(ZnodeServiceGrpc.getCreateMethod(), CreateResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getCreateMethod(),
+          Kind.WRITE,
+          CreateResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setCreate,
+              ResultCase.CREATE,
+              (reply, header) -> reply.getCreate().toBuilder().setHeader(header).build()));
+
   public static final Rpc<SetDataRequest, SetDataResponse> SET_DATA =
-      write(ZnodeServiceGrpc.getSetDataMethod(), SetDataResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getSetDataMethod(),
+          Kind.WRITE,
+          SetDataResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setSetData,
+              ResultCase.SET_DATA,
+              (reply, header) -> reply.getSetData().toBuilder().setHeader(header).build()));
+
   public static final Rpc<DeleteRequest, DeleteResponse> DELETE =
-      write(ZnodeServiceGrpc.getDeleteMethod(), DeleteResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getDeleteMethod(),
+          Kind.WRITE,
+          DeleteResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setDelete,
+              ResultCase.DELETE,
+              (reply, header) -> reply.getDelete().toBuilder().setHeader(header).build()));
+
   public static final Rpc<SetAclRequest, SetAclResponse> SET_ACL =
-      write(ZnodeServiceGrpc.getSetAclMethod(), SetAclResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getSetAclMethod(),
+          Kind.WRITE,
+          SetAclResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setSetAcl,
+              ResultCase.SET_ACL,
+              (reply, header) -> reply.getSetAcl().toBuilder().setHeader(header).build()));
+
   public static final Rpc<MultiRequest, MultiResponse> MULTI =
-      write(ZnodeServiceGrpc.getMultiMethod(), MultiResponse::getHeader);
+      new Rpc<>(
+          ZnodeServiceGrpc.getMultiMethod(),
+          Kind.WRITE,
+          MultiResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setMulti,
+              ResultCase.MULTI,
+              (reply, header) -> reply.getMulti().toBuilder().setHeader(header).build()));
 
   public static final Rpc<OpenRequest, OpenResponse> OPEN =
-      new Rpc<>(SessionServiceGrpc.getOpenMethod(), Kind.SESSION, OpenResponse::getHeader);
+      new Rpc<>(
+          SessionServiceGrpc.getOpenMethod(),
+          Kind.SESSION,
+          OpenResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setOpen,
+              ResultCase.OPEN,
+              (reply, header) -> reply.getOpen().toBuilder().setHeader(header).build()));
+
   public static final Rpc<CloseRequest, CloseResponse> CLOSE =
-      new Rpc<>(SessionServiceGrpc.getCloseMethod(), Kind.SESSION, CloseResponse::getHeader);
+      new Rpc<>(
+          SessionServiceGrpc.getCloseMethod(),
+          Kind.SESSION,
+          CloseResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setClose,
+              ResultCase.CLOSE,
+              (reply, header) -> reply.getClose().toBuilder().setHeader(header).build()));
 
   /** A single keep-alive. */
   public static final Rpc<KeepAliveRequest, KeepAliveResponse> KEEP_ALIVE =
       new Rpc<>(
-          SessionServiceGrpc.getKeepAliveMethod(), Kind.SESSION, KeepAliveResponse::getHeader);
+          SessionServiceGrpc.getKeepAliveMethod(),
+          Kind.KEEP_ALIVE,
+          KeepAliveResponse::getHeader,
+          new ChannelForm<>(
+              ChannelOperation.Builder::setKeepAlive,
+              ResultCase.KEEP_ALIVE,
+              (reply, header) -> reply.getKeepAlive().toBuilder().setHeader(header).build()));
 
-  private static <Q, R> Rpc<Q, R> read(
-      MethodDescriptor<Q, R> method, Function<R, ReplyHeader> header) {
-    return new Rpc<>(method, Kind.READ, header);
-  }
-
-  private static <Q, R> Rpc<Q, R> write(
-      MethodDescriptor<Q, R> method, Function<R, ReplyHeader> header) {
-    return new Rpc<>(method, Kind.WRITE, header);
+  ChannelForm<Q, R> requireChannelForm() {
+    return Objects.requireNonNull(channelForm, "Channels do not have this operation");
   }
 }

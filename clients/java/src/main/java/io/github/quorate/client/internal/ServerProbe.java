@@ -52,11 +52,13 @@ final class ServerProbe {
 
   /** Makes the call. The future fails if the server cannot be used. */
   CompletableFuture<Void> run(Channel channel, Duration timeout) {
-    return UnaryCall.send(channel, method, request, timeout)
-        .result()
+    return UnaryCall.send(channel, method, request, timeout, reply -> {})
         .handle(
-            (replies, failure) -> {
+            (done, failure) -> {
               if (failure != null) {
+                if (Unexpected.findError(failure).isPresent()) {
+                  throw Unexpected.toException(failure);
+                }
                 check(Status.fromThrowable(failure));
               }
               return null;

@@ -120,9 +120,7 @@ public final class SessionKeeper implements AutoCloseable {
     try {
       return connections.get().get();
     } catch (ExecutionException e) {
-      throw e.getCause() instanceof QuorateException known
-          ? known
-          : QuorateException.of(Reason.UNREACHABLE, e.toString());
+      throw Unexpected.toException(e.getCause() == null ? e : e.getCause());
     }
   }
 
@@ -181,7 +179,7 @@ public final class SessionKeeper implements AutoCloseable {
     if (!health.hasEnded()) {
       Duration remaining = health.check();
       boolean isSoon = !remaining.isNegative() && remaining.compareTo(CHECK_INTERVAL) < 0;
-      transport.after(isSoon ? remaining : CHECK_INTERVAL).thenRun(this::checkTimeout);
+      transport.delays().run(isSoon ? remaining : CHECK_INTERVAL, this::checkTimeout);
     }
   }
 

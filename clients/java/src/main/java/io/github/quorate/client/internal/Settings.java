@@ -12,7 +12,9 @@ public record Settings(
     Credentials credentials,
     Duration connectTimeout,
     Duration requestTimeout,
-    boolean failFast) {
+    boolean failFast,
+    Network network,
+    ChannelTimes channelTimes) {
 
   /** Default request timeout. */
   public static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(10);
@@ -36,7 +38,8 @@ public record Settings(
   Duration stallTimeout() {
     // A client whose calls have no time limit also has to leave a stopped server.
     Duration shared = requestTimeout.compareTo(UNLIMITED) < 0 ? requestTimeout : REQUEST_TIMEOUT;
-    Duration share = shared.dividedBy(addresses.size());
+    // `Duration.dividedBy` computes with BigDecimal, which is too slow for each call.
+    Duration share = Duration.ofNanos(shared.toNanos() / addresses.size());
     return share.compareTo(STALL_TIMEOUT_MIN) > 0 ? share : STALL_TIMEOUT_MIN;
   }
 }

@@ -1,11 +1,9 @@
 package io.github.quorate.client.internal;
 
 import io.github.quorate.client.internal.proto.CommonProto.Consistency;
-import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import io.github.quorate.client.internal.proto.CommonProto.ZxidBound;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.SynchronousQueue;
@@ -21,12 +19,13 @@ public final class Transport implements AutoCloseable {
   private final Settings settings;
   private final ExecutorService executor = newExecutor();
   private final Delays delays = new Delays(executor);
+  private final Callbacks callbacks = new Callbacks(executor);
   private final ObservedState observed = new ObservedState(System::nanoTime);
   private final ConnectionPool connections;
 
   public Transport(Settings settings) {
     this.settings = settings;
-    var dialer = new Dialer(settings, executor);
+    var dialer = new Dialer(settings, delays);
     this.connections =
         new ConnectionPool(() -> new ConnectionManager(settings, dialer, delays, observed));
   }
@@ -67,18 +66,17 @@ public final class Transport implements AutoCloseable {
     return executor;
   }
 
+  /** Completes futures that can have callbacks of users. */
+  Executor callbacks() {
+    return callbacks;
+  }
+
   Delays delays() {
     return delays;
   }
 
-  /** Returns a future that is complete after a time. */
-  public CompletableFuture<Void> after(Duration delay) {
-    return delays.after(delay);
-  }
-
-  /** Handles the header of an error. Unlike that of a reply, it lacks the server's role. */
-  void onError(ReplyHeader header) {
-    observed.record(header);
+  ObservedState observed() {
+    return observed;
   }
 
   /** Returns the newest state that a reply has shown; null before the first reply. */

@@ -7,80 +7,57 @@ import io.grpc.MethodDescriptor;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.StreamObserver;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
 
-/** A call with one request, which collects the responses. */
+/** An RPC with one request. */
 final class UnaryCall<R> implements StreamObserver<R> {
-  private final CompletableFuture<List<R>> result = new CompletableFuture<>();
-  private final List<R> responses = new ArrayList<>(1);
+  private final CompletableFuture<Void> end = new CompletableFuture<>();
+  private final Consumer<R> onResponse;
 
-  /** Time of the last message; at first, of the request. */
-  private volatile long lastMessageAt = System.nanoTime();
-
-  private volatile boolean hasResponse;
-
-  private UnaryCall() {}
+  private UnaryCall(Consumer<R> onResponse) {
+    this.onResponse = onResponse;
+  }
 
   /**
-   * Sends a request.
+   * Sends a request. The future is complete after the last response, or fails with the status.
+   * Cancelling it cancels the RPC.
    *
    * @param timeout time limit, which the server gets, too
    */
-  static <Q, R> UnaryCall<R> send(
-      Channel channel, MethodDescriptor<Q, R> method, Q request, Duration timeout) {
+  static <Q, R> CompletableFuture<Void> send(
+      Channel channel,
+      MethodDescriptor<Q, R> method,
+      Q request,
+      Duration timeout,
+      Consumer<R> onResponse) {
     CallOptions options =
         CallOptions.DEFAULT.withDeadlineAfter(timeout.toNanos(), TimeUnit.NANOSECONDS);
     ClientCall<Q, R> rpc = channel.newCall(method, options);
-    var call = new UnaryCall<R>();
+    var call = new UnaryCall<>(onResponse);
     ClientCalls.asyncServerStreamingCall(rpc, request, call);
-    call.result.whenComplete(
+    call.end.whenComplete(
         (done, failure) -> {
-          if (failure != null) {
+          if (call.end.isCancelled()) {
             rpc.cancel("the client does not wait for the reply", null);
           }
         });
-    return call;
-  }
-
-  /**
-   * Lets the call fail with a {@link TimeoutException} when the server sends nothing for a time.
-   */
-  void limitSilence(Delays delays, Duration limit) {
-    Duration remaining = limit.minusNanos(System.nanoTime() - lastMessageAt);
-    if (remaining.isNegative() || remaining.isZero()) {
-      result.completeExceptionally(new TimeoutException());
-    } else {
-      delays.runUnlessDone(result, remaining, () -> limitSilence(delays, limit));
-    }
-  }
-
-  /** Returns all responses. Cancelling the future cancels the call. */
-  CompletableFuture<List<R>> result() {
-    return result;
-  }
-
-  boolean hasResponse() {
-    return hasResponse;
+    return call.end;
   }
 
   @Override
   public void onNext(R response) {
-    lastMessageAt = System.nanoTime();
-    hasResponse = true;
-    responses.add(response);
+    onResponse.accept(response);
   }
 
   @Override
   public void onError(Throwable failure) {
-    result.completeExceptionally(failure);
+    end.completeExceptionally(failure);
   }
 
   @Override
   public void onCompleted() {
-    result.complete(responses);
+    end.complete(null);
   }
 }

@@ -135,8 +135,9 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
 
   private void checkSilence(Duration delay) {
     transport
-        .after(delay)
-        .thenRun(
+        .delays()
+        .run(
+            delay,
             () -> {
               if (isSilent()) {
                 Failure failure = new Failure(Reason.TIMEOUT, "the server sent nothing");

@@ -3,7 +3,6 @@ package io.github.quorate.client.internal;
 import io.github.quorate.client.Event;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
-import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCanceled;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
 import io.github.quorate.client.internal.proto.WatchProto.WatchItem;
@@ -56,6 +55,7 @@ public final class WatchStream implements AutoCloseable {
 
   private void connect() {
     transport
+        .delays()
         .after(Backoff.RETRY.delay(failures))
         .thenCompose(waited -> connections.get())
         .thenCompose(this::awaitFirstToken)
@@ -86,13 +86,13 @@ public final class WatchStream implements AutoCloseable {
     try {
       rpc = new WatchRpc(this, transport, connection);
       rpc.start(state.request(transport.newestState()));
-    } catch (RuntimeException e) {
-      end(toException(e));
+    } catch (RuntimeException | Error e) {
+      end(Unexpected.toException(e));
     }
   }
 
   private synchronized void onUnreachable(Throwable cause) {
-    QuorateException failure = toException(cause);
+    QuorateException failure = Unexpected.toException(cause);
     if (hasEnded) {
       log.trace("watch closed while it was connecting");
     } else if (failure.isRetryable() && (hasStarted || !transport.settings().failFast())) {
@@ -101,12 +101,6 @@ public final class WatchStream implements AutoCloseable {
     } else {
       end(failure);
     }
-  }
-
-  private static QuorateException toException(Throwable cause) {
-    return cause instanceof QuorateException known
-        ? known
-        : QuorateException.of(Reason.PROTOCOL, cause.toString());
   }
 
   /** Allows the next events: the listener has handled all earlier ones. */
@@ -168,7 +162,7 @@ public final class WatchStream implements AutoCloseable {
       process(sender, message);
     } catch (RuntimeException | Error e) {
       // No reconnect, since the next stream could have the same message.
-      end(toException(e));
+      end(Unexpected.toException(e));
     }
   }
 

@@ -19,10 +19,17 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
-/** A server on loopback whose replies to creations are scripted. */
+/**
+ * A server on loopback whose replies to unary creations are scripted. Without {@link FakeChannels},
+ * it rejects Channels, and so its clients make unary calls.
+ */
 public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
   static final ReplyHeader HEADER =
       ReplyHeader.newBuilder().setClusterId(1).setServerId(1).setZxid(1).build();
+
+  /** Times that do not pass in a test. */
+  static final ChannelTimes PATIENT =
+      new ChannelTimes(Duration.ofHours(1), Duration.ofHours(1), Duration.ofHours(1));
 
   /** Sends no reply. */
   public static final Consumer<StreamObserver<CreateResponse>> SILENCE = reply -> {};
@@ -45,8 +52,16 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
   public FakeServer(
       List<Consumer<StreamObserver<CreateResponse>>> script, BindableService... others)
       throws IOException {
+    this(InetAddress.getLoopbackAddress(), script, others);
+  }
+
+  FakeServer(
+      InetAddress host,
+      List<Consumer<StreamObserver<CreateResponse>>> script,
+      BindableService... others)
+      throws IOException {
     this.script = script;
-    var address = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+    var address = new InetSocketAddress(host, 0);
     NettyServerBuilder builder = NettyServerBuilder.forAddress(address).addService(this);
     List.of(others).forEach(builder::addService);
     this.server = builder.build().start();
@@ -63,6 +78,16 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
 
   static Transport transport(
       Credentials credentials, Duration requestTimeout, Address... addresses) {
+    return transport(credentials, requestTimeout, Network.ofSystem(), PATIENT, addresses);
+  }
+
+  /** Returns the transport of a client that uses no TLS, even for encrypted addresses. */
+  static Transport transport(
+      Credentials credentials,
+      Duration requestTimeout,
+      Network network,
+      ChannelTimes times,
+      Address... addresses) {
     return new Transport(
         new Settings(
             List.of(addresses),
@@ -70,7 +95,9 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
             credentials,
             Duration.ofSeconds(10),
             requestTimeout,
-            /* failFast= */ false));
+            /* failFast= */ false,
+            network,
+            times));
   }
 
   public Address address() {
@@ -83,6 +110,15 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
     int index = Math.min(nextReply.getAndIncrement(), script.size() - 1);
     requests.add(request);
     script.get(index).accept(reply);
+  }
+
+  /** Sends GOAWAY, and ends each connection after its streams. */
+  void drain() {
+    server.shutdown();
+  }
+
+  void awaitTermination() throws InterruptedException {
+    server.awaitTermination();
   }
 
   @Override

@@ -1,10 +1,10 @@
 package io.github.quorate.client.internal;
 
 import static io.github.quorate.client.internal.FakeServer.transport;
+import static io.github.quorate.client.internal.TestCalls.create;
+import static io.github.quorate.client.internal.TestCalls.failure;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.Any;
@@ -16,8 +16,6 @@ import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.RequestId;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
-import io.github.quorate.client.internal.proto.ZnodeProto.CreateRequest;
-import io.github.quorate.client.internal.proto.ZnodeProto.CreateResponse;
 import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeResponse;
 import io.grpc.Context;
@@ -26,13 +24,10 @@ import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
-import java.net.InetSocketAddress;
-import java.net.ProxySelector;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -49,27 +44,12 @@ class RetryingCallTest {
     }
   }
 
-  private static CompletableFuture<String> create(Transport transport) {
-    return create(new Calls(transport));
-  }
-
-  private static CompletableFuture<String> create(Calls calls) {
-    var request = CreateRequest.newBuilder().setPath("/a");
-    return calls.call(
-        Rpc.CREATE, options -> request.setOptions(options).build(), CreateResponse::getPath);
-  }
-
   /** Returns the calls of a session. */
   private static Calls sessionCalls(Transport transport) {
     var session = SessionCredential.newBuilder().setSessionId(7);
     return new Calls(transport)
         .withOptions(RequestOptions.newBuilder().setSession(session).build())
         .withIds(RequestIds.forSession());
-  }
-
-  private static QuorateException failure(CompletableFuture<?> call) {
-    var wrapped = assertThrows(CompletionException.class, call::join);
-    return assertInstanceOf(QuorateException.class, wrapped.getCause());
   }
 
   @Test
@@ -345,20 +325,6 @@ class RetryingCallTest {
         pause(Duration.ofMillis(10));
       }
       assertTrue(first.channel().isShutdown());
-    }
-  }
-
-  @Test
-  void connectionWithoutTlsUsesNoProxy() throws IOException {
-    ProxySelector original = ProxySelector.getDefault();
-    try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(5), server.address())) {
-      // The server cannot serve as a proxy, so a connection through it would fail.
-      var proxy = new InetSocketAddress(server.address().host(), server.address().port());
-      ProxySelector.setDefault(ProxySelector.of(proxy));
-      assertEquals("/a", create(transport).join());
-    } finally {
-      ProxySelector.setDefault(original);
     }
   }
 

@@ -1,0 +1,174 @@
+package io.github.quorate.client.internal;
+
+import com.google.protobuf.Message;
+import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelOperation;
+import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One attempt at a call, on a Channel or as an RPC of its own. The result is the responses, or a
+ * {@link Failed}. The network thread completes the future, so its callbacks must not block.
+ *
+ * <p>All times are those of {@link System#nanoTime}.
+ */
+final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
+  /** Upper bound of what a Channel adds to a request: id, time limit, tags and gRPC's prefix. */
+  private static final int OVERHEAD_BYTES = 32;
+
+  /**
+   * Tolerance of the stall timeout. With one address, the default time limit of a call equals the
+   * stall timeout, and a little of it has passed when the attempt starts.
+   */
+  private static final long STALL_TOLERANCE_NANOS = Duration.ofMillis(100).toNanos();
+
+  private final Rpc<Q, R> rpc;
+  private final Q request;
+  private final long deadline;
+  private final long stallNanos;
+  private final boolean isRepeatable;
+
+  /** Time of the last response; at first, of the start. */
+  private volatile long silentSince = System.nanoTime();
+
+  private volatile boolean isSent;
+  private volatile @Nullable Token token;
+
+  /**
+   * Starts the clock of an attempt.
+   *
+   * @param isRepeatable whether the attempt ends after the stall timeout, so that another can
+   *     follow
+   */
+  Attempt(Rpc<Q, R> rpc, Q request, long deadline, Duration stallTimeout, boolean isRepeatable) {
+    this.rpc = rpc;
+    this.request = request;
+    this.deadline = deadline;
+    this.stallNanos = stallTimeout.toNanos();
+    this.isRepeatable = isRepeatable;
+  }
+
+  Rpc<Q, R> rpc() {
+    return rpc;
+  }
+
+  Q request() {
+    return request;
+  }
+
+  /** Returns an upper bound of the request's size on a Channel. */
+  int bytes() {
+    return request.getSerializedSize() + OVERHEAD_BYTES;
+  }
+
+  /** Returns the time until the deadline of the call. */
+  Duration remaining() {
+    return Duration.ofNanos(deadline - System.nanoTime());
+  }
+
+  /** Returns the request as an operation of a Channel. */
+  ChannelOperation toOperation(long id, long now) {
+    // Rounded up, so that the server does not give up before the client.
+    long millis = Math.max(0, deadline - now) / 1_000_000 + 1;
+    ChannelOperation.Builder operation =
+        ChannelOperation.newBuilder()
+            .setId(id)
+            .setTimeoutMs((int) Math.min(millis, Integer.MAX_VALUE));
+    rpc.requireChannelForm().setRequest().accept(operation, request);
+    return operation.build();
+  }
+
+  /** Records the token that a server gets for this attempt. */
+  void setToken(@Nullable Token used) {
+    token = used;
+  }
+
+  @Nullable Token token() {
+    return token;
+  }
+
+  /** Has to be called before the first byte of the request can leave the client. */
+  void markSent() {
+    isSent = true;
+  }
+
+  boolean isSent() {
+    return isSent;
+  }
+
+  /** Handles a response that may not be the last: the stall timeout starts again. */
+  void onResponse() {
+    silentSince = System.nanoTime();
+  }
+
+  /** Whether the server has been silent for the stall timeout. */
+  boolean hasStalled() {
+    return System.nanoTime() - silentSince + STALL_TOLERANCE_NANOS >= stallNanos;
+  }
+
+  /** Returns the time for {@link #expire}, unless a response arrives before. */
+  long expiresAt() {
+    long stallsAt = silentSince + stallNanos;
+    return isRepeatable && stallsAt - deadline < 0 ? stallsAt : deadline;
+  }
+
+  /** Ends the attempt for lack of a reply. */
+  void expire() {
+    fail(
+        expiresAt() == deadline
+            ? AttemptFailure.timeout()
+            : AttemptFailure.of(Reason.CONNECTION_LOST, "the server stopped replying"));
+  }
+
+  /** Ends the attempt with its reply on a Channel, whose message has this header. */
+  void onReply(ChannelReply reply, ReplyHeader header) {
+    Rpc.ChannelForm<Q, R> form = rpc.requireChannelForm();
+    if (reply.hasError()) {
+      fail(GrpcFailures.ofReply(reply));
+    } else if (reply.getResultCase() == form.resultCase()) {
+      // As in the response of an RPC, the header has the zxid of the reply.
+      boolean isSame = reply.getZxid() == 0 || reply.getZxid() == header.getZxid();
+      ReplyHeader own = isSame ? header : header.toBuilder().setZxid(reply.getZxid()).build();
+      complete(List.of(form.response().apply(reply, own)));
+    } else {
+      fail(AttemptFailure.of(Reason.PROTOCOL, "the reply is that of another operation"));
+    }
+  }
+
+  void fail(AttemptFailure failure) {
+    fail(failure, /* blamesServer= */ true);
+  }
+
+  /** Ends the attempt. See {@link Failed#blamesServer}. */
+  void fail(AttemptFailure failure, boolean blamesServer) {
+    AttemptFailure own = remaining().isNegative() ? failure.afterDeadline() : failure;
+    completeExceptionally(new Failed(isSent ? own : own.withMaybeApplied(false), blamesServer));
+  }
+
+  /** The failure of an attempt. Has no stack trace: errors such as NO_NODE are frequent. */
+  static final class Failed extends Exception {
+    private static final long serialVersionUID = 1L;
+
+    private final transient AttemptFailure failure;
+    private final boolean blamesServer;
+
+    private Failed(AttemptFailure failure, boolean blamesServer) {
+      super(null, null, /* enableSuppression= */ false, /* writableStackTrace= */ false);
+      this.failure = failure;
+      this.blamesServer = blamesServer;
+    }
+
+    AttemptFailure failure() {
+      return failure;
+    }
+
+    /** False if the failure is no reason to leave the server, such as a cut by a proxy. */
+    boolean blamesServer() {
+      return blamesServer;
+    }
+  }
+}

@@ -1,0 +1,124 @@
+package io.github.quorate.client.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.grpc.HttpConnectProxiedSocketAddress;
+import io.grpc.ManagedChannelBuilder;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.ProxySelector;
+import java.net.URI;
+import java.net.URLDecoder;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * An HTTP proxy that forwards connections with TLS (RFC 9110, section 9.3.6).
+ *
+ * @param origin the setting that names the proxy
+ */
+record HttpProxy(
+    String host, int port, @Nullable String user, @Nullable String password, String origin) {
+
+  private static final String JVM_ORIGIN = "the JVM's ProxySelector";
+  private static final List<String> VARIABLES =
+      List.of("HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy");
+  private static final List<String> EXCEPTION_VARIABLES = List.of("NO_PROXY", "no_proxy");
+  private static final int DEFAULT_PORT = 80;
+
+  /** {@link URI} would reject many passwords, and quote them in its exceptions. */
+  private static final Pattern URL =
+      Pattern.compile(
+          "(?i:http://)?(?:(?<user>[^:]*)(?::(?<password>.*))?@)?"
+              + "(?<host>\\[[^]]+]|[^:/@]+)(?::(?<port>[0-9]{1,5})?)?/?");
+
+  private static final Pattern OTHER_SCHEME = Pattern.compile("(?!(?i:http://))\\w+://.*");
+
+  /**
+   * Returns the proxy for a server: that of the JVM ({@code https.proxyHost}), or else that of the
+   * environment. Proxies with other protocols than plain HTTP are ignored.
+   *
+   * @throws ConnectException if a variable is malformed
+   */
+  static Optional<HttpProxy> find(Address server, Map<String, String> environment) {
+    return ofJvm(server).or(() -> ofEnvironment(server, environment));
+  }
+
+  private static Optional<HttpProxy> ofJvm(Address server) {
+    ProxySelector selector = ProxySelector.getDefault();
+    List<Proxy> proxies =
+        selector == null ? List.of() : selector.select(URI.create(server.toString()));
+    if (!proxies.isEmpty()
+        && proxies.get(0).type() == Proxy.Type.HTTP
+        && proxies.get(0).address() instanceof InetSocketAddress proxy) {
+      return Optional.of(
+          new HttpProxy(proxy.getHostString(), proxy.getPort(), null, null, JVM_ORIGIN));
+    }
+    return Optional.empty();
+  }
+
+  private static Optional<HttpProxy> ofEnvironment(
+      Address server, Map<String, String> environment) {
+    String exceptions =
+        firstSet(EXCEPTION_VARIABLES, environment).map(Map.Entry::getValue).orElse("");
+    return firstSet(VARIABLES, environment)
+        .filter(variable -> !OTHER_SCHEME.matcher(variable.getValue()).matches())
+        .filter(variable -> !new NoProxyList(exceptions).contains(server.host()))
+        .map(variable -> parse(variable.getKey(), variable.getValue()));
+  }
+
+  private static Optional<Map.Entry<String, String>> firstSet(
+      List<String> names, Map<String, String> environment) {
+    return names.stream()
+        .map(name -> Map.entry(name, environment.getOrDefault(name, "").strip()))
+        .filter(variable -> !variable.getValue().isEmpty())
+        .findFirst();
+  }
+
+  private static HttpProxy parse(String variable, String text) {
+    Matcher url = URL.matcher(text);
+    if (url.matches()) {
+      int port = url.group("port") == null ? DEFAULT_PORT : Integer.parseInt(url.group("port"));
+      if (port < 65_536) {
+        String user = decode(url.group("user"));
+        return new HttpProxy(
+            url.group("host"), port, user, decode(url.group("password")), variable);
+      }
+    }
+    throw new ConnectException(variable + " is not the URL of a proxy: write http://host:port");
+  }
+
+  /** Decodes percent-encoding. A plus sign, and a percent sign without a code, stay as they are. */
+  private static @Nullable String decode(@Nullable String text) {
+    return text == null
+        ? null
+        : URLDecoder.decode(
+            text.replaceAll("%(?!\\p{XDigit}{2})", "%25").replace("+", "%2B"), UTF_8);
+  }
+
+  /** Lets a channel connect through this proxy. */
+  void configure(ManagedChannelBuilder<?> channel) {
+    // By default, gRPC uses the JVM's proxy, with the password from the JVM's Authenticator.
+    if (!origin.equals(JVM_ORIGIN)) {
+      channel.proxyDetector(
+          server ->
+              HttpConnectProxiedSocketAddress.newBuilder()
+                  .setProxyAddress(new InetSocketAddress(InetAddress.getByName(host), port))
+                  .setTargetAddress((InetSocketAddress) server)
+                  .setUsername(user)
+                  .setPassword(user != null && password == null ? "" : password)
+                  .build());
+    }
+  }
+
+  /** Returns the address and its origin, without the password. */
+  @Override
+  public String toString() {
+    return "%s:%d (from %s)".formatted(host, port, origin);
+  }
+}

@@ -1,0 +1,180 @@
+package io.github.quorate.client.internal;
+
+import static io.github.quorate.client.internal.TestCalls.create;
+import static io.github.quorate.client.internal.TestCalls.failure;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import io.github.quorate.client.QuorateException;
+import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.Network.NameService;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.ProxySelector;
+import java.net.ServerSocket;
+import java.net.UnknownHostException;
+import java.nio.channels.SocketChannel;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** The ways to a server. All servers and proxies are on loopback. */
+@Timeout(60)
+class DialerTest {
+  private static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
+  private static final NameService NO_NAMES =
+      host -> {
+        throw new UnknownHostException(host);
+      };
+
+  private final ProxySelector originalSelector = ProxySelector.getDefault();
+  private FakeServer server;
+  private FakeHttpProxy proxy;
+
+  @BeforeEach
+  void start() throws IOException {
+    server = new FakeServer(List.of(FakeServer.SUCCESS));
+    proxy = new FakeHttpProxy(server.address().port());
+  }
+
+  @AfterEach
+  void stop() throws IOException {
+    ProxySelector.setDefault(originalSelector);
+    proxy.close();
+    server.close();
+  }
+
+  /** Returns the transport of a client whose calls end before an attempt to connect does. */
+  private static Transport transport(String address, Network network) {
+    return FakeServer.transport(
+        new Credentials(null, null),
+        Duration.ofSeconds(9),
+        network,
+        FakeServer.PATIENT,
+        Address.parse(address, false));
+  }
+
+  private static void assertConnects(String address, Network network) throws Exception {
+    try (var transport = transport(address, network)) {
+      assertEquals("/a", create(transport).get());
+    }
+  }
+
+  private static QuorateException connectFailure(String address, Network network) {
+    try (var transport = transport(address, network)) {
+      return failure(transport.connections().forCalls().get());
+    }
+  }
+
+  private Map<String, String> environment(String user) {
+    return Map.of("HTTPS_PROXY", "http://" + user + "127.0.0.1:" + proxy.port());
+  }
+
+  private static boolean isLocal(InetAddress address) {
+    try (var listener = new ServerSocket(0, 1, address)) {
+      return true;
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "127.0.0.1, 127.0.0.1:%d",
+    "127.0.0.1, http://127.0.0.1:%d/",
+    "127.0.0.1, localhost:%d",
+    "127.0.0.1, https://LocalHost:%d",
+    "::1, [::1]:%d",
+    "::1, ::1:%d",
+    "::1, https://[0:0:0:0:0:0:0:1]:%d/",
+  })
+  void eachFormOfAddressConnects(InetAddress host, String form) throws Exception {
+    assumeTrue(isLocal(host), "this machine does not have the address");
+    try (var own = new FakeServer(host, List.of(FakeServer.SUCCESS))) {
+      var network = new Network(Network.ofSystem().names(), Map.of());
+      assertConnects(form.formatted(own.address().port()), network);
+    }
+  }
+
+  @Test
+  void ipAddressThatDropsPacketsDoesNotHideTheNextOne() throws Exception {
+    InetAddress first = InetAddress.getByName("127.0.0.2");
+    assumeTrue(isLocal(first), "this machine has only one loopback address");
+    int port = server.address().port();
+    List<SocketChannel> backlog = new ArrayList<>();
+    try (var full = new ServerSocket(port, 1, first)) {
+      for (int i = 0; i < 4; i++) {
+        backlog.add(SocketChannel.open());
+        backlog.get(i).configureBlocking(false);
+        backlog.get(i).connect(full.getLocalSocketAddress());
+      }
+      assertConnects(
+          "server.test:" + port, new Network(host -> List.of(first, LOOPBACK), Map.of()));
+    } finally {
+      for (SocketChannel waiting : backlog) {
+        waiting.close();
+      }
+    }
+  }
+
+  @Test
+  void proxyConnectsIfTheServerCannotBeReached() throws Exception {
+    assertConnects("https://server.test:7181", new Network(NO_NAMES, environment("ann:p%40ss@")));
+    String request = proxy.requests.get(0);
+    assertTrue(request.startsWith("CONNECT server.test:7181 "), request);
+    assertTrue(request.contains("Basic YW5uOnBAc3M="), request);
+  }
+
+  @Test
+  void proxyOfTheJvmConnectsIfTheServerCannotBeReached() throws Exception {
+    ProxySelector.setDefault(ProxySelector.of(new InetSocketAddress(LOOPBACK, proxy.port())));
+    assertConnects("https://server.test:7181", new Network(NO_NAMES, Map.of()));
+  }
+
+  @Test
+  void proxyIsNotUsedForAReachableServerOrWithoutTls() throws Exception {
+    ProxySelector.setDefault(ProxySelector.of(new InetSocketAddress(LOOPBACK, proxy.port())));
+    var network = new Network(host -> List.of(LOOPBACK), environment(""));
+    assertConnects("https://server.test:" + server.address().port(), network);
+    connectFailure("server.test:7181", new Network(NO_NAMES, environment("")));
+    assertEquals(List.of(), proxy.requests);
+  }
+
+  @Test
+  void errorNamesTheProxyWithoutItsPassword() {
+    proxy.status = "407 Proxy Authentication Required";
+    QuorateException failure =
+        connectFailure(
+            "https://server.test:7181", new Network(NO_NAMES, environment("ann:secret@")));
+    String message = failure.getMessage();
+    assertEquals(Reason.UNREACHABLE, failure.reason());
+    assertTrue(message.contains("127.0.0.1:" + proxy.port() + " (from HTTPS_PROXY)"), message);
+    assertTrue(message.contains("no IP address") && message.contains("407"), message);
+    assertFalse(message.contains("secret"), message);
+  }
+
+  @Test
+  void errorWhileConnectingFailsTheCallAtOnce() {
+    NameService broken =
+        host -> {
+          throw new NoSuchMethodError("for the test");
+        };
+    try (var transport = transport("server.test:7181", new Network(broken, Map.of()))) {
+      QuorateException failure =
+          failure(create(new Calls(transport).withTimeout(Duration.ofHours(1))));
+      assertTrue(
+          failure.getMessage().contains("NoSuchMethodError: for the test"), failure.getMessage());
+      assertFalse(failure.maybeApplied());
+    }
+  }
+}

@@ -1,0 +1,67 @@
+package io.github.quorate.client.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.github.quorate.client.internal.proto.SessionProto.ChannelRequest;
+import io.github.quorate.client.internal.proto.ZnodeProto.GetRequest;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class PendingCallsTest {
+  private final PendingCalls calls = new PendingCalls();
+
+  private Attempt<?, ?> add(int pathLength, long deadline) {
+    var request = GetRequest.newBuilder().setPath("/".repeat(pathLength)).build();
+    var call = new Attempt<>(Rpc.GET, request, deadline, Duration.ZERO, /* isRepeatable= */ false);
+    calls.add(call);
+    return call;
+  }
+
+  private ChannelRequest take() {
+    return calls.takeMessage(Long.MAX_VALUE, null, 0);
+  }
+
+  @Test
+  void messageHasALimitedNumberOfOperations() {
+    for (int i = 0; i < 5_000; i++) {
+      add(1, 0);
+    }
+    assertEquals(4_096, take().getOperationsCount());
+    assertEquals(904, take().getOperationsCount());
+    assertFalse(calls.hasWaiting());
+  }
+
+  @Test
+  void messageHasALimitedSize() {
+    add(100_000, 0);
+    Attempt<?, ?> second = add(100_000, 0);
+    Attempt<?, ?> third = add(100_000, 0);
+    assertEquals(2, take().getOperationsCount());
+    assertTrue(second.isSent());
+    assertFalse(third.isSent());
+  }
+
+  @Test
+  void timeLimitIsNeverZeroAndDoesNotOverflow() {
+    add(1, -5_000_000);
+    add(1, 1_500_000);
+    add(1, Duration.ofDays(365).toNanos());
+    assertEquals(
+        List.of(1, 2, Integer.MAX_VALUE),
+        take().getOperationsList().stream().map(operation -> operation.getTimeoutMs()).toList());
+  }
+
+  @Test
+  void sentAndWaitingCallsExpire() {
+    Attempt<?, ?> sent = add(1, 10);
+    take();
+    add(1, 30);
+    Attempt<?, ?> waiting = add(1, 20);
+    assertEquals(List.of(sent, waiting), calls.removeExpired(20));
+    assertFalse(calls.hasSent());
+    assertEquals(10, calls.nanosUntilExpiry(20).orElseThrow());
+  }
+}
