@@ -5,20 +5,43 @@ import socket
 import pytest
 from ensemble import Ensemble
 from fake_server import FakeServer
+from raw_server import RawServer
+from waits import PATIENCE
+
+from quorate_client.transport import lane
 
 
-@pytest.fixture
-def start_fake():
-    """Returns a function that starts a `FakeServer`, which is stopped at the end of the test."""
+@pytest.fixture(autouse=True)
+def no_proxies(monkeypatch):
+    """No proxy of the environment is used, and no slow machine is taken for one."""
+    for name in ("HTTPS_PROXY", "ALL_PROXY", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+        monkeypatch.delenv(name.lower(), raising=False)
+    monkeypatch.setattr(lane, "PROBE_TIMEOUT", PATIENCE)
+
+
+def run_servers(kind):
     servers = []
 
-    def start(handlers, **options):
-        servers.append(FakeServer(handlers, **options))
+    def start(*arguments, **options):
+        servers.append(kind(*arguments, **options))
         return servers[-1]
 
     yield start
     for server in servers:
         server.stop()
+
+
+@pytest.fixture
+def start_fake():
+    """Returns a function that starts a `FakeServer`, which is stopped at the end of the test."""
+    yield from run_servers(FakeServer)
+
+
+@pytest.fixture
+def start_raw():
+    """The same for a `RawServer`."""
+    yield from run_servers(RawServer)
 
 
 @pytest.fixture

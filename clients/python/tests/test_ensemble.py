@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import pytest
+from waits import eventually
 
 from quorate_client import (
     AclEntry,
@@ -33,13 +34,6 @@ EXAMPLES = sorted((PACKAGE / "examples").glob("*.py"))
 def client(ensemble):
     with Client(ensemble.addresses) as client:
         yield client
-
-
-def eventually(check):
-    deadline = time.monotonic() + 10
-    while not check():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.stem)

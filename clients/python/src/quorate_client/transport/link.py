@@ -138,12 +138,14 @@ class Link:
         try:
             while self._unsent or self._grpc.may_have_output:
                 self._unsent += self._grpc.take_output(has_room=not self._unsent)
-                if not self._unsent:
+                sent = self._socket.send(self._unsent) if self._unsent else 0
+                if not sent:  # also gevent's answer for a full socket with TLS
                     break
-                del self._unsent[: self._socket.send(self._unsent)]
+                del self._unsent[:sent]
         except WOULD_BLOCK:
-            if len(self._unsent) > UNSENT_BYTES_MAX:
-                self.close("the server reads nothing")
+            pass
+        if len(self._unsent) > UNSENT_BYTES_MAX:
+            self.close("the server reads nothing")
         self._wait_for(EVENT_READ | EVENT_WRITE if self._unsent else EVENT_READ)
 
     def _fail(self, error: OSError) -> None:
