@@ -1,7 +1,7 @@
 // Waits and work that end early when an `AbortSignal` aborts.
 
 /** Longer timers of JavaScript expire at once. */
-const TIMER_MAX_MS = 2 ** 31 - 1;
+export const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** Calls `callback` after `milliseconds`, which have no upper limit. Returns a function that stops the timer. */
 function startTimer(milliseconds: number, callback: () => void): () => void {
@@ -14,16 +14,22 @@ function startTimer(milliseconds: number, callback: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** The controllers that follow a signal. Each signal has only one listener: Node.js warns of more than ten. */
-const followers = new WeakMap<AbortSignal, Set<AbortController>>();
+/** Something that ends when a signal aborts. */
+export interface Follower {
+  abort(reason: unknown): void;
+}
 
-function followersOf(source: AbortSignal): Set<AbortController> {
+/** Each signal has only one listener: Node.js warns of more than ten, and a set is cheaper to join and to leave. */
+const followers = new WeakMap<AbortSignal, Set<Follower>>();
+
+/** Returns those who abort with a signal. They have to leave the set when they end. */
+export function followersOf(source: AbortSignal): Set<Follower> {
   const known = followers.get(source);
   if (known) return known;
-  const controllers = new Set<AbortController>();
-  source.addEventListener("abort", () => controllers.forEach((controller) => controller.abort(source.reason)));
-  followers.set(source, controllers);
-  return controllers;
+  const created = new Set<Follower>();
+  source.addEventListener("abort", () => created.forEach((follower) => follower.abort(source.reason)));
+  followers.set(source, created);
+  return created;
 }
 
 /** A controller whose signal also aborts as soon as one of `sources` does, until it is detached. */

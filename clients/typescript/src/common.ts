@@ -1,5 +1,9 @@
 // What both entry points export.
 
+// The types that the declarations need, also in projects that are compiled for older versions of JavaScript.
+/// <reference lib="es2022" preserve="true" />
+/// <reference lib="esnext.disposable" preserve="true" />
+
 export type { ChildrenOptions, CreateOptions, DeleteOptions, SetOptions, TreeOptions, ZnodeClient } from "./client.js";
 export { QuorateError, type Reason } from "./errors.js";
 export type { CallOptions, ClientOptions, Logger, ReadOptions, TokenSource } from "./options.js";

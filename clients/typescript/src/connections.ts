@@ -1,45 +1,15 @@
 // Connections: each manager keeps one connection to the ensemble, and replaces it when it breaks or its server cannot
 // serve. All calls share the first connection. Long-lived streams share connections, too, up to 64 on each.
 
-import type {
-  DescMessage,
-  DescMethodStreaming,
-  DescMethodUnary,
-  MessageInitShape,
-  MessageShape,
-} from "@bufbuild/protobuf";
-import { Code, ConnectError } from "@connectrpc/connect";
-
-import { runWithin, sleep, unlessAborted } from "./abort.js";
+import { runWithin, sleep } from "./abort.js";
 import type { Address } from "./address.js";
-import { readErrorDetails } from "./error-details.js";
-import { hasReason, QuorateError } from "./errors.js";
+import { QuorateError } from "./errors.js";
 import type { Freshness } from "./freshness.js";
 import type { Logger } from "./options.js";
-import { type ReplyHeader, Role } from "./proto/quorate/v1/common_pb.js";
+import { Role } from "./proto/quorate/v1/common_pb.js";
 import { Backoff } from "./retry.js";
 import { Silence } from "./silence.js";
-
-/**
- * Makes calls. The transports of the Connect library have this interface, too. Time limits are set by `signal`, and not
- * by `timeoutMs`.
- */
-export interface Transport {
-  unary<I extends DescMessage, O extends DescMessage>(
-    method: DescMethodUnary<I, O>,
-    signal: AbortSignal,
-    timeoutMs: undefined,
-    headers: Record<string, string>,
-    request: MessageInitShape<I>,
-  ): Promise<{ message: MessageShape<O> }>;
-  stream<I extends DescMessage, O extends DescMessage>(
-    method: DescMethodStreaming<I, O>,
-    signal: AbortSignal,
-    timeoutMs: undefined,
-    headers: Record<string, string>,
-    requests: AsyncIterable<MessageInitShape<I>>,
-  ): Promise<{ message: AsyncIterable<MessageShape<O>> }>;
-}
+import type { Header, Transport } from "./transport.js";
 
 /** A connection to one server. */
 export interface Connection {
@@ -51,23 +21,24 @@ export interface Connection {
   close(): void;
 }
 
-/** A reply of a server. All have a header. */
-export interface Reply {
-  header?: ReplyHeader;
-}
-
-/** Connects to a server, until the signal aborts. The message of the error says what to do. */
-export type Dial = (address: Address, signal: AbortSignal) => Promise<Connection>;
+/**
+ * Connects to a server, until the signal aborts, with {@link withinDialLimit} for each way to the server. The message of
+ * the error says what to do. The connection records in `freshness` the replies for which no call waits.
+ */
+export type Dial = (address: Address, signal: AbortSignal, freshness: Freshness) => Promise<Connection>;
 
 const DIAL_TIMEOUT_MS = 2_000;
 
-/** Errors that do not show that the server can serve its clients. */
-const NO_REPLY = [Code.DeadlineExceeded, Code.Unavailable];
+/** Runs `connect` with a signal that also aborts when it is time to try another way, or another server. */
+export function withinDialLimit<T>(signal: AbortSignal, connect: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const timeoutError = () => new Error(`no reply within ${DIAL_TIMEOUT_MS} ms`);
+  return runWithin({ signals: [signal], timeoutMs: DIAL_TIMEOUT_MS, timeoutError }, connect);
+}
 
 /** Elections are shorter. So a server without a leader for this time is probably cut off from the others. */
 const LOOKING_MAX_MS = 1_000;
 
-/** Servers and proxies allow at least 100 streams on a connection. The rest is for short calls. */
+/** Servers and proxies allow at least 100 streams on a connection. The rest is for calls. */
 const STREAMS_MAX = 64;
 
 /** What all connections of a client share. */
@@ -86,8 +57,9 @@ export class ConnectionManager {
   streams = 0;
   /** Why no server could be reached; undefined while there is a connection. */
   lastFailure?: QuorateError;
+  /** For how long calls have waited for the server of the present connection. */
+  silence = new Silence();
   #current?: Connection;
-  #silence = new Silence();
   #dialing?: Promise<Connection>;
   #nextAddress = 0;
   /** Number of failures since the last reply: retired connections, and rounds in which all addresses failed. */
@@ -98,50 +70,34 @@ export class ConnectionManager {
 
   constructor(private readonly settings: ConnectionSettings) {}
 
+  /** Returns the connection if there is one that can serve. */
+  current(now: number): Connection | undefined {
+    if (this.#current && this.silence.ms(now) > this.settings.stallTimeoutMs)
+      this.retire(this.#current, "it does not reply");
+    return this.#current?.isOpen ? this.#current : undefined;
+  }
+
   /**
    * Returns the connection. Without one, tries all addresses once, after a backoff if the last attempts have failed.
    */
   async get(): Promise<Connection> {
     this.#closing.signal.throwIfAborted();
-    if (this.#current && this.#silence.ms > this.settings.stallTimeoutMs)
-      this.retire(this.#current, "it does not reply");
-    if (this.#current?.isOpen) return this.#current;
-    this.#dialing ??= this.#dialAll().finally(() => (this.#dialing = undefined));
-    return this.#dialing;
-  }
-
-  /** Makes a request. If the request shows that the server cannot serve, the next request goes to another server. */
-  async request<R>(signal: AbortSignal, send: (connection: Connection) => Promise<R>): Promise<R> {
-    const connection = await unlessAborted(this.get(), signal);
-    const silence = this.#silence;
-    silence.onRequest();
-    try {
-      const reply = await send(connection);
-      this.onReply(connection, reply as Reply);
-      return reply;
-    } catch (error) {
-      if (hasReason(error, "CONNECTION_LOST")) this.retire(connection, error.message);
-      else if (hasReason(error, "UNAVAILABLE")) this.#onMissingLeader(connection);
-      throw error;
-    } finally {
-      silence.onEnd();
-    }
+    const current = this.current(performance.now());
+    return current ?? (this.#dialing ??= this.#dialAll().finally(() => (this.#dialing = undefined)));
   }
 
   async #dialAll(): Promise<Connection> {
-    const { addresses, dial } = this.settings;
+    const { addresses, dial, freshness } = this.settings;
     const { signal } = this.#closing;
-    const timeoutError = () => new Error(`no reply within ${DIAL_TIMEOUT_MS} ms`);
-    const limits = { signals: [signal], timeoutMs: DIAL_TIMEOUT_MS, timeoutError };
     await sleep(Backoff.dial.waitMs(this.#failures), signal);
     const problems: string[] = [];
     while (problems.length < addresses.length) {
       const address = addresses[this.#nextAddress++ % addresses.length]!;
       try {
-        const connection = await runWithin(limits, (signal) => dial(address, signal));
+        const connection = await dial(address, signal, freshness);
         if (signal.aborted) connection.close();
         signal.throwIfAborted();
-        this.#silence = new Silence();
+        this.silence = new Silence();
         this.#lookingSince = this.lastFailure = undefined;
         return (this.#current = connection);
       } catch (error) {
@@ -165,29 +121,30 @@ export class ConnectionManager {
   }
 
   /** Records a reply to a call or on a stream. */
-  onReply(connection: Connection, { header }: Reply): void {
-    if (header) this.settings.freshness.record(header);
+  onReply(connection: Connection, header: Header | undefined, now = performance.now()): void {
+    if (header) this.settings.freshness.record(header, now);
     if (connection !== this.#current) return;
-    this.#silence.onReply();
-    this.#failures = 0;
-    if (header?.role === Role.LOOKING) this.#onMissingLeader(connection);
+    this.#onSignOfLife(now);
+    if (header?.role === Role.LOOKING) this.#onMissingLeader(connection, now);
     else this.#lookingSince = undefined;
   }
 
   /**
-   * Records the failure of a call. An error that a Quorate server sent is a reply, too, except `DEADLINE_EXCEEDED` and
+   * Records an error that a Quorate server sent for a call. It is a reply, too, except `DEADLINE_EXCEEDED` and
    * `UNAVAILABLE`: a server whose disk hangs, or that has lost its leader, still sends them.
    */
-  onFailure(connection: Connection, failure: unknown): void {
-    this.settings.freshness.recordFailure(failure);
-    if (!(failure instanceof ConnectError) || NO_REPLY.includes(failure.code)) return;
-    if (!readErrorDetails(failure) || connection !== this.#current) return;
-    this.#silence.onReply();
+  onRejection(connection: Connection, { reason }: QuorateError, now: number): void {
+    if (connection !== this.#current) return;
+    if (reason === "UNAVAILABLE") this.#onMissingLeader(connection, now);
+    else if (reason !== "DEADLINE_EXCEEDED") this.#onSignOfLife(now);
+  }
+
+  #onSignOfLife(now: number): void {
+    this.silence.onReply(now);
     this.#failures = 0;
   }
 
-  #onMissingLeader(connection: Connection): void {
-    const now = performance.now();
+  #onMissingLeader(connection: Connection, now: number): void {
     this.#lookingSince ??= now;
     const hasAlternative = this.settings.addresses.length > 1;
     if (hasAlternative && now - this.#lookingSince > LOOKING_MAX_MS) this.retire(connection, "it has no leader");

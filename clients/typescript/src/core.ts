@@ -1,6 +1,7 @@
 // Core: what a client and its sessions share.
 
 import { type Address, parseAddress } from "./address.js";
+import { Alarms } from "./alarms.js";
 import { ConnectionPool, type Dial } from "./connections.js";
 import { Credentials } from "./credentials.js";
 import { QuorateError } from "./errors.js";
@@ -31,7 +32,10 @@ export class Core {
   readonly credentials: Credentials;
   readonly pool: ConnectionPool;
   readonly openWatch: OpenWatch;
+  readonly alarms = new Alarms();
   readonly #closing = new AbortController();
+  /** Aborts when the client is closed. */
+  readonly closed: AbortSignal = this.#closing.signal;
 
   constructor(addresses: string | readonly string[], options: ClientOptions, { dial, openWatch, hasTls }: Platform) {
     const { timeoutMs = TIMEOUT_MS, failFast = false, token, tenant, logger } = options;
@@ -52,13 +56,16 @@ export class Core {
     this.pool = new ConnectionPool({ addresses: shuffled(parsed), dial, freshness, stallTimeoutMs, logger });
   }
 
-  /** Aborts when the client is closed. */
-  get closed(): AbortSignal {
-    return this.#closing.signal;
+  /** Returns the error of a call that has reached its time limit. */
+  timeoutError(timeoutMs: number): QuorateError {
+    if (this.pool.calls.lastFailure) return this.pool.calls.lastFailure;
+    if (this.credentials.isWaiting) return new QuorateError("TIMEOUT", "the token function has not returned yet");
+    return new QuorateError("TIMEOUT", `the servers did not reply within ${timeoutMs} ms`);
   }
 
   close(): void {
     this.#closing.abort(new QuorateError("CLOSED", "the client is closed"));
+    this.alarms.close(this.closed.reason);
     this.pool.close();
   }
 }

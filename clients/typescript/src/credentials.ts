@@ -11,15 +11,15 @@ const RENEWAL_INTERVAL_MS = 60_000;
 /** The servers' limit, in bytes. */
 const TOKEN_LENGTH_MAX = 8 * 1024;
 
-/** Makes a call with these headers, which contain the token. */
+/** Opens a stream with these headers, which contain the token. */
 type AuthorizedCall<T> = (headers: Record<string, string>, token: string | undefined) => Promise<T>;
 
 export class Credentials {
   readonly #source?: string | TokenSource;
   /** The last call of the token function. */
   #lastRead?: { token: Promise<string>; readAt: number };
-  /** The last token that the function has returned. */
-  #lastToken?: string;
+  /** The newest token that the function has returned. */
+  #newest?: { token: string; readAt: number };
 
   constructor(
     token: string | TokenSource | undefined,
@@ -34,16 +34,23 @@ export class Credentials {
 
   /** Whether calls wait for the first token, which the token function has not returned yet. */
   get isWaiting(): boolean {
-    return this.#lastRead !== undefined && this.#lastToken === undefined;
+    return this.#lastRead !== undefined && this.#newest === undefined;
+  }
+
+  /** Whether a call has to wait for {@link Credentials.token}, because there is no {@link Credentials.latest} yet. */
+  get lacksToken(): boolean {
+    return typeof this.#source === "function" && this.#newest === undefined;
   }
 
   /**
-   * Returns the token for a call; undefined for a client without tokens. Waits only for the first one: the function can
-   * be slow, and the last token is probably still valid.
+   * Returns the token for a call; undefined for a client without tokens. Does not wait for a renewal that is due: the
+   * function can be slow, and the last token is probably still valid.
    */
-  async current(): Promise<string | undefined> {
-    const renewed = this.token();
-    return this.#lastToken ?? renewed;
+  latest(now = performance.now()): string | undefined {
+    if (typeof this.#source !== "function") return this.#source;
+    const isDue = !this.#lastRead || this.#lastRead.readAt <= now - RENEWAL_INTERVAL_MS;
+    if (isDue) this.token().catch(() => undefined);
+    return this.#newest?.token;
   }
 
   /** Returns a token that was read after this time of `performance.now()`; undefined for a client without tokens. */
@@ -55,7 +62,7 @@ export class Credentials {
     const last = this.#lastRead;
     try {
       const token = await last.token;
-      if (this.#lastRead === last) this.#lastToken = token;
+      if (!this.#newest || this.#newest.readAt <= last.readAt) this.#newest = { token, readAt: last.readAt };
       return token;
     } catch (error) {
       if (this.#lastRead === last) this.#lastRead = undefined;
@@ -87,36 +94,29 @@ export class Credentials {
   }
 
   /**
-   * Makes a call with the headers for the token and the tenant. If the server rejects the token, and the token function
-   * returns another one, makes the call once more, unless `mayRepeat` forbids it.
+   * Opens a stream with the headers for the token and the tenant. If the server rejects the token, and the token
+   * function returns another one, opens the stream once more.
    */
-  async authorize<T>(
-    address: Address,
-    signal: AbortSignal,
-    call: AuthorizedCall<T>,
-    mayRepeat = () => true,
-  ): Promise<T> {
-    const token = await unlessAborted(this.current(), signal);
-    const headers = this.#headers(address, token);
+  async authorize<T>(address: Address, signal: AbortSignal, call: AuthorizedCall<T>): Promise<T> {
+    const token = this.lacksToken ? await unlessAborted(this.token(), signal) : this.latest();
+    const exposure = exposureOf(token, address);
+    if (exposure) throw exposure;
     const calledAt = performance.now();
     try {
-      return await call(headers, token);
+      return await call(this.headers(token), token);
     } catch (error) {
       if (!hasReason(error, "AUTH_FAILED")) throw error;
       const newer = await unlessAborted(this.replacement(token, calledAt), signal).catch((reason: unknown) => {
         // The server's rejection of the token says more than a timeout.
         throw hasReason(reason, "TIMEOUT") ? error : reason;
       });
-      if (newer === token || !mayRepeat()) throw error;
-      return await call(this.#headers(address, newer), newer);
+      if (newer === token) throw error;
+      return await call(this.headers(newer), newer);
     }
   }
 
-  #headers(address: Address, token: string | undefined): Record<string, string> {
-    if (token !== undefined && address.isExposed) {
-      const advice = "write https:// before the address";
-      throw new QuorateError("AUTH_FAILED", `the token is not sent to ${address.text} without TLS: ${advice}`);
-    }
+  /** Returns the headers for a token and the tenant. */
+  headers(token: string | undefined): Record<string, string> {
     return {
       ...(token !== undefined && { authorization: `Bearer ${token}` }),
       ...(this.tenant !== undefined && { "quorate-tenant": this.tenant }),
@@ -131,6 +131,13 @@ export class Credentials {
       if (token !== undefined && token !== known) yield (known = token);
     }
   }
+}
+
+/** Returns an error if others could read the token on its way to this address. */
+export function exposureOf(token: string | undefined, address: Address): QuorateError | undefined {
+  if (token === undefined || !address.isExposed) return undefined;
+  const advice = "write https:// before the address";
+  return new QuorateError("AUTH_FAILED", `the token is not sent to ${address.text} without TLS: ${advice}`);
 }
 
 /** Returns a token without the white space around it. Throws if no server would accept the token. */

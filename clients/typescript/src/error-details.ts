@@ -9,13 +9,25 @@ import type { ConnectError } from "@connectrpc/connect";
 export interface ErrorDetails {
   reason: string;
   metadata: Map<string, string>;
+  /** The state of the server, as in the header of a reply. Older servers send only the `zxid`. */
+  clusterId?: bigint;
+  timelineId?: bigint;
+  zxid?: bigint;
   retryAfterMs?: number;
 }
 
 const DOMAIN = "quorate";
 
-/** Returns the details of an error; undefined if it does not come from a Quorate server. */
+/** Returns the details of an error; undefined if it does not come from a Quorate server, or if they are malformed. */
 export function readErrorDetails(error: ConnectError): ErrorDetails | undefined {
+  try {
+    return decodeDetails(error);
+  } catch {
+    return undefined;
+  }
+}
+
+function decodeDetails(error: ConnectError): ErrorDetails | undefined {
   const find = (name: string) => {
     const detail = error.details.find((detail) => "type" in detail && detail.type === `google.rpc.${name}`);
     return detail && "type" in detail ? detail.value : undefined;
@@ -29,9 +41,14 @@ export function readErrorDetails(error: ConnectError): ErrorDetails | undefined 
     return [text(pair, 1), text(pair, 2)];
   });
   const delay = readFields(find("RetryInfo") ?? new Uint8Array()).get(1)?.[0];
+  const metadata = new Map(entries);
+  const number = (key: string) => (metadata.has(key) ? BigInt(metadata.get(key)!) : undefined);
   return {
     reason: text(info, 1),
-    metadata: new Map(entries),
+    metadata,
+    clusterId: number("cluster_id"),
+    timelineId: number("timeline_id"),
+    zxid: number("zxid"),
     ...(delay && { retryAfterMs: toMilliseconds(fromBinary(DurationSchema, delay)) }),
   };
 }

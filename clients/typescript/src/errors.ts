@@ -3,6 +3,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import { readErrorDetails } from "./error-details.js";
+import { hex, type Json } from "./json.js";
 import { ErrorReason, type Error as WireError } from "./proto/quorate/v1/common_pb.js";
 
 /**
@@ -61,6 +62,9 @@ export type ErrorProperties = Partial<
   Pick<QuorateError, "reasonName" | "path" | "zxid" | "retryAfterMs" | "maybeApplied" | "operation">
 > & { cause?: unknown };
 
+/** Marks the errors of both module forms of this package, which one program can load side by side. */
+const BRAND = Symbol.for("@quorate/client/QuorateError");
+
 /** A failed call. The message says what failed, and what to do. */
 export class QuorateError extends Error {
   /** The reason, for programs. */
@@ -83,6 +87,13 @@ export class QuorateError extends Error {
 
   static {
     this.prototype.name = "QuorateError";
+    Object.defineProperty(this.prototype, BRAND, { value: true });
+  }
+
+  /** @internal */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (this !== QuorateError) return super[Symbol.hasInstance](value);
+    return typeof value === "object" && value !== null && BRAND in value;
   }
 
   constructor(reason: Reason, message: string, { cause, maybeApplied = false, ...properties }: ErrorProperties = {}) {
@@ -92,6 +103,20 @@ export class QuorateError extends Error {
     for (const [name, value] of Object.entries(properties)) {
       if (value !== undefined) Object.assign(this, { [name]: value });
     }
+  }
+
+  /** Returns the fields of a problem of the HTTP API, except those about the HTTP request and its status. */
+  toJSON(): Json {
+    return {
+      code: this.reason,
+      detail: this.message,
+      name: this.reasonName,
+      path: this.path,
+      zxid: this.zxid === undefined ? undefined : hex(this.zxid),
+      operation: this.operation,
+      retry_after_ms: this.retryAfterMs,
+      maybe_applied: this.maybeApplied || undefined,
+    };
   }
 }
 
@@ -148,24 +173,17 @@ export function errorOfStatus(failure: unknown, isWrite = false): QuorateError {
     const isInDoubt = UNDECIDED.has(foreignReason) || foreignReason === "THROTTLED";
     return new QuorateError(foreignReason, status.rawMessage, { maybeApplied: isWrite && isInDoubt });
   }
-  const { metadata, retryAfterMs } = details;
+  const { metadata, zxid, retryAfterMs } = details;
   const isKnown = details.reason in ErrorReason;
   const reason = isKnown ? (details.reason as KnownReason) : nearestReason;
-  const zxid = metadata.get("zxid");
   const statement = metadata.get("maybe_applied");
   return new QuorateError(reason, status.rawMessage, {
     reasonName: isKnown ? metadata.get("name") : details.reason,
     path: metadata.get("path"),
-    zxid: zxid === undefined ? undefined : BigInt(zxid),
+    zxid,
     retryAfterMs,
     maybeApplied: isWrite && (statement === undefined ? UNDECIDED.has(reason) : statement === "true"),
   });
-}
-
-/** Returns the error for a call that has failed with a status, or with the reason of a signal. */
-export function errorOfCall(failure: unknown, isWrite = false): unknown {
-  if (failure instanceof ConnectError) return errorOfStatus(failure, isWrite);
-  return isWrite && failure instanceof QuorateError ? copyError(failure, { maybeApplied: true }) : failure;
 }
 
 /** Returns a copy of an error, with the stack of the present call. */
@@ -173,7 +191,7 @@ export function copyError(error: QuorateError, properties: ErrorProperties = {})
   return new QuorateError(error.reason, error.message, { ...error, cause: error.cause, ...properties });
 }
 
-/** @internal Returns the error for a failed operation in a transaction, or for the end of a watch. */
+/** @internal Returns the error for a failed operation in a transaction or on a Channel, or for the end of a watch. */
 export function errorOfMessage(error: WireError, properties: ErrorProperties = {}): QuorateError {
   const reason = ErrorReason[error.reason] as keyof typeof ErrorReason | undefined;
   return new QuorateError(reason && reason !== "UNSPECIFIED" ? reason : "PROTOCOL", error.message, {

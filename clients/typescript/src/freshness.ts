@@ -15,7 +15,7 @@ import type { ReplyHeader, ZxidBound } from "./proto/quorate/v1/common_pb.js";
 const OLD_TIMELINE_MAX_MS = 6_000;
 
 /** The state of a server, from the header of a reply. */
-type State = Pick<ReplyHeader, "clusterId" | "zxid" | "timelineId">;
+export type State = Pick<ReplyHeader, "clusterId" | "zxid" | "timelineId">;
 
 export class Freshness {
   #newest?: State;
@@ -27,6 +27,17 @@ export class Freshness {
   /** The lower bound for later reads; undefined before the first reply. */
   get bound(): Pick<ZxidBound, "clusterId" | "zxid"> | undefined {
     return this.#newest && { clusterId: this.#newest.clusterId, zxid: this.#newest.zxid };
+  }
+
+  /** The state of {@link Freshness.bound}, with its timeline. */
+  get newest(): State | undefined {
+    return this.#newest;
+  }
+
+  /** Whether servers report that the data of this state was replaced, so that they reject it as a bound. */
+  isReplaced({ clusterId, timelineId }: State): boolean {
+    const newest = this.#newest;
+    return this.#replacedSince !== undefined || newest?.clusterId !== clusterId || newest.timelineId !== timelineId;
   }
 
   /** Records the header of a reply. */
@@ -56,9 +67,8 @@ export class Freshness {
 
   /** Records the state in the details of a failed call, if the server sent it. */
   recordFailure(failure: unknown): void {
-    const metadata = failure instanceof ConnectError ? readErrorDetails(failure)?.metadata : undefined;
-    if (!metadata?.has("cluster_id")) return;
-    const number = (key: string) => BigInt(metadata.get(key) ?? 0);
-    this.record({ clusterId: number("cluster_id"), zxid: number("zxid"), timelineId: number("timeline_id") });
+    const details = failure instanceof ConnectError ? readErrorDetails(failure) : undefined;
+    const { clusterId, zxid = 0n, timelineId = 0n } = details ?? {};
+    if (clusterId !== undefined) this.record({ clusterId, zxid, timelineId });
   }
 }

@@ -1,11 +1,11 @@
 // Keep-alives: they tell the ensemble that a session is in use, and the client how long the session lives.
 
-import type { SessionCredential } from "./calls.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Core } from "./core.js";
 import { QuorateError } from "./errors.js";
 import { SessionService, SessionState } from "./proto/quorate/v1/session_pb.js";
 import { openStream } from "./stream.js";
+import type { SessionCredential } from "./transport.js";
 
 /** What a caller has to know about a session: its credential, and the granted timeout. */
 export interface OpenedSession {

@@ -4,7 +4,7 @@ import { Calls } from "./calls.js";
 import { ZnodeClient } from "./client.js";
 import type { Dial } from "./connections.js";
 import { Core } from "./core.js";
-import { dialHttp2 } from "./http2.js";
+import { dialHttp2 } from "./http2/dial.js";
 import type { ClientOptions } from "./options.js";
 import { Services } from "./recipes/services.js";
 import { RequestIds } from "./request-ids.js";
@@ -34,8 +34,8 @@ export class Client extends ZnodeClient {
    */
   constructor(addresses: string | readonly string[] = "127.0.0.1:7181", options: NodeClientOptions = {}) {
     const { tls, tenant } = options;
-    const needsTenants = tenant !== undefined;
-    const dial: Dial = (address, signal) => dialHttp2(address, signal, tls, needsTenants);
+    const dial: Dial = (address, signal, freshness) =>
+      dialHttp2(address, signal, { tls, needsTenants: tenant !== undefined, freshness });
     const core = new Core(addresses, options, { dial, openWatch, hasTls: tls !== undefined });
     super(new Calls(core, RequestIds.forClient()));
   }

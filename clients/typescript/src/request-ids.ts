@@ -1,23 +1,29 @@
 // Request ids: by them, servers recognize a write that is sent again, and apply it once.
 
 import { unlessAborted } from "./abort.js";
+import { Queue } from "./queue.js";
 
 /** The ensemble stores this number of results for each client, so writes in flight span at most as many ids. */
-export const WINDOW = 256n;
+export const WINDOW = 256;
 
 export interface RequestId {
   /** Identifies the client; empty within a session. */
   clientId: Uint8Array;
-  sequence: bigint;
+  sequence: number;
   /** All writes up to this sequence are finished, so the servers delete their results. */
-  acknowledgedThrough: bigint;
+  acknowledgedThrough: number;
 }
 
 export class RequestIds {
-  #next = 1n;
-  /** Sequences of the writes in flight, in ascending order. */
-  readonly #unfinished = new Set<bigint>();
-  #waiting: (() => void)[] = [];
+  #next = 1;
+  /** Sequence of the oldest write in flight; `#next` if there is none. */
+  #oldest = 1;
+  /** Whether each write in the window is finished, at its sequence modulo the size of the window. */
+  readonly #isFinished = new Array<boolean>(WINDOW).fill(false);
+  /** Writes that wait for space in the window. */
+  readonly #waiting = new Queue<(requestId: RequestId) => void>();
+  /** Resumes the callers of {@link RequestIds.settled}. */
+  readonly #onFinish: (() => void)[] = [];
 
   private constructor(private readonly clientId: Uint8Array) {}
 
@@ -32,38 +38,39 @@ export class RequestIds {
   }
 
   /** Sequence of the newest write; 0 before the first. */
-  get last(): bigint {
-    return this.#next - 1n;
+  get last(): number {
+    return this.#next - 1;
   }
 
-  /** Returns the id of the next write, once the window has space. The write ends with {@link RequestIds.finish}. */
-  async begin(signal: AbortSignal): Promise<RequestId> {
-    while (this.#next - this.#oldest() >= WINDOW) await this.#nextFinish(signal);
+  /** Returns the id of the next write; undefined if the window is full. The write ends with `finish`. */
+  begin(): RequestId | undefined {
+    if (this.#next - this.#oldest >= WINDOW) return undefined;
     const sequence = this.#next++;
-    this.#unfinished.add(sequence);
-    return { clientId: this.clientId, sequence, acknowledgedThrough: this.#oldest() - 1n };
+    this.#isFinished[sequence % WINDOW] = false;
+    return { clientId: this.clientId, sequence, acknowledgedThrough: this.#oldest - 1 };
+  }
+
+  /** Passes an id to `onId` when the full window has space again. Returns a function that ends the wait. */
+  beginLater(onId: (requestId: RequestId) => void): () => void {
+    const place = this.#waiting.push(onId);
+    return () => this.#waiting.remove(place);
   }
 
   /** Waits until all writes that have begun are finished. */
   async settled(signal: AbortSignal): Promise<void> {
     const { last } = this;
-    while (this.#oldest() <= last) await this.#nextFinish(signal);
+    while (this.#oldest <= last) await this.#nextFinish(signal);
   }
 
   /** Marks a write as finished: it is not sent again. */
   finish({ sequence }: RequestId): void {
-    this.#unfinished.delete(sequence);
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const resume of waiting) resume();
+    this.#isFinished[sequence % WINDOW] = true;
+    while (this.#oldest < this.#next && this.#isFinished[this.#oldest % WINDOW]) this.#oldest++;
+    for (let next; this.#waiting.first && (next = this.begin());) this.#waiting.shift()!(next);
+    if (this.#onFinish.length > 0) for (const resume of this.#onFinish.splice(0)) resume();
   }
 
   #nextFinish(signal: AbortSignal): Promise<void> {
-    return unlessAborted(new Promise((resolve) => this.#waiting.push(resolve)), signal);
-  }
-
-  #oldest(): bigint {
-    for (const sequence of this.#unfinished) return sequence;
-    return this.#next;
+    return unlessAborted(new Promise((resolve) => this.#onFinish.push(resolve)), signal);
   }
 }

@@ -78,51 +78,44 @@ const BEFORE_LOOKUP: ReadonlySet<Reason> = new Set<Reason>([
 
 /** Limits of the attempts at a call. */
 export interface RetryLimits {
-  signal: AbortSignal;
   /** Time of `performance.now()` after which no attempt begins. */
   deadline: number;
   /** Time before the deadline in which no attempt begins either. */
   marginMs?: number;
   /** Whether the call fails as soon as no server can be reached. */
   failFast?: boolean;
-  /** Whether another attempt is still harmless. */
-  mayRepeat?: () => boolean;
+  /** Whether the last attempt required a state whose data is replaced. The client is about to give up this state. */
+  isBoundReplaced?: () => boolean;
 }
 
-/**
- * Removes the retry delay from the error of a write that may have been applied. The delay would suggest that the caller
- * can repeat the call, but another call has another request id, and could apply the write twice.
- */
-function withoutUnsafeDelay(error: unknown): unknown {
-  return error instanceof QuorateError && error.maybeApplied ? copyError(error, { retryAfterMs: undefined }) : error;
-}
+/** The failed attempts at one call. No I/O. */
+export class Retries {
+  #failures = 0;
+  /** Whether an attempt at a write may have taken effect. */
+  #isInDoubt = false;
 
-/** Makes attempts until one succeeds or fails permanently. */
-export async function retry<T>(attempt: () => Promise<T>, limits: RetryLimits): Promise<T> {
-  const { signal, deadline, marginMs = 0, failFast = false, mayRepeat = () => true } = limits;
-  let wasInDoubt = false;
-  /** Marks a failure as `maybeApplied` if an earlier attempt is in doubt, and no server has looked for its result. */
-  const withDoubt = (failure: unknown) => {
-    if (!wasInDoubt || !(failure instanceof QuorateError)) return failure;
+  constructor(private readonly limits: RetryLimits) {}
+
+  /**
+   * Records a failure, and returns the error with which the call fails if no attempt follows. Only a reply to the
+   * request itself can settle the doubt about an earlier attempt, and only if the server has looked up the request id.
+   */
+  record(failure: QuorateError, isReply: boolean): QuorateError {
     const { reason } = failure;
-    const isUndecided = UNDECIDED.has(reason) || TRANSIENT.has(reason) || BEFORE_LOOKUP.has(reason);
-    return isUndecided ? copyError(failure, { maybeApplied: true }) : failure;
-  };
-  for (let failures = 1; ; failures++) {
-    try {
-      return await attempt();
-    } catch (failure) {
-      if (!(failure instanceof QuorateError)) throw failure;
-      const { reason } = failure;
-      const error = withoutUnsafeDelay(withDoubt(failure));
-      wasInDoubt ||= failure.maybeApplied;
-      const waitMs = waitBeforeRetryMs(failures, failure);
-      const isInTime = performance.now() + waitMs + marginMs < deadline;
-      if (!REPEATED.has(reason) || (failFast && reason === "UNREACHABLE") || !isInTime) throw error;
-      await sleep(waitMs, signal).catch((abortReason: unknown) => {
-        throw withDoubt(abortReason);
-      });
-      if (!mayRepeat()) throw error;
-    }
+    const isSettled = isReply && !UNDECIDED.has(reason) && !TRANSIENT.has(reason) && !BEFORE_LOOKUP.has(reason);
+    this.#isInDoubt = failure.maybeApplied || (this.#isInDoubt && !isSettled);
+    // A delay would suggest that the caller can repeat the call, but another call has another request id, and could
+    // apply the write twice.
+    return this.#isInDoubt ? copyError(failure, { maybeApplied: true, retryAfterMs: undefined }) : failure;
+  }
+
+  /** Returns the time to wait before the next attempt; undefined if the call has failed for good. */
+  waitMs(failure: QuorateError): number | undefined {
+    const { deadline, marginMs = 0, failFast = false, isBoundReplaced } = this.limits;
+    const { reason } = failure;
+    const isRepeated = reason === "ZXID_UNKNOWN" ? isBoundReplaced?.() : REPEATED.has(reason);
+    if (!isRepeated || (failFast && reason === "UNREACHABLE")) return undefined;
+    const waitMs = waitBeforeRetryMs(++this.#failures, failure);
+    return performance.now() + waitMs + marginMs < deadline ? waitMs : undefined;
   }
 }

@@ -40,11 +40,7 @@ const CLOSE_TIMEOUT_MS = 2_000;
 
 /** @internal Asks for a session, which the caller has to keep alive. */
 export async function requestSession(calls: Calls, { timeoutMs, signal }: SessionOptions): Promise<OpenedSession> {
-  const { sessionId, secret, ...granted } = await calls.call(
-    SessionService.method.open,
-    { timeoutMs },
-    { signal, isWrite: true },
-  );
+  const { sessionId, secret, ...granted } = await calls.call(SessionService.method.open, { timeoutMs }, { signal });
   return { credential: { sessionId, secret }, timeoutMs: granted.timeoutMs };
 }
 
@@ -162,7 +158,7 @@ export class Session extends ZnodeClient {
     try {
       // Calls of the session itself would fail if the session ends before the reply arrives.
       const calls = new Calls(core, requestIds);
-      await calls.call(SessionService.method.close, { session }, { timeoutMs: CLOSE_TIMEOUT_MS, isWrite: true });
+      await calls.call(SessionService.method.close, { session }, { timeoutMs: CLOSE_TIMEOUT_MS });
     } catch (error) {
       if (!hasReason(error, "SESSION_EXPIRED")) throw error;
     } finally {

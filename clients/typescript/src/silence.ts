@@ -2,7 +2,7 @@
 
 export class Silence {
   #requests = 0;
-  /** Time of the last request, reply or end of a request. */
+  /** Time of the last request, reply or end of a request. All times are those of `performance.now()`. */
   #since = 0;
   /** The silence until `#since`. */
   #earlierMs = 0;
@@ -11,26 +11,26 @@ export class Silence {
    * Times without a request do not count, so an idle connection is not silent. Several calls that time out one after
    * the other add up to one silence.
    */
-  get ms(): number {
-    return this.#earlierMs + (this.#requests > 0 ? performance.now() - this.#since : 0);
+  ms(now: number): number {
+    return this.#earlierMs + (this.#requests > 0 ? now - this.#since : 0);
   }
 
-  onRequest(): void {
-    this.#change(this.ms, 1);
+  onRequest(now: number): void {
+    this.#change(now, this.ms(now), 1);
   }
 
-  onReply(): void {
-    this.#change(0, 0);
+  onReply(now: number): void {
+    this.#change(now, 0, 0);
   }
 
   /** Each request ends with this call, also after a reply. */
-  onEnd(): void {
-    this.#change(this.ms, -1);
+  onEnd(now: number): void {
+    this.#change(now, this.ms(now), -1);
   }
 
-  #change(earlierMs: number, requests: number): void {
+  #change(now: number, earlierMs: number, requests: number): void {
     this.#earlierMs = earlierMs;
-    this.#since = performance.now();
+    this.#since = now;
     this.#requests += requests;
   }
 }

@@ -1,12 +1,14 @@
 // Streams of replies: for watches, sessions and trees.
 
 import type { DescMessage, DescMethodStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { ConnectError } from "@connectrpc/connect";
 
 import { LinkedAbortController, runWithin, unlessAborted } from "./abort.js";
 import type { Core } from "./core.js";
-import type { Connection, Reply } from "./connections.js";
-import { errorOfCall, hasReason, QuorateError } from "./errors.js";
-import { toMessage } from "./wire.js";
+import type { Connection } from "./connections.js";
+import { errorOfStatus, hasReason, QuorateError } from "./errors.js";
+import type { Reply } from "./transport.js";
+import { toBytes } from "./wire.js";
 
 /** An open stream, for the function that returns its requests. */
 export interface StreamHandle {
@@ -47,7 +49,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const receive = <R>(next: () => Promise<R>) =>
     runWithin(limits, (signal) => unlessAborted(next(), signal)).catch((failure: unknown) => {
       freshness.recordFailure(failure);
-      throw errorOfCall(failure);
+      throw failure instanceof ConnectError ? errorOfStatus(failure) : failure;
     });
   let connection: Connection | undefined;
   let accepted: { token: string | undefined; openedAt: number } | undefined;
@@ -55,10 +57,10 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     connection = await unlessAborted(connections.get(), signal);
     const { address, transport } = connection;
     const fail = (error: QuorateError) => failure.abort(error);
-    // The transport would report an error of the requests as a failure of the connection.
+    // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
       try {
-        for await (const request of requests({ token, signal, fail })) yield toMessage(method.input, request);
+        for await (const request of requests({ token, signal, fail })) yield toBytes(method.input, request);
       } catch (error) {
         // The Connect library throws errors of the stream into this generator.
         if (!(error instanceof QuorateError)) throw error;
@@ -68,15 +70,15 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     // The first reply shows that the server accepts the token.
     const open = async (headers: Record<string, string>, token?: string) => {
       const openedAt = performance.now();
-      const stream = await receive(() => transport.stream(method, signal, undefined, headers, checked(token)));
-      const replies = stream.message[Symbol.asyncIterator]();
+      const stream = await receive(() => transport.stream(method, signal, headers, checked(token)));
+      const replies = stream[Symbol.asyncIterator]();
       const first = await receive(() => replies.next());
       accepted = { token, openedAt };
       return { replies, first };
     };
     const { replies, first } = await credentials.authorize(address, signal, open);
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
-      connections.onReply(connection, reply.value as Reply);
+      connections.onReply(connection, (reply.value as Reply).header);
       yield* read(reply.value);
     }
   } catch (error) {

@@ -1,7 +1,7 @@
 // TLS settings, and advice for failed handshakes. Only for Node.js: browsers have settings of their own.
 
 import { readFile } from "node:fs/promises";
-import type { SecureClientSessionOptions } from "node:http2";
+import type { SecureContextOptions } from "node:tls";
 
 /**
  * TLS settings. Certificates and keys are PEM texts, or paths of PEM files, which are read again for each connection.
@@ -18,10 +18,10 @@ export interface TlsOptions {
   serverName?: string;
 }
 
-/** @internal Returns the options of a connection. */
-export async function readTlsOptions({ ca, cert, key, serverName }: TlsOptions): Promise<SecureClientSessionOptions> {
+/** @internal Returns the certificates and keys of a connection. */
+export async function readTlsOptions({ ca, cert, key }: TlsOptions): Promise<SecureContextOptions> {
   const [caPem, certPem, keyPem] = await Promise.all([ca, cert, key].map(readPem));
-  return { ca: caPem, cert: certPem, key: keyPem, servername: serverName, minVersion: "TLSv1.3" };
+  return { ca: caPem, cert: certPem, key: keyPem, minVersion: "TLSv1.3" };
 }
 
 async function readPem(source: string | undefined): Promise<string | undefined> {

@@ -136,11 +136,14 @@ export function fromWireResult({ result }: proto.MultiResult): Created | Updated
 
 /** Returns the precondition of a request: the only property that is set, if any. */
 function oneOf<T extends object>(conditions: T): OneOf<T> | undefined {
-  const set = Object.entries(conditions as Record<string, unknown>).filter(([, value]) => value !== undefined);
-  if (set.length > 1) {
-    throw new QuorateError("BAD_ARGUMENTS", `only one of these can be set: ${set.map(([name]) => name).join(", ")}`);
+  let found: { case: string; value: unknown } | undefined;
+  for (const name in conditions) {
+    const value = conditions[name];
+    if (value === undefined) continue;
+    if (found) throw new QuorateError("BAD_ARGUMENTS", `only one of these can be set: ${found.case}, ${name}`);
+    found = { case: name, value };
   }
-  return set.map(([name, value]) => ({ case: name, value }) as OneOf<T>)[0];
+  return found as OneOf<T> | undefined;
 }
 
 type OneOf<T> = { [K in keyof T]-?: { case: K; value: NonNullable<T[K]> } }[keyof T];

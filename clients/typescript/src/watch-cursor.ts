@@ -6,6 +6,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { errorOfMessage, hasReason, QuorateError } from "./errors.js";
+import { dataJson, hex, type Json, statJson } from "./json.js";
 import type { ReplyHeader, ZxidBound } from "./proto/quorate/v1/common_pb.js";
 import {
   type Event,
@@ -36,6 +37,12 @@ export class ZnodeEvent extends Znode {
     readonly previousData: Uint8Array | null,
   ) {
     super(path, data, stat);
+  }
+
+  override toJSON(): Json {
+    const { type, path, zxid, index, stat, data, previousData } = this;
+    const previous = previousData ? dataJson(previousData) : undefined;
+    return { type, path, zxid: hex(zxid), index, stat: statJson(stat), ...(data && dataJson(data)), previous };
   }
 }
 

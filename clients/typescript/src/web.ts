@@ -6,7 +6,8 @@ import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import type { Address } from "./address.js";
 import { Calls } from "./calls.js";
 import { ZnodeClient } from "./client.js";
-import type { Connection, Dial } from "./connections.js";
+import { ConnectTransport } from "./connect-transport.js";
+import { type Connection, type Dial, withinDialLimit } from "./connections.js";
 import { Core } from "./core.js";
 import type { ClientOptions } from "./options.js";
 import { RequestIds } from "./request-ids.js";
@@ -40,8 +41,9 @@ export class Client extends ZnodeClient {
 
 /** Browsers connect by themselves, so the first call shows whether the server can be reached. */
 async function dialWeb(address: Address, signal: AbortSignal, needsTenants: boolean): Promise<Connection> {
-  if (needsTenants) await checkTenants(address, signal);
-  return { address, transport: createGrpcWebTransport({ baseUrl: address.url }), isOpen: true, close() {} };
+  if (needsTenants) await withinDialLimit(signal, (signal) => checkTenants(address, signal));
+  const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url }));
+  return { address, transport, isOpen: true, close() {} };
 }
 
 async function checkTenants({ url }: Address, signal: AbortSignal): Promise<void> {

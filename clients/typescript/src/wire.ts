@@ -1,6 +1,6 @@
 // Conversion between the types of this package and the messages of the protocol.
 
-import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 
 import { QuorateError } from "./errors.js";
 import {
@@ -10,19 +10,14 @@ import {
   type Stat as WireStat,
 } from "./proto/quorate/v1/common_pb.js";
 import type { Child as WireChild, GetResponse, TreeNode } from "./proto/quorate/v1/znode_pb.js";
-import { type AclEntry, Child, type CreateMode, type Data, type Stat, TreeZnode, Znode } from "./znode.js";
+import { type AclEntry, Child, type CreateMode, type Data, type Stat, TreeZnode, Znode, ZnodeStat } from "./znode.js";
 
 const encoder = new TextEncoder();
 
-/**
- * Creates a message, and rejects values that its fields cannot have. A transport would report them as a failure of the
- * connection.
- */
-export function toMessage<M extends DescMessage>(schema: M, init: MessageInitShape<M>): MessageShape<M> {
+/** Encodes a message with the generated codec, and rejects values that its fields cannot have. */
+export function toBytes<M extends DescMessage>(schema: M, init: MessageInitShape<M>): Uint8Array {
   try {
-    const message = create(schema, init);
-    toBinary(schema, message);
-    return message;
+    return toBinary(schema, create(schema, init));
   } catch (cause) {
     throw new QuorateError("BAD_ARGUMENTS", cause instanceof Error ? cause.message : String(cause), { cause });
   }
@@ -59,19 +54,19 @@ export function fromWireAcl(acl: Pick<Acl, "entries"> | undefined): AclEntry[] {
 
 export function fromWireStat(stat: WireStat | undefined): Stat {
   if (!stat) throw new QuorateError("PROTOCOL", "the server sent a reply without a stat");
-  return {
-    czxid: stat.czxid,
-    mzxid: stat.mzxid,
-    pzxid: stat.pzxid,
-    ctimeMs: Number(stat.ctimeMs),
-    mtimeMs: Number(stat.mtimeMs),
-    version: stat.version,
-    cversion: stat.cversion,
-    aversion: stat.aversion,
-    ephemeralOwner: stat.ephemeralOwner,
-    dataLength: stat.dataLength,
-    numChildren: stat.numChildren,
-  };
+  return new ZnodeStat(
+    stat.czxid,
+    stat.mzxid,
+    stat.pzxid,
+    Number(stat.ctimeMs),
+    Number(stat.mtimeMs),
+    stat.version,
+    stat.cversion,
+    stat.aversion,
+    stat.ephemeralOwner,
+    stat.dataLength,
+    stat.numChildren,
+  );
 }
 
 export function fromWireZnode(path: string, reply: GetResponse): Znode {

@@ -1,5 +1,7 @@
 // Znodes: data, metadata and access control.
 
+import { aclJson, dataJson, type Json, statJson } from "./json.js";
+
 /** Data of a znode: text, bytes, or null, which differs from empty data. */
 export type Data = string | Uint8Array | null;
 
@@ -28,6 +30,27 @@ export interface Stat {
   numChildren: number;
 }
 
+/** @internal The stats that the client returns. */
+export class ZnodeStat implements Stat {
+  constructor(
+    public czxid: bigint,
+    public mzxid: bigint,
+    public pzxid: bigint,
+    public ctimeMs: number,
+    public mtimeMs: number,
+    public version: number,
+    public cversion: number,
+    public aversion: number,
+    public ephemeralOwner: bigint,
+    public dataLength: number,
+    public numChildren: number,
+  ) {}
+
+  toJSON(): Json {
+    return statJson(this);
+  }
+}
+
 abstract class Content {
   /** Null if the data is null, or if the caller did not ask for it or may not read it. */
   abstract readonly data: Uint8Array | null;
@@ -52,6 +75,10 @@ export class Znode extends Content {
   get name(): string {
     return this.path.slice(this.path.lastIndexOf("/") + 1);
   }
+
+  toJSON(): Json {
+    return { path: this.path, ...dataJson(this.data), stat: statJson(this.stat) };
+  }
 }
 
 /** A child in a list. */
@@ -63,6 +90,10 @@ export class Child extends Content {
     readonly stat: Stat | undefined,
   ) {
     super();
+  }
+
+  toJSON(): Json {
+    return { name: this.name, stat: this.stat && statJson(this.stat), ...(this.data && dataJson(this.data)) };
   }
 }
 
@@ -80,6 +111,11 @@ export class TreeZnode extends Znode {
     readonly acl: AclEntry[] | undefined,
   ) {
     super(path, data, stat);
+  }
+
+  override toJSON(): Json {
+    const { path, stat, mode, ttlMs, data, acl } = this;
+    return { path, stat: statJson(stat), mode, ttl_ms: ttlMs, ...(data && dataJson(data)), acl: acl && aclJson(acl) };
   }
 }
 

@@ -6,7 +6,7 @@ import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
 
 import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
-import type { QuorateError } from "../src/errors.js";
+import { QuorateError } from "../src/errors.js";
 import { CreateMode, type RequestOptions } from "../src/proto/quorate/v1/common_pb.js";
 import { WatchService } from "../src/proto/quorate/v1/watch_pb.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
@@ -112,8 +112,7 @@ test("a call ends at its deadline although the token function does not return", 
 
 test("a write that waits for a request id until its deadline was not sent", async () => {
   const client = fakeClient(() => undefined);
-  const { signal } = new AbortController();
-  for (let count = 0; count < 256; count++) await client.calls.requestIds.begin(signal);
+  for (let count = 0; count < 256; count++) client.calls.requestIds.begin();
   await assert.rejects(client.create("/a", null, { timeoutMs: 50 }), {
     reason: "TIMEOUT",
     message: /^the write was not sent, because the oldest of the last 256 writes/,
@@ -153,15 +152,14 @@ test("a read requires the newest state that was seen, unless it is local", async
   assert.deepEqual(bounds, [undefined, 7n, undefined]);
 });
 
-test("a client that only reads learns from errors that a new ensemble has replaced the state", async () => {
+test("the first read after a server has lost its data succeeds", async () => {
   const bounds: unknown[] = [];
-  const states: Record<string, string>[] = [
-    { cluster_id: "0x1", timeline_id: "0x2", zxid: "0x3" },
-    { cluster_id: "0x2", timeline_id: "0x3", zxid: "0x5" },
-  ];
+  /** The server's state, if it has lost the state that the client has seen. */
+  let lost: Record<string, string> | undefined;
   const check = (options?: RequestOptions) => {
     bounds.push(options?.minZxid?.zxid);
-    const state = states.shift();
+    const state = lost;
+    lost = undefined;
     if (state) throw status(Code.OutOfRange, "ZXID_UNKNOWN", state);
   };
   const client = fakeClient((router) =>
@@ -180,10 +178,64 @@ test("a client that only reads learns from errors that a new ensemble has replac
   freshness.record({ clusterId: 1n, zxid: 7n, timelineId: 1n });
   // For 7 s, no server has had the timeline of that state.
   freshness.record({ clusterId: 1n, zxid: 2n, timelineId: 2n }, performance.now() - 7_000);
-  await assert.rejects(client.get("/a"), { reason: "ZXID_UNKNOWN" });
-  await assert.rejects(client.tree("/a").next(), { reason: "ZXID_UNKNOWN" });
+  lost = { cluster_id: "0x1", timeline_id: "0x2", zxid: "0x3" };
   await client.get("/a");
-  assert.deepEqual(bounds, [7n, 3n, 5n]);
+  lost = { cluster_id: "0x3", timeline_id: "0x3", zxid: "0x4" };
+  for await (const { path } of client.tree("/a")) assert.equal(path, "/a");
+  assert.deepEqual(bounds, [7n, 3n, 5n, 4n]);
+  // The server reports no replaced data, so another attempt would fail, too.
+  lost = { cluster_id: "0x2", timeline_id: "0x0", zxid: "0x1" };
+  await assert.rejects(client.get("/a"), { reason: "ZXID_UNKNOWN" });
+});
+
+test("a read continues while a server reports another timeline, until the client gives up its state", async () => {
+  const bounds: unknown[] = [];
+  const client = fakeClient((router) =>
+    router.service(ZnodeService, {
+      get({ options }) {
+        if (bounds.push(options?.minZxid?.zxid) === 3) return { header: header(3n), stat };
+        if (bounds.length === 2)
+          freshness.record({ clusterId: 1n, zxid: 3n, timelineId: 2n }, performance.now() + 7_000);
+        throw status(Code.OutOfRange, "ZXID_UNKNOWN", { cluster_id: "0x1", timeline_id: "0x2", zxid: "0x3" });
+      },
+    }),
+  );
+  const { freshness } = client.calls.core;
+  freshness.record({ clusterId: 1n, zxid: 7n, timelineId: 1n });
+  await client.get("/a");
+  assert.deepEqual(bounds, [7n, 7n, 3n]);
+});
+
+test("a write stays in doubt if its session ends before the next attempt", async () => {
+  const ending = new AbortController();
+  const routes = (router: ConnectRouter) =>
+    router.service(ZnodeService, {
+      create() {
+        throw new ConnectError("the connection broke", Code.Unavailable);
+      },
+    });
+  // The client logs that it leaves the server just before it waits for the next attempt.
+  const debug = () => queueMicrotask(() => ending.abort(new QuorateError("SESSION_EXPIRED", "expired")));
+  const { core } = fakeClient(routes, 1, { logger: { debug, warn: debug } }).calls;
+  const session = new ZnodeClient(new Calls(core, RequestIds.forSession(), undefined, ending.signal));
+  await assert.rejects(session.create("/a"), { reason: "SESSION_EXPIRED", maybeApplied: true });
+});
+
+test("a write sends the data that it was given, although the caller reuses the array", async () => {
+  const received: unknown[] = [];
+  const client = fakeClient((router) =>
+    router.service(ZnodeService, {
+      setData({ data }) {
+        received.push(...data!);
+        return { header: header(1n), stat };
+      },
+    }),
+  );
+  const data = Uint8Array.of(1);
+  const write = client.set("/a", data);
+  data[0] = 2;
+  await write;
+  assert.deepEqual(received, [1]);
 });
 
 test("a cancelled call fails with the reason of its signal", async () => {

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { Calls, type SentOptions } from "../src/calls.js";
+import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
 import { QuorateError } from "../src/errors.js";
 import { keepAlive, type OpenedSession } from "../src/keep-alive.js";
@@ -15,9 +15,10 @@ import { Consistency, ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
 import { SessionService } from "../src/proto/quorate/v1/session_pb.js";
 import { type ListChildrenResponse, type MultiResult } from "../src/proto/quorate/v1/znode_pb.js";
 import { type ReadOperationSchema, ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
-import { type RequestId, RequestIds } from "../src/request-ids.js";
+import { RequestIds } from "../src/request-ids.js";
 import { requestSession } from "../src/session.js";
 import { toWireOperation } from "../src/transaction.js";
+import type { SentOptions } from "../src/transport.js";
 import { ZnodeEvent } from "../src/watch-cursor.js";
 import { fromWireAcl, fromWireChild, fromWireStat, fromWireZnode } from "../src/wire.js";
 import { parse, stringify } from "./json.js";
@@ -93,18 +94,18 @@ class StepCalls extends Calls {
     super(core, session?.requestIds ?? client.calls.requestIds, session?.credential);
   }
 
-  override readOptions(options: ReadOptions): SentOptions {
+  protected override readOptions(options: ReadOptions): SentOptions {
     return { ...super.readOptions(options), ...this.#minZxid() };
   }
 
-  protected override writeOptions(requestId: RequestId): SentOptions {
+  protected override writeOptions(): SentOptions {
     const { request_id: id } = this.step;
     const explicitId = id && {
       clientId: Buffer.from(id.client?.padEnd(16, ".") ?? "").subarray(0, 16),
-      sequence: BigInt(id.sequence),
-      acknowledgedThrough: BigInt(id.acknowledged_through ?? 0),
+      sequence: id.sequence,
+      acknowledgedThrough: id.acknowledged_through ?? 0,
     };
-    return { ...super.writeOptions(requestId), ...this.#minZxid(), ...(explicitId && { requestId: explicitId }) };
+    return { ...super.writeOptions(), ...this.#minZxid(), ...(explicitId && { requestId: explicitId }) };
   }
 
   #minZxid() {
@@ -155,7 +156,7 @@ const OPERATIONS: Record<string, (client: ZnodeClient, step: Arguments, options:
     return { state: "alive", timeout_ms: opened.timeoutMs };
   },
   close_session: async ({ calls }) => {
-    await calls.call(SessionService.method.close, { session: calls.session }, { isWrite: true });
+    await calls.call(SessionService.method.close, { session: calls.session });
     return {};
   },
 };
@@ -195,7 +196,7 @@ const LOCAL_OPERATIONS: Record<string, (step: Arguments) => Promise<unknown>> = 
     for (const { watch } of watches.values()) await watch.close();
     for (const { credential: session } of sessions.values()) {
       // Most cases have closed their sessions.
-      await client.calls.call(SessionService.method.close, { session }, { isWrite: true }).catch(() => undefined);
+      await client.calls.call(SessionService.method.close, { session }).catch(() => undefined);
     }
     watches.clear();
     sessions.clear();

@@ -5,6 +5,7 @@ import { type Code, ConnectError, type ConnectRouter, createRouterTransport } fr
 
 import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
+import { ConnectTransport } from "../src/connect-transport.js";
 import type { Connection } from "../src/connections.js";
 import { Core } from "../src/core.js";
 import type { ClientOptions } from "../src/options.js";
@@ -23,7 +24,7 @@ export function fakeClient(routes: Routes, count = 1, options: ClientOptions = {
     let isOpen = true;
     return {
       address,
-      transport: createRouterTransport(routes),
+      transport: new ConnectTransport(createRouterTransport(routes)),
       get isOpen() {
         return isOpen;
       },

@@ -1,21 +1,29 @@
+// Unary RPCs and streams over HTTP/2.
+
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import http2, { type IncomingHttpHeaders, type OutgoingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
-import { BinaryWriter } from "@bufbuild/protobuf/wire";
+import { fromBinary, type MessageShape } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
 
-import type { Transport } from "../src/connections.js";
-import { errorOfCall, type QuorateError } from "../src/errors.js";
-import { createTransport } from "../src/grpc.js";
+import { Calls } from "../src/calls.js";
+import { ZnodeClient } from "../src/client.js";
+import type { Dial } from "../src/connections.js";
+import { Core } from "../src/core.js";
+import { errorOfStatus, type QuorateError } from "../src/errors.js";
+import { GrpcSession } from "../src/http2/session.js";
 import { SessionService, SessionState } from "../src/proto/quorate/v1/session_pb.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
-import { toMessage } from "../src/wire.js";
-import { never } from "./fake.js";
+import { RequestIds } from "../src/request-ids.js";
+import { openWatch } from "../src/watch.js";
+import { Clock } from "./clock.js";
+import { never, stat, status } from "./fake.js";
+import { encode, ignore, trailersOf } from "./peer.js";
 
-const { create, get } = ZnodeService.method;
+const { get } = ZnodeService.method;
 const { keepAlive } = SessionService.method;
 const { NGHTTP2_CANCEL, NGHTTP2_ENHANCE_YOUR_CALM, NGHTTP2_REFUSED_STREAM } = http2.constants;
 
@@ -23,18 +31,25 @@ const { signal } = new AbortController();
 
 type Answer = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => unknown;
 
-/** Runs `work` with a transport to a server that answers each call with `answer`. */
-async function withAnswer(answer: Answer, work: (transport: Transport) => Promise<void>): Promise<void> {
+/** Runs `work` with a session, and with a client whose calls are unary RPCs on it. The server uses `answer`. */
+async function withAnswer(
+  answer: Answer,
+  work: (grpc: GrpcSession, client: ZnodeClient) => Promise<void>,
+): Promise<void> {
   const server = http2.createServer().listen(0, "127.0.0.1");
-  const ignore = () => undefined;
   server.on("session", (session) => session.on("error", ignore));
   server.on("stream", (stream, headers) => answer(stream.on("error", ignore), headers));
   await once(server, "listening");
   const session = http2.connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", ignore);
   await once(session, "remoteSettings");
+  const grpc = new GrpcSession(session, "server:1");
+  const transport = { send: grpc.unary.bind(grpc), stream: grpc.stream.bind(grpc) };
+  const dial: Dial = async (address) => ({ address, transport, isOpen: true, close: ignore });
+  const core = new Core("server:1", {}, { dial, openWatch, hasTls: false });
   try {
-    await work(createTransport(session));
+    await work(grpc, new ZnodeClient(new Calls(core, RequestIds.forClient())));
   } finally {
+    core.close();
     session.destroy();
     server.close();
   }
@@ -47,33 +62,32 @@ function prefix(length: number, flags = 0): Buffer {
   return bytes;
 }
 
-function encode<M extends DescMessage>(schema: M, init: MessageInitShape<M>): Buffer {
-  const message = toBinary(schema, toMessage(schema, init));
-  return Buffer.concat([prefix(message.length), message]);
-}
-
 /** Answers with these bytes, and with trailers. */
-function reply(stream: ServerHttp2Stream, chunks: Buffer[], trailers: Record<string, string> = { "grpc-status": "0" }) {
+function reply(
+  stream: ServerHttp2Stream,
+  chunks: Uint8Array[],
+  trailers: Record<string, string> = { "grpc-status": "0" },
+) {
   stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
   stream.on("wantTrailers", () => stream.sendTrailers(trailers));
   for (const chunk of chunks) stream.write(chunk);
   stream.end();
 }
 
-test("a call sends its headers and its request, and returns the reply", async () => {
+test("a call sends its headers and its request, and returns the reply", async (context) => {
+  new Clock(context);
   const data = new Uint8Array(300_000).fill(7);
   const received: unknown[] = [];
   const answer: Answer = async (stream, headers) => {
     received.push(headers[":path"], headers["grpc-timeout"], headers.te);
     const request = Buffer.concat((await stream.toArray()) as Buffer[]);
     received.push(fromBinary(get.input, request.subarray(5)).path);
-    const bytes = encode(get.output, { data });
+    const bytes = encode(get.output, { data, stat });
     reply(stream, [bytes.subarray(0, 3), bytes.subarray(3, 9), bytes.subarray(9)]);
   };
-  await withAnswer(answer, async (transport) => {
-    const { message } = await transport.unary(get, signal, undefined, { "grpc-timeout": "5m" }, { path: "/a" });
-    assert.deepEqual(message.data, data);
-  });
+  await withAnswer(answer, async (_, client) =>
+    assert.deepEqual((await client.get("/a", { timeoutMs: 5 })).data, data),
+  );
   assert.deepEqual(received, ["/quorate.v1.ZnodeService/Get", "5m", "trailers", "/a"]);
 });
 
@@ -83,39 +97,34 @@ async function reasonOf(call: Promise<unknown>): Promise<string> {
     () => assert.fail("the call has not failed"),
     (failure: unknown) => failure,
   );
-  const { reason, message } = errorOfCall(failure) as QuorateError;
+  const { reason, message } = failure instanceof ConnectError ? errorOfStatus(failure) : (failure as QuorateError);
   return `${reason}: ${message}`;
 }
 
 /** Opens a stream, and reads it to its end. */
 async function receive(
-  transport: Transport,
-  requests: AsyncIterable<MessageInitShape<typeof keepAlive.input>>,
+  grpc: GrpcSession,
+  requests: AsyncIterable<Uint8Array>,
   onReply: (reply: MessageShape<typeof keepAlive.output>) => void = () => undefined,
 ): Promise<void> {
-  const { message } = await transport.stream(keepAlive, signal, undefined, {}, requests);
-  for await (const reply of message) onReply(reply);
+  for await (const reply of await grpc.stream(keepAlive, signal, {}, requests)) onReply(reply);
 }
 
 /** Sends one request, and keeps the stream open. */
 async function* endless() {
-  yield {};
+  yield new Uint8Array();
   await never;
 }
 
 /** A status with details, as headers or trailers. */
 function noNode(): Record<string, string> {
-  const pair = (first: string, second: string | Uint8Array) => {
-    const writer = new BinaryWriter().tag(1, 2).string(first).tag(2, 2);
-    return (typeof second === "string" ? writer.string(second) : writer.bytes(second)).finish();
-  };
-  const detail = pair("type.googleapis.com/google.rpc.ErrorInfo", pair("NO_NODE", "quorate"));
-  const status = new BinaryWriter().tag(1, 0).int32(5).tag(3, 2).bytes(detail).finish();
-  const details = Buffer.from(status).toString("base64");
-  return { "grpc-status": "5", "grpc-message": "caf%C3%A9 100%", "grpc-status-details-bin": details };
+  return { ...trailersOf(status(Code.NotFound, "NO_NODE")), "grpc-message": "caf%C3%A9 100%" };
 }
 
-test("a failed call has the reason of its status, or of the broken connection", async () => {
+test("a failed call has the reason of its status, or of the broken connection", async (context) => {
+  new Clock(context);
+  // Too short for another attempt at a write.
+  const oneAttempt = { timeoutMs: 100 };
   const only = (headers: OutgoingHttpHeaders) => (stream: ServerHttp2Stream) =>
     stream.respond(headers, { endStream: true });
   const answers: Record<string, [string, Answer]> = {
@@ -123,6 +132,7 @@ test("a failed call has the reason of its status, or of the broken connection", 
     "status without a reply": ["NO_NODE: café 100%", only(noNode())],
     "unknown status": ["CONNECTION_LOST", only({ "grpc-status": "99" })],
     "invalid details": ["CONNECTION_LOST", only({ "grpc-status": "5", "grpc-status-details-bin": "////" })],
+    "invalid zxid": ["PROTOCOL", only(trailersOf(status(Code.NotFound, "NO_NODE", { zxid: "x" })))],
     "no status": ["CONNECTION_LOST", (stream) => reply(stream, [encode(get.output, {})], {})],
     "invalid message": ["CONNECTION_LOST", (stream) => reply(stream, [prefix(1), Buffer.of(255)])],
     "compressed message": ["CONNECTION_LOST", (stream) => reply(stream, [prefix(0, 1)])],
@@ -136,13 +146,13 @@ test("a failed call has the reason of its status, or of the broken connection", 
     "broken connection": ["CONNECTION_LOST", ({ session }) => session!.destroy()],
   };
   for (const [name, [expected, answer]] of Object.entries(answers)) {
-    await withAnswer(answer, async (transport) => {
+    await withAnswer(answer, async (grpc, client) => {
       // Longer than the flow-control window. The server does not read, so a part of the request stays unsent.
-      const request = { path: "/a", data: new Uint8Array(200_000) };
+      const data = new Uint8Array(200_000);
       const calls = [
-        () => transport.unary(create, signal, undefined, {}, request),
+        () => client.create("/a", data, oneAttempt),
         // If the first call has closed the connection, this one cannot begin.
-        () => receive(transport, endless()),
+        () => receive(grpc, endless()),
       ];
       for (const call of calls) {
         const error = await reasonOf(call());
@@ -152,8 +162,8 @@ test("a failed call has the reason of its status, or of the broken connection", 
   }
   await withAnswer(
     (stream) => reply(stream, []),
-    async (transport) => {
-      const call = transport.unary(get, signal, undefined, {}, {});
+    async (_, client) => {
+      const call = client.create("/a", null, oneAttempt);
       assert.equal(await reasonOf(call), "CONNECTION_LOST: the reply has no message");
     },
   );
@@ -169,15 +179,15 @@ test("a stream sends requests while it receives, and returns all replies before 
       stream.once("data", () => stream.end(Buffer.concat([first!, last!])));
     });
   };
-  await withAnswer(answer, async (transport) => {
+  await withAnswer(answer, async (grpc) => {
     const states: SessionState[] = [];
     const hasReply = new EventEmitter();
     const requests = async function* () {
-      yield {};
+      yield new Uint8Array();
       await once(hasReply, "reply");
-      yield {};
+      yield new Uint8Array();
     };
-    const call = receive(transport, requests(), ({ state }) => {
+    const call = receive(grpc, requests(), ({ state }) => {
       states.push(state);
       hasReply.emit("reply");
     });
@@ -193,8 +203,8 @@ test("an aborted signal cancels the call on the server", async () => {
     cancelled = once(stream, "close").then(() => stream.rstCode);
     controller.abort();
   };
-  await withAnswer(answer, async (transport) => {
-    await assert.rejects(transport.unary(get, controller.signal, undefined, {}, {}));
+  await withAnswer(answer, async (_, client) => {
+    await assert.rejects(client.get("/a", { signal: controller.signal }));
     assert.equal(await cancelled, NGHTTP2_CANCEL);
   });
 });

@@ -3,25 +3,27 @@ import { test } from "node:test";
 
 import { RequestIds } from "../src/request-ids.js";
 
-const { signal } = new AbortController();
-
-test("an id acknowledges all writes before the oldest unfinished one", async () => {
+test("an id acknowledges all writes before the oldest unfinished one", () => {
   const ids = RequestIds.forSession();
-  const [first, second, third] = [await ids.begin(signal), await ids.begin(signal), await ids.begin(signal)];
-  assert.deepEqual([first.sequence, second.sequence, third.sequence], [1n, 2n, 3n]);
+  const [first, second, third] = [ids.begin()!, ids.begin()!, ids.begin()!];
+  assert.deepEqual([first.sequence, second.sequence, third.sequence], [1, 2, 3]);
   ids.finish(second);
-  assert.equal((await ids.begin(signal)).acknowledgedThrough, 0n);
+  assert.equal(ids.begin()?.acknowledgedThrough, 0);
   ids.finish(first);
-  assert.equal((await ids.begin(signal)).acknowledgedThrough, 2n);
-  assert.equal(ids.last, 5n);
+  assert.equal(ids.begin()?.acknowledgedThrough, 2);
+  assert.equal(ids.last, 5);
 });
 
-test("writes wait while an unfinished one is 256 sequences behind", async () => {
+test("writes wait in order while an unfinished one is 256 sequences behind", () => {
   const ids = RequestIds.forClient();
-  const oldest = await ids.begin(signal);
-  for (let count = 1; count < 256; count++) ids.finish(await ids.begin(signal));
-  await assert.rejects(ids.begin(AbortSignal.abort(new Error("cancelled"))), { message: "cancelled" });
-  const next = ids.begin(signal);
+  const oldest = ids.begin()!;
+  for (let count = 1; count < 256; count++) ids.finish(ids.begin()!);
+  assert.equal(ids.begin(), undefined);
+  const begun: string[] = [];
+  const [, cancelSecond] = ["first", "second", "third"].map((name) =>
+    ids.beginLater(({ sequence, acknowledgedThrough }) => begun.push(`${name} ${sequence} ${acknowledgedThrough}`)),
+  );
+  cancelSecond!();
   ids.finish(oldest);
-  assert.deepEqual([(await next).sequence, (await next).acknowledgedThrough], [257n, 256n]);
+  assert.deepEqual(begun, ["first 257 256", "third 258 256"]);
 });

@@ -3,9 +3,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import type { TestContext } from "node:test";
 
 const program = process.env.QUORATE_BIN;
 
@@ -51,6 +53,33 @@ export async function killLeader(members: readonly Member[]): Promise<void> {
   const response = await fetch(`http://${members[0]!.http}/v1/cluster`);
   const { leader_id: leader } = (await response.json()) as { leader_id: number };
   process.kill(members.find(({ server_id }) => server_id === leader)!.pid, "SIGKILL");
+}
+
+/** Joins a connection with a new one to `address`, until either ends. */
+export function splice(socket: Socket, address: string): void {
+  const { hostname, port } = new URL(`tcp://${address}`);
+  const onward = connect(Number(port), hostname);
+  const end = () => [socket, onward].forEach((side) => side.destroy());
+  socket.on("error", end).on("close", end).pipe(onward).on("error", end).on("close", end).pipe(socket);
+}
+
+/** Forwards connections from a free port of `host` to a server, until the end of the test. */
+export async function forward(context: TestContext, address: string, host = "127.0.0.1") {
+  const sockets: Socket[] = [];
+  const listener = createServer((socket) => {
+    sockets.push(socket);
+    splice(socket, address);
+  });
+  await once(listener.listen(0, host), "listening");
+  context.after(() => void listener.close());
+  return {
+    port: (listener.address() as AddressInfo).port,
+    /** Breaks all connections, and forwards new ones to another server. */
+    switchTo(other: string) {
+      address = other;
+      for (const socket of sockets) socket.destroy();
+    },
+  };
 }
 
 export function newHome(): string {

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before, test, type TestContext } from "node:test";
 
 import { Client } from "@quorate/client";
 
-import { newHome, type ServerAddresses, type Servers, startServer, needsServer } from "../servers.js";
+import { HAS_IPV6, mockNames } from "../network.js";
+import { forward, newHome, splice, type ServerAddresses, type Servers, startServer, needsServer } from "../servers.js";
 
 const AUTH = `
 [issuer.local]
@@ -15,7 +19,7 @@ tenant_claim = "/tenant"
 scopes = ["znode:read", "znode:write", "cluster:read", "cluster:admin", "super"]
 `;
 
-/** Creates a CA, and a certificate for `localhost`. */
+/** Creates a CA, and a certificate for `localhost` and `::1`. */
 const OPENSSL = [
   "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
   "req -newkey rsa:2048 -nodes -subj /CN=server -keyout server.key -out server.csr",
@@ -31,7 +35,7 @@ let ca: string;
 before(async () => {
   if (needsServer.skip) return;
   const home = newHome();
-  writeFileSync(join(home, "names"), "subjectAltName=DNS:localhost");
+  writeFileSync(join(home, "names"), "subjectAltName=DNS:localhost,IP:::1");
   for (const command of OPENSSL) execFileSync("openssl", command.split(" "), { cwd: home, stdio: "pipe" });
   quorate(home, ["token", "keygen", "local"]);
   writeFileSync(join(home, "auth.toml"), AUTH);
@@ -86,4 +90,57 @@ test("a client uses the znodes of its tenant", needsServer, async () => {
   assert.equal((await operator.get("/tenants/shop/color")).text, "blue");
   client.close();
   operator.close();
+});
+
+test(
+  "a client connects with TLS to an IPv6 address",
+  { ...needsServer, ...(!HAS_IPV6 && { skip: true }) },
+  async (context) => {
+    const { port } = await forward(context, server!.addresses.grpc, "::1");
+    for (const address of [`[::1]:${port}`, `https://[::1]:${port}/`]) {
+      const client = new Client(address, { tls: { ca }, token: mint("alice") });
+      await client.get("/");
+      client.close();
+    }
+  },
+);
+
+/** Starts an HTTP proxy that connects `inside.test` to the server, and puts it into the environment. */
+async function startProxy(context: TestContext): Promise<{ address: string; requests: string[] }> {
+  const requests: string[] = [];
+  const proxy = createServer().on("connect", ({ url, headers }, socket: Socket) => {
+    const credentials = atob(headers["proxy-authorization"]?.replace("Basic ", "") ?? "");
+    requests.push(`${url} ${credentials}`);
+    if (url !== "inside.test:7181") return socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    splice(socket, server!.addresses.grpc);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const { env } = process;
+  process.env = { HTTPS_PROXY: `http://bob:s%40cret@${address}`, no_proxy: "excepted.test" };
+  context.after(() => {
+    process.env = env;
+    proxy.close();
+  });
+  return { address, requests };
+}
+
+test("a client uses the HTTP proxy only for a server that it cannot reach directly", needsServer, async (context) => {
+  const options = { tls: { ca, serverName: "localhost" }, token: mint("alice"), failFast: true };
+  const { address, requests } = await startProxy(context);
+  mockNames(context, { localhost: ["127.0.0.1"] });
+  const read = async (address: string) => {
+    const client = new Client(address, options);
+    await client.get("/").finally(() => client.close());
+  };
+  await read(url);
+  await assert.rejects(read("excepted.test:7181"), { message: /: unknown name excepted.test$/ });
+  await assert.rejects(read("http://inside.test:7181"), { message: /: unknown name inside.test$/ });
+  assert.deepEqual(requests, []);
+  await read("inside.test:7181");
+  assert.deepEqual(requests, ["inside.test:7181 bob:s@cret"]);
+  const problems = `unknown name other.test; through the proxy http://${address} (HTTPS_PROXY): HTTP status 403`;
+  const message = `cannot connect to other.test:7181: ${problems}`;
+  await assert.rejects(read("other.test:7181"), { reason: "UNREACHABLE", message });
 });

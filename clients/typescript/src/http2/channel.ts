@@ -1,0 +1,264 @@
+// Channel: one `Channel` stream. It sends the calls of each turn of the event loop in one message, and passes on the
+// replies. The rules are in `clients/README.md`.
+//
+// Invariant: of a call that was abandoned, only a gap in the ids remains. Calls are encoded only while the
+// stream accepts data, so a server that does not read or does not answer makes nothing grow.
+
+import { Code, ConnectError } from "@connectrpc/connect";
+
+import type { Attempt } from "../attempt.js";
+import { type ChannelReply, decodeChannelResponse, ERROR_FIELD } from "../codec/replies.js";
+import { OPERATION_FIELDS, OPERATION_OVERHEAD_MAX_BYTES, writeOperation, writeProbe } from "../codec/requests.js";
+import { Writer } from "../codec/writer.js";
+import { readErrorDetails } from "../error-details.js";
+import type { Freshness } from "../freshness.js";
+import type { Error as WireError } from "../proto/quorate/v1/common_pb.js";
+import { Queue } from "../queue.js";
+import type { Header } from "../transport.js";
+import { fillPrefix, PREFIX_BYTES } from "./framing.js";
+import type { Rpc } from "./rpc.js";
+
+/** The servers' limit for the operations in one message. */
+const BATCH_OPERATIONS_MAX = 4_096;
+
+/** A message of this size gets no further operations, so that it stays below the servers' limit of 8 MiB. */
+const BATCH_BYTES_MAX = 256 * 1024;
+
+/** Bytes of all requests of a stream through a proxy. By default, nginx ends a request at 1 MiB. */
+const PROXIED_BYTES_MAX = 1_000_000;
+
+/** Servers answer a probe at once. Without a reply in this time, a proxy probably waits for the end of the requests. */
+const PROBE_TIMEOUT_MS = 500;
+
+/** A stream counts towards the limits of its tenant, and proxies cut idle streams, usually after 60 s. */
+const IDLE_MAX_MS = 30_000;
+
+/** Time for the server to end a stream after the end of its requests. Then the client resets the stream. */
+const CLOSE_TIMEOUT_MS = 2_000;
+
+/** What a Channel needs from the connection that it belongs to. */
+export interface ChannelOwner {
+  readonly freshness: Freshness;
+  /** Whether the connection accepts new streams. */
+  isOpen(): boolean;
+  /** Sends an attempt that this Channel has not sent, and will not send. */
+  send(attempt: Attempt): void;
+  /** Reports whether a probe has shown that Channels work on this connection. */
+  onProbe(isPassed: boolean): void;
+}
+
+const writer = new Writer();
+
+export class Channel {
+  /** Time of the last message with replies to calls. */
+  repliedAt = 0;
+  /**
+   * An `overdue` Channel still waits for the reply to its probe, but no call waits for that. A `retired` Channel sends
+   * no more calls, and waits for its replies.
+   */
+  #state: "probing" | "overdue" | "open" | "retired" | "ended" = "probing";
+  readonly #waiting = new Queue<Attempt>();
+  /** Attempts that wait for their replies, with the ids of their operations, which count from 1. */
+  readonly #sent = new Queue<{ id: number; attempt: Attempt }>();
+  #lastSentId = 0;
+  #lastAnsweredId = 0;
+  #sentBytes = 0;
+  #sentBytesMax = Infinity;
+  /** Time of the last message with calls. */
+  #usedAt = 0;
+  #isFlushScheduled = false;
+  /** For the probe, then for the time without a call, then for the end of the stream. */
+  #timer?: NodeJS.Timeout;
+
+  constructor(
+    private readonly owner: ChannelOwner,
+    private readonly rpc: Rpc,
+    /** The token with which the stream has begun. */
+    private readonly token: string | undefined,
+  ) {
+    rpc.listen(
+      (message) => this.#onMessage(message),
+      (status) => this.#onEnd(status ?? new ConnectError("the server ended the Channel", Code.Unavailable)),
+    );
+    rpc.stream.on("drain", this.flush);
+    writer.skip(PREFIX_BYTES);
+    writeProbe(writer);
+    this.#write();
+    this.#setTimer(PROBE_TIMEOUT_MS, () => this.#giveUpProbe());
+  }
+
+  get #isProbing(): boolean {
+    return this.#state === "probing" || this.#state === "overdue";
+  }
+
+  get hasEnded(): boolean {
+    return this.#state === "ended";
+  }
+
+  send(attempt: Attempt): void {
+    attempt.channel = this;
+    attempt.withdraw = this.#enqueue(this.#waiting, attempt);
+    this.#scheduleFlush();
+  }
+
+  cancelIfOverdue(): void {
+    if (this.#state !== "overdue") return;
+    this.#state = "ended";
+    this.rpc.cancel();
+  }
+
+  /** The next tick follows the continuations of all promises, so it also sends the calls that they make. */
+  #scheduleFlush(): void {
+    if (!this.#isFlushScheduled) process.nextTick(this.flush);
+    this.#isFlushScheduled = true;
+  }
+
+  /** Sends the waiting calls that the stream accepts, and closes the stream if it is of no more use. */
+  readonly flush = (): void => {
+    this.#isFlushScheduled = false;
+    while (this.#state === "open" && this.#waiting.first && this.#acceptsData()) this.#sendBatch();
+    const isDrained = !this.#sent.first && !this.#waiting.first && !this.owner.isOpen();
+    const isDone = this.#state === "retired" && this.#lastAnsweredId === this.#lastSentId;
+    if (!this.hasEnded && (isDrained || isDone)) this.#close();
+  };
+
+  #acceptsData(): boolean {
+    const { stream } = this.rpc;
+    return stream.writable && !stream.writableNeedDrain;
+  }
+
+  #sendBatch(): void {
+    const now = performance.now();
+    for (let count = 0; count < BATCH_OPERATIONS_MAX && writer.length < BATCH_BYTES_MAX; count++) {
+      const attempt = this.#waiting.first;
+      if (!attempt) break;
+      if (!this.#canCarry(attempt)) {
+        this.#state = "retired";
+        break;
+      }
+      const id = ++this.#lastSentId;
+      if (count === 0) writer.skip(PREFIX_BYTES);
+      writeOperation(writer, id, attempt.timeoutMs(now), attempt);
+      this.#waiting.shift();
+      attempt.isSent = true;
+      attempt.withdraw = this.#enqueue(this.#sent, { id, attempt });
+    }
+    this.#usedAt = now;
+    if (writer.length > 0) this.#write();
+  }
+
+  /** Adds an item to a queue. Returns a function that withdraws it, after which the Channel may be drained. */
+  #enqueue<T>(queue: Queue<T>, item: T): () => void {
+    const place = queue.push(item);
+    return () => {
+      queue.remove(place);
+      this.#scheduleFlush();
+    };
+  }
+
+  #canCarry({ token, call }: Attempt): boolean {
+    const bytes = this.#sentBytes + writer.length + PREFIX_BYTES + OPERATION_OVERHEAD_MAX_BYTES + call.message.length;
+    return token === this.token && (bytes <= this.#sentBytesMax || this.#lastSentId === 0);
+  }
+
+  #write(): void {
+    const message = fillPrefix(writer.finish());
+    this.#sentBytes += message.length;
+    this.rpc.stream.write(message);
+  }
+
+  #onMessage(message: Buffer): void {
+    if (this.hasEnded) return;
+    const { header, replies } = decodeChannelResponse(message);
+    const now = performance.now();
+    if (header) {
+      for (const { zxid } of replies) if (zxid > header.zxid) header.zxid = zxid;
+      this.owner.freshness.record(header, now);
+    }
+    if (replies.length === 0) return;
+    if (this.#isProbing) return this.#onProbeReply(now);
+    this.repliedAt = now;
+    for (const reply of replies) this.#onReply(reply, header, now);
+    if (this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
+  }
+
+  #onReply({ id, zxid, field, result }: ChannelReply, header: Header | undefined, now: number): void {
+    if (id !== ++this.#lastAnsweredId || id > this.#lastSentId) throw new Error("the replies are out of order");
+    if (this.#sent.first?.id !== id) return;
+    const { attempt } = this.#sent.shift()!;
+    if (field === ERROR_FIELD) attempt.onErrorReply(result as WireError, zxid, now);
+    else if (field === OPERATION_FIELDS.get(attempt.call.method.input)) attempt.onReply(result, header, now);
+    else attempt.onStatus(new ConnectError("the server sent a reply of the wrong type", Code.DataLoss), "channel");
+  }
+
+  #onProbeReply(now: number): void {
+    this.#state = "open";
+    if (this.rpc.headers.server !== undefined) this.#sentBytesMax = PROXIED_BYTES_MAX;
+    this.#usedAt = now;
+    this.#retireIfIdle();
+    this.owner.onProbe(true);
+    this.flush();
+  }
+
+  /** The stream stays open: if the server was only slow, the reply still arrives. */
+  #giveUpProbe(): void {
+    this.#state = "overdue";
+    this.owner.onProbe(false);
+    this.#passOnWaiting();
+    this.flush();
+  }
+
+  #retireIfIdle(): void {
+    const remainingMs = this.#usedAt + IDLE_MAX_MS - performance.now();
+    if (remainingMs > 0) return this.#setTimer(remainingMs, () => this.#retireIfIdle());
+    this.#state = "retired";
+    this.flush();
+  }
+
+  #close(): void {
+    this.#state = "ended";
+    this.rpc.stream.end();
+    this.#setTimer(CLOSE_TIMEOUT_MS, () => this.rpc.cancel());
+    this.#passOnWaiting();
+  }
+
+  #onEnd(status: ConnectError): void {
+    const [isProbing, hasEnded] = [this.#isProbing, this.hasEnded];
+    this.#state = "ended";
+    clearTimeout(this.#timer);
+    if (hasEnded) return;
+    const reason = readErrorDetails(status)?.reason;
+    const isByProxy = reason === undefined && this.owner.isOpen();
+    if (!isProbing) this.#failSent(status, reason, isByProxy && !this.rpc.isMalformed);
+    else if (isByProxy || reason === "QUOTA_EXCEEDED") this.owner.onProbe(false);
+    else return this.#passOnWaiting(status);
+    this.#passOnWaiting();
+  }
+
+  #failSent(status: ConnectError, reason: string | undefined, isCut: boolean): void {
+    const attempts: Attempt[] = [];
+    for (let sent; (sent = this.#sent.shift());) attempts.push(sent.attempt);
+    // The server rejects a message that is too large as a whole. Without the longest call, the others can succeed.
+    if (reason === "TOO_LARGE") {
+      const [longest, ...others] = attempts.sort((a, b) => b.call.message.length - a.call.message.length);
+      const cut = new ConnectError("the server ended the Channel, because another call is too large", Code.Unavailable);
+      longest?.onStatus(status, "channel");
+      for (const attempt of others) attempt.onStatus(cut, "cut");
+    } else {
+      for (const attempt of attempts) attempt.onStatus(status, isCut ? "cut" : "channel");
+    }
+  }
+
+  /** Returns the waiting attempts to the owner, except those to which the server's refusal of the stream applies. */
+  #passOnWaiting(refusal?: ConnectError): void {
+    for (let attempt; (attempt = this.#waiting.shift());) {
+      if (refusal && attempt.token === this.token) attempt.onStatus(refusal, "channel");
+      else this.owner.send(attempt);
+    }
+  }
+
+  #setTimer(milliseconds: number, callback: () => void): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(callback, milliseconds).unref();
+  }
+}

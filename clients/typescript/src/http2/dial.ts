@@ -1,0 +1,125 @@
+// Connections over the HTTP/2 module of Node.js: directly, or else through the HTTP proxy of the environment.
+
+import http2 from "node:http2";
+import { isIP, type Socket } from "node:net";
+import tls from "node:tls";
+
+import { unlessAborted } from "../abort.js";
+import type { Address } from "../address.js";
+import { type Connection, withinDialLimit } from "../connections.js";
+import type { Freshness } from "../freshness.js";
+import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "../tenant-support.js";
+import { explain, readTlsOptions, type TlsOptions } from "../tls.js";
+import { Channels } from "./channels.js";
+import { HttpProxy } from "./http-proxy.js";
+import { Rpc } from "./rpc.js";
+import { GrpcSession } from "./session.js";
+import { connectTcp, hostOf, portOf } from "./tcp.js";
+
+/** HTTP/2 window of a stream. It bounds the unread data of a watch. */
+const STREAM_WINDOW_BYTES = 1024 * 1024;
+
+/** HTTP/2 window of a connection: the maximum, so that an unread watch does not block other streams. */
+const CONNECTION_WINDOW_BYTES = 2 ** 31 - 1;
+
+/**
+ * Unsent data of a connection, in MB, above which Node.js resets streams when their headers arrive. A single long
+ * request exceeds the default of 10. Windows and Channels bound the memory themselves.
+ */
+const SESSION_MEMORY_MAX_MB = 4_096;
+
+export interface DialOptions {
+  tls?: TlsOptions;
+  /** Whether to fail if the server does not support tenants. */
+  needsTenants: boolean;
+  freshness: Freshness;
+}
+
+/** Connects to a server. */
+export async function dialHttp2(address: Address, signal: AbortSignal, options: DialOptions): Promise<Connection> {
+  const url = new URL(address.url);
+  let isReached = false;
+  const dial = (connect: (signal: AbortSignal) => Promise<Socket>) =>
+    withinDialLimit(signal, async (signal) => {
+      const socket = await connect(signal);
+      isReached = true;
+      return start(address, socket, signal, options).catch((error: Error) => {
+        socket.destroy();
+        throw explain(error);
+      });
+    });
+  try {
+    return await dial((signal) => connectTcp(url, signal));
+  } catch (direct) {
+    const proxy = isReached ? undefined : HttpProxy.find(url);
+    if (!proxy) throw direct;
+    return dial((signal) => proxy.connect(url, signal)).catch((cause: Error) => {
+      throw new Error(`${(direct as Error).message}; through ${proxy.name}: ${cause.message}`, { cause });
+    });
+  }
+}
+
+/** Starts TLS, if the address has it, and HTTP/2. */
+async function start(address: Address, tcp: Socket, signal: AbortSignal, options: DialOptions): Promise<Connection> {
+  const url = new URL(address.url);
+  const hasTls = url.protocol === "https:";
+  const socket = hasTls ? await startTls(tcp, hostOf(url), signal, options.tls) : tcp;
+  const session = http2.connect(url, {
+    settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
+    maxSessionMemory: SESSION_MEMORY_MAX_MB,
+    createConnection: () => socket,
+  });
+  const close = () => {
+    session.destroy();
+    // The session alone would wait until a stopped server has read all data, and has closed its side.
+    socket.destroy();
+  };
+  const name = (hasTls ? options.tls?.serverName : undefined) ?? hostOf(url);
+  const authority = `${isIP(name) === 6 ? `[${name}]` : name}:${portOf(url)}`;
+  try {
+    await unlessAborted(awaitSettings(session), signal);
+    if (options.needsTenants) await unlessAborted(checkTenants(session, authority), signal);
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+  } catch (error) {
+    close();
+    throw error;
+  }
+  const grpc = new GrpcSession(session, authority);
+  const channels = new Channels(grpc, options.freshness);
+  session.on("goaway", () => channels.onGoaway());
+  return {
+    address,
+    transport: { send: (attempt) => channels.send(attempt), stream: grpc.stream.bind(grpc) },
+    get isOpen() {
+      return grpc.isOpen;
+    },
+    close,
+  };
+}
+
+async function startTls(socket: Socket, host: string, signal: AbortSignal, given: TlsOptions = {}): Promise<Socket> {
+  const options = await unlessAborted(readTlsOptions(given), signal);
+  if (socket.destroyed) throw new Error("the server closed the connection");
+  // The extension for the name of the server does not allow IP addresses.
+  const servername = given.serverName ?? (isIP(host) ? undefined : host);
+  return tls.connect({ ...options, socket, host, servername, ALPNProtocols: ["h2"] });
+}
+
+/** Waits for the first message of the server. Before that, only the kernel has accepted the connection. */
+function awaitSettings(session: http2.ClientHttp2Session): Promise<void> {
+  return new Promise((resolve, reject) => {
+    session.once("remoteSettings", () => resolve());
+    // Later errors end the streams, which report them.
+    session.on("error", reject);
+    session.once("close", () =>
+      reject(new Error("the server closed the connection: if it uses TLS, write https:// before the address")),
+    );
+  });
+}
+
+async function checkTenants(session: http2.ClientHttp2Session, authority: string): Promise<void> {
+  const rpc = new Rpc(session, authority, REFLECTION_PATH, {});
+  rpc.stream.end(REFLECTION_REQUEST);
+  await new Promise((resolve) => rpc.listen(() => undefined, resolve));
+  requireTenantSupport(rpc.headers["grpc-status"], rpc.headers[":status"]);
+}

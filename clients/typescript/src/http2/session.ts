@@ -1,0 +1,95 @@
+// GrpcSession: streams and unary RPCs on one HTTP/2 session. Only a stream keeps the process running; for calls, the
+// timer of their deadlines does.
+
+import type { ClientHttp2Session } from "node:http2";
+
+import { type DescMessage, type DescMethod, type DescMethodStreaming, fromBinary } from "@bufbuild/protobuf";
+import type { MessageShape } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
+
+import type { Attempt } from "../attempt.js";
+import { encodeUnaryRequest } from "../codec/requests.js";
+import type { Reply } from "../transport.js";
+import { frame } from "./framing.js";
+import { Rpc } from "./rpc.js";
+
+export class GrpcSession {
+  #streams = 0;
+
+  constructor(
+    private readonly session: ClientHttp2Session,
+    /** Host and port of the server. Node.js would leave out the brackets of an IPv6 address. */
+    private readonly authority: string,
+  ) {
+    session.unref();
+  }
+
+  /** Whether new RPCs can begin. */
+  get isOpen(): boolean {
+    return !this.session.closed && !this.session.destroyed;
+  }
+
+  /** Begins an RPC. Throws a `ConnectError` if the session is not open. */
+  open({ parent, name }: DescMethod, headers: Record<string, string>): Rpc {
+    return new Rpc(this.session, this.authority, `/${parent.typeName}/${name}`, headers);
+  }
+
+  /** Sends an attempt as a unary RPC. */
+  unary(attempt: Attempt): void {
+    const { method } = attempt.call;
+    let rpc: Rpc;
+    try {
+      rpc = this.open(method, attempt.unaryHeaders);
+    } catch (status) {
+      return attempt.onStatus(status as ConnectError, "call");
+    }
+    attempt.isSent = true;
+    attempt.channel = undefined;
+    attempt.withdraw = () => rpc.cancel();
+    let reply: object | undefined;
+    rpc.listen(
+      (message) => (reply ??= decode(method.output, message)),
+      (status) => {
+        if (reply && !status) attempt.onReply(reply, (reply as Reply).header);
+        else attempt.onStatus(status ?? new ConnectError("the reply has no message", Code.Internal), "call");
+      },
+    );
+    rpc.stream.end(frame(encodeUnaryRequest(attempt)));
+  }
+
+  /** See `Transport.stream`. */
+  async stream<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodStreaming<I, O>,
+    signal: AbortSignal,
+    headers: Record<string, string>,
+    requests: AsyncIterable<Uint8Array>,
+  ): Promise<AsyncIterable<MessageShape<O>>> {
+    const rpc = this.open(method, headers);
+    const cancel = () => rpc.cancel();
+    signal.addEventListener("abort", cancel);
+    if (signal.aborted) cancel();
+    if (this.#streams++ === 0) this.session.ref();
+    rpc.stream.once("close", () => {
+      signal.removeEventListener("abort", cancel);
+      if (--this.#streams === 0) this.session.unref();
+    });
+    const send = async () => {
+      for await (const request of requests) rpc.stream.write(frame(request));
+      rpc.stream.end();
+    };
+    send().catch((error: Error) => rpc.stream.destroy(error));
+    const receive = async function* () {
+      for await (const reply of rpc.receive()) yield decode(method.output, reply);
+    };
+    return receive();
+  }
+}
+
+function decode<M extends DescMessage>(schema: M, message: Buffer): MessageShape<M> {
+  try {
+    // Fields of bytes are views of the message, which must not share its memory with other messages.
+    return fromBinary(schema, new Uint8Array(message));
+  } catch (error) {
+    throw ConnectError.from(error, Code.Internal);
+  }
+}

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, before, test } from "node:test";
+import { promisify } from "node:util";
+
+import { Client } from "@quorate/client";
+
+import { forward, needsServer, type ServerAddresses, type Servers, startServer } from "../servers.js";
+
+let server: Servers<ServerAddresses> | undefined;
+let client: Client;
+
+before(async () => {
+  if (needsServer.skip) return;
+  server = await startServer();
+  client = new Client(server.addresses.grpc, { timeoutMs: 50_000 });
+});
+after(async () => {
+  client?.close();
+  await server?.stop();
+});
+
+test("a call that is too large for a message fails alone", needsServer, async () => {
+  const [first, large, last] = [1, 20 << 20, 1].map((size, at) => client.create(`/size-${at}`, new Uint8Array(size)));
+  await Promise.all([first, assert.rejects(large!, { reason: "TOO_LARGE" }), last]);
+  await assert.rejects(client.create("/large", new Uint8Array(9 << 20)), { reason: "TOO_LARGE", maybeApplied: false });
+});
+
+test("more writes than the window of request ids are each applied once", needsServer, async () => {
+  await client.create("/counted");
+  const results = await Promise.all(Array.from({ length: 1_000 }, () => client.set("/counted", "")));
+  assert.equal(new Set(results.map(({ stat }) => stat.version)).size, 1_000);
+  assert.equal((await client.get("/counted")).stat.version, 1_000);
+});
+
+test("a call keeps the process running, and an idle client does not", needsServer, async () => {
+  const program = `
+    import { Client } from "${new URL("../../src/node.js", import.meta.url).href}";
+    const client = new Client("${server!.addresses.grpc}", { timeoutMs: Infinity });
+    for (let call = 0; call < 3; call++) await client.get("/");
+    console.log(process.getActiveResourcesInfo().filter((name) => /TCP|Timeout/.test(name)));`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", program]);
+  assert.equal(stdout, "[]\n");
+});
+
+test("the first read after a server has lost its data succeeds", needsServer, async (context) => {
+  const empty = await startServer();
+  context.after(() => empty.stop());
+  const forwarder = await forward(context, server!.addresses.grpc);
+  const reader = new Client(`127.0.0.1:${forwarder.port}`, { timeoutMs: 50_000 });
+  context.after(() => reader.close());
+  await reader.create("/lost");
+  forwarder.switchTo(empty.addresses.grpc);
+  assert.equal(await reader.exists("/lost"), undefined);
+});
