@@ -138,7 +138,6 @@ export class Call implements Caller, Alarm, Follower {
     promise.then(
       (result) => this.#hasEnded || next(result),
       (error: unknown) => {
-        if (this.#hasEnded) return;
         if (error instanceof QuorateError) this.onFailure(error, false);
         else this.#fail(error);
       },
@@ -151,6 +150,7 @@ export class Call implements Caller, Alarm, Follower {
   }
 
   onFailure(failure: QuorateError, isReply: boolean): void {
+    if (this.#hasEnded) return;
     const attempt = this.#attempt;
     this.#attempt = undefined;
     this.#wasSent ||= attempt?.isSent === true;
@@ -218,8 +218,9 @@ export class Call implements Caller, Alarm, Follower {
 
   #end(): void {
     const { signal, sessionClosed, requestIds } = this.plan;
-    this.#hasEnded = true;
     this.core.alarms.clear(this);
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     if (signal) followersOf(signal).delete(this);
     if (sessionClosed) followersOf(sessionClosed).delete(this);
     this.#leaveQueue?.();

@@ -22,8 +22,8 @@ export interface Connection {
 }
 
 /**
- * Connects to a server, until the signal aborts, with {@link withinDialLimit} for each way to the server. The message of
- * the error says what to do. The connection records in `freshness` the replies for which no call waits.
+ * Connects to a server, until the signal aborts, with {@link withinDialLimit} for each way to the server. The message
+ * of the error says what to do. The connection records in `freshness` the replies for which no call waits.
  */
 export type Dial = (address: Address, signal: AbortSignal, freshness: Freshness) => Promise<Connection>;
 

@@ -89,7 +89,7 @@ export class Writer {
     return this.length;
   }
 
-  /** Writes the length before the message. If it needs more than the one byte that was left for it, moves the message. */
+  /** Writes the length before the message. If it needs more than the one byte left for it, moves the message. */
   endMessage(offset: number): void {
     const length = this.length - offset;
     const extraBytes = length < 0x80 ? 0 : Math.floor((31 - Math.clz32(length)) / 7);

@@ -4,6 +4,8 @@
 // Invariant: of a call that was abandoned, only a gap in the ids remains. Calls are encoded only while the
 // stream accepts data, so a server that does not read or does not answer makes nothing grow.
 
+import { nextTick } from "node:process";
+
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import type { Attempt } from "../attempt.js";
@@ -87,7 +89,7 @@ export class Channel {
     this.#setTimer(PROBE_TIMEOUT_MS, () => this.#giveUpProbe());
   }
 
-  get #isProbing(): boolean {
+  #isProbing(): boolean {
     return this.#state === "probing" || this.#state === "overdue";
   }
 
@@ -109,7 +111,7 @@ export class Channel {
 
   /** The next tick follows the continuations of all promises, so it also sends the calls that they make. */
   #scheduleFlush(): void {
-    if (!this.#isFlushScheduled) process.nextTick(this.flush);
+    if (!this.#isFlushScheduled) nextTick(this.flush);
     this.#isFlushScheduled = true;
   }
 
@@ -176,7 +178,7 @@ export class Channel {
       this.owner.freshness.record(header, now);
     }
     if (replies.length === 0) return;
-    if (this.#isProbing) return this.#onProbeReply(now);
+    if (this.#isProbing()) return this.#onProbeReply(now);
     this.repliedAt = now;
     for (const reply of replies) this.#onReply(reply, header, now);
     if (this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
@@ -223,7 +225,7 @@ export class Channel {
   }
 
   #onEnd(status: ConnectError): void {
-    const [isProbing, hasEnded] = [this.#isProbing, this.hasEnded];
+    const [isProbing, hasEnded] = [this.#isProbing(), this.hasEnded];
     this.#state = "ended";
     clearTimeout(this.#timer);
     if (hasEnded) return;

@@ -50,8 +50,8 @@ export class Lock {
   }
 
   /**
-   * Releases the lock: others can get it when this returns. If it fails, or if the lock may be lost already, the lock is
-   * released in the background.
+   * Releases the lock: others can get it when this returns. If it fails, or if the lock may be lost already, the lock
+   * is released in the background.
    */
   async release(): Promise<void> {
     if (this.#isReleased) return;
