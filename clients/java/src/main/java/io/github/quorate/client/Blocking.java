@@ -14,6 +14,8 @@ import java.util.function.Supplier;
 
 /** Waits in the calling thread. */
 final class Blocking {
+  private static final Duration NO_LIMIT = Duration.ofNanos(Long.MAX_VALUE);
+
   private Blocking() {}
 
   /**
@@ -21,13 +23,16 @@ final class Blocking {
    * interrupt cancels the future.
    */
   static <T> T await(CompletableFuture<T> future) {
-    return await(future, Duration.ofNanos(Long.MAX_VALUE));
+    return await(future, NO_LIMIT);
   }
 
   /** Does the same as {@link #await(CompletableFuture)}, but fails after a time. */
   static <T> T await(CompletableFuture<T> future, Duration timeout) {
     try {
-      return future.get(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
+      // A wait with a time limit costs a timer in the kernel.
+      return timeout.equals(NO_LIMIT)
+          ? future.get()
+          : future.get(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
     } catch (InterruptedException e) {
       future.cancel(true);
       QuorateException failure = interrupted();

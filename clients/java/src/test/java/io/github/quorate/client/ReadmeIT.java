@@ -83,6 +83,8 @@ class ReadmeIT {
       throws IOException, InterruptedException {
     List<String> command = new ArrayList<>();
     command.add(Path.of(System.getProperty("java.home"), "bin", program).toString());
+    // These programs end before better optimized code would pay off.
+    command.add((program.equals("java") ? "" : "-J") + "-XX:TieredStopAtLevel=1");
     Stream.of(arguments).map(Object::toString).forEach(command::add);
     Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
     String output = new String(process.getInputStream().readAllBytes(), UTF_8);

@@ -101,12 +101,19 @@ final class ChannelLane {
    * at that, leaves the work to it: calls that arrive meanwhile then share a message.
    */
   void advance() {
-    synchronized (this) {
-      if (isAdvancing) {
-        return;
-      }
-      isAdvancing = true;
+    if (takeTurn()) {
+      runSteps();
     }
+  }
+
+  /** Returns whether the calling thread has to call {@link #runSteps}, and no other thread will. */
+  private synchronized boolean takeTurn() {
+    boolean isFree = !isAdvancing;
+    isAdvancing = true;
+    return isFree;
+  }
+
+  private void runSteps() {
     while (true) {
       try {
         Runnable step = nextStep();
@@ -173,13 +180,22 @@ final class ChannelLane {
   void onMessage(ChannelStream sender, ChannelResponse message) {
     // First, so that a caller's next read requires the state that its reply has shown.
     connection.onReply(newestState(message));
-    for (ChannelItem item : message.getItemsList()) {
-      Attempt<?, ?> call = item.hasReply() ? takeCall(sender, item.getReply()) : null;
-      if (call != null) {
-        call.onReply(item.getReply(), message.getHeader());
+    // Callers whom the replies wake leave their next calls to this thread, for a single message.
+    boolean hasTurn = takeTurn();
+    try {
+      for (ChannelItem item : message.getItemsList()) {
+        Attempt<?, ?> call = item.hasReply() ? takeCall(sender, item.getReply()) : null;
+        if (call != null) {
+          call.onReply(item.getReply(), message.getHeader());
+        }
+      }
+    } finally {
+      if (hasTurn) {
+        runSteps();
+      } else {
+        advance();
       }
     }
-    advance();
   }
 
   /** Returns the header of a message, with the highest zxid in the message. */
