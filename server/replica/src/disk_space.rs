@@ -21,6 +21,8 @@ use crate::tenants::is_accepted_when_full;
 pub(crate) struct DiskSpace {
     /// Space for the log, by the last report of this server's log thread.
     level: SpaceLevel,
+    /// See [`crate::DiskInput::Room`].
+    room_bytes: u64,
     /// Set while there is no space for the next snapshot. Only a snapshot lets the log be purged, so further data could
     /// fill the disk permanently.
     lacks_snapshot_space: bool,
@@ -81,8 +83,7 @@ impl DiskSpace {
             cx.effects.snapshot.push(SnapshotOp::Thin);
         }
         (self.level, self.lacks_snapshot_space) = (level, lacks_snapshot_space);
-        // With less space, the log might not reach the applied state, and the snapshot that frees space would wait for it.
-        cx.agreement.zab.set_applies_ahead_of_disk(self.level() == SpaceLevel::Ample);
+        self.limit_lead(cx);
         if was_full == self.is_full() {
             return false;
         }
@@ -94,6 +95,17 @@ impl DiskSpace {
             cx.effects.snapshot.push(SnapshotOp::Thin);
         }
         !was_full
+    }
+
+    /// Lets the state be ahead of the disk only by what the log has room for. Otherwise the log might never reach the
+    /// applied state, and the snapshot that frees space would wait for it.
+    pub(crate) fn limit_lead(&self, cx: &mut Context) {
+        cx.agreement.zab.set_lead_bytes_max(if self.level() == SpaceLevel::Ample { self.room_bytes } else { 0 });
+    }
+
+    pub(crate) fn set_room(&mut self, bytes: u64, cx: &mut Context) {
+        self.room_bytes = bytes;
+        self.limit_lead(cx);
     }
 
     /// Stores a report of the log thread. Returns `true` if the disk has become full.

@@ -49,6 +49,9 @@ pub enum DiskInput {
     },
     /// The space for the log has changed.
     Space(SpaceLevel),
+    /// The log can surely take this many bytes after the operations that are reported as durable next. It is 0 until the
+    /// first report.
+    Room { bytes: u64 },
     /// The snapshot thread is ready for the next chunk.
     SnapshotReady,
     /// A snapshot is durable and verified.

@@ -103,6 +103,7 @@ impl Replica {
         self.run(now, |replica| {
             replica.in_flight.add_replayed(replayed_records, replayed_bytes);
             replica.sessions.restart_timeouts(&replica.cx.tree);
+            replica.disk_space.limit_lead(&mut replica.cx);
             replica.cx.agreement.start(now.monotonic_ms);
         });
     }
@@ -273,6 +274,7 @@ impl Replica {
                     self.snapshots.retry_at_once();
                 }
             }
+            DiskInput::Room { bytes } => self.disk_space.set_room(bytes, &mut self.cx),
             DiskInput::SnapshotSpace { bytes } => {
                 let is_too_small = self.snapshots.on_space_reserved(bytes, &self.cx);
                 // While the log has no spare segment, it may still need the reserved space.

@@ -63,6 +63,7 @@ mod expansion;
 mod following;
 pub mod history;
 pub mod input;
+mod lead;
 mod leading;
 mod links;
 mod local;

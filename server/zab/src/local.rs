@@ -10,6 +10,7 @@ use crate::config::Config;
 use crate::disk_queue::{DiskOp, DiskQueue};
 use crate::history::History;
 use crate::input::SnapshotBase;
+use crate::lead::Lead;
 use crate::links::Links;
 use crate::message::{ConnectionId, Digest, Message, Notification, Vote, VotingStatus};
 use crate::output::{Output, PeerOutput, Promise};
@@ -39,8 +40,8 @@ pub(crate) struct Local {
     pub(crate) disk_queue: DiskQueue,
     /// How long this server's disk takes.
     pub(crate) disk_pace: Pace,
-    /// See [`crate::Zab::set_applies_ahead_of_disk`].
-    pub(crate) applies_ahead_of_disk: bool,
+    /// How far delivery is ahead of the disk.
+    pub(crate) lead: Lead,
     /// The last durable record.
     pub(crate) durable: Zxid,
     /// The last record known to be committed.
@@ -225,9 +226,16 @@ impl Local {
     /// Delivers the committed records, in order. They are durable at a quorum, which need not include this server: a
     /// slow disk does not delay the clients of its server.
     pub(crate) fn deliver(&mut self, out: &mut Vec<Output>) {
-        let through = if self.applies_ahead_of_disk { self.commit } else { self.commit.min(self.durable) };
+        let through = self.commit.min(self.durable);
         let has_undelivered_config = self.history.last_config_zxid() > self.history.delivered();
         while let Some(frame) = self.history.deliver(through) {
+            out.push(Output::Deliver(frame));
+        }
+        self.lead.shorten(self.durable, self.history.delivered());
+        while self.lead.has_room()
+            && let Some(frame) = self.history.deliver(self.commit)
+        {
+            self.lead.add(frame.bytes().len());
             out.push(Output::Deliver(frame));
         }
         if has_undelivered_config {

@@ -134,11 +134,11 @@ impl Zab {
         }
     }
 
-    /// Sets whether committed records are delivered before they are durable on this server's own disk. This is the
-    /// default. The caller disables it while the disk is full: only a snapshot may free space then, and a snapshot of a
-    /// later state than the end of the log would be of no use.
-    pub fn set_applies_ahead_of_disk(&mut self, applies_ahead: bool) {
-        self.local.applies_ahead_of_disk = applies_ahead;
+    /// Limits the size of the committed records that are delivered before they are durable on this server's own disk; the
+    /// last of them can exceed the limit. By default there is none. The log must have room for these records: only a
+    /// snapshot frees space on a full disk, and a snapshot of a later state than the end of the log is of no use.
+    pub fn set_lead_bytes_max(&mut self, bytes_max: u64) {
+        self.local.lead.bytes_max = bytes_max;
     }
 
     /// Sets the digest of this server's state. A leader sends the digest to its learners.

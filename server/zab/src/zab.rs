@@ -11,6 +11,7 @@ use crate::election::Election;
 use crate::following::Follower;
 use crate::history::History;
 use crate::input::{Input, Origin};
+use crate::lead::Lead;
 use crate::leading::Leader;
 use crate::links::{FollowerInfo, Links};
 use crate::local::{LeaderView, Local};
@@ -103,7 +104,7 @@ impl Zab {
             reported_members: BTreeMap::new(),
             disk_queue: DiskQueue::new(),
             disk_pace: Pace::default(),
-            applies_ahead_of_disk: true,
+            lead: Lead::new(u64::MAX),
             durable: last,
             commit: commit.min(last).max(history.delivered()),
             log_start,

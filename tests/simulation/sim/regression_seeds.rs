@@ -17,4 +17,6 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (11099, "a removed server halted, because it took the beginning of its copied log for a history of its own"),
     (1038, "a full disk lacked txns that its server had applied, and the snapshot that frees space waited for them"),
     (651, "a forwarded write was never answered, because its server got the txn within a snapshot"),
+    (4467, "a restarted server applied more txns than its log had room for, before it had measured its free space"),
+    (4541, "a batch did not fit on the disk, so its first records were not written either, although they were applied"),
 ];

@@ -102,6 +102,7 @@ impl World {
             let config =
                 Config { hash_seed: 1, founding, addresses, peer_address, ..Config::new(*id, ClusterId(9), 1) };
             let mut replica = Recovery::new(config, RecoveredState::empty(), Tree::new(1)).finish(world.now);
+            replica.step(Input::Disk(DiskInput::Room { bytes: u64::MAX }), world.now);
             replica.step(Input::Client(ClientInput::Open { outbox: OUTBOX, order: Order::None }), world.now);
             world.servers.insert(*id, Server { replica, answers: Vec::new() });
         }
@@ -588,6 +589,27 @@ fn slow_and_full_disks_do_not_exchange_leadership() {
     }
     let leaders: Vec<ServerId> = leaders.into_iter().map(|(_, leader)| leader).collect();
     assert_eq!(leaders, [THREE, TWO]);
+}
+
+#[test]
+fn state_is_ahead_of_the_disk_only_by_the_room_of_the_log() {
+    let mut world = World::new(&[]);
+    let (leader, follower) = (world.leader(), world.follower());
+    world.slow.insert(follower, SlowDisk { sync_ms: 1_000_000_000, ..SlowDisk::default() });
+    let lead = |world: &World| {
+        let status = world.servers[&follower].replica.status();
+        status.applied.counter() - status.durable.counter()
+    };
+    // The last record may exceed the room.
+    world.step(follower, Input::Disk(DiskInput::Room { bytes: 1 }));
+    for count in 0..20 {
+        assert!(world.request(leader, upsert(count)).unwrap().is_ok());
+    }
+    world.advance(100);
+    assert_eq!(lead(&world), 1);
+    world.step(follower, Input::Disk(DiskInput::Room { bytes: 1 << 20 }));
+    world.advance(100);
+    assert!(lead(&world) >= 20);
 }
 
 #[test]

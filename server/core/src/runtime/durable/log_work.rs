@@ -16,6 +16,9 @@ const SHORT_SEGMENTS: u64 = 16;
 /// Space for the log below which even deletes are rejected.
 const EXHAUSTED_BYTES: u64 = 512 * 1024;
 
+/// Maximum of [`DiskInput::Room`], so that it does not change on a large disk.
+const ROOM_BYTES_MAX: u64 = 1 << 30;
+
 /// The state of the log thread.
 pub struct LogWork<D: Disk> {
     log: Log<D>,
@@ -31,6 +34,10 @@ pub struct LogWork<D: Disk> {
     received: Option<SnapshotInfo>,
     /// The level that was last reported to the replica.
     level: SpaceLevel,
+    /// The room that was last reported to the replica; `None` before the first batch.
+    room_bytes: Option<u64>,
+    /// Size of the records that were appended since the room was measured.
+    unmeasured_bytes: u64,
     /// Batches since the last step that reserved space.
     busy_batches: u32,
     /// Buffer of [`LogWork::append_records`].
@@ -57,6 +64,8 @@ impl<D: Disk> LogWork<D> {
             pending_purge: None,
             received: None,
             level: SpaceLevel::Ample,
+            room_bytes: None,
+            unmeasured_bytes: 0,
             busy_batches: 0,
             frames: Vec::new(),
         }
@@ -89,7 +98,16 @@ impl<D: Disk> LogWork<D> {
         self.purge_first()?;
         self.refusal = None;
         let mut done = LogDone::default();
-        match self.run_waiting(hints, &mut done.inputs) {
+        let written = self.run_waiting(hints, &mut done.inputs);
+        // Before the replica learns that the batch is durable: it then applies as much more as there is room for.
+        let is_measurement_due = match &written {
+            Ok(_) => self.room_bytes.is_none() || self.unmeasured_bytes >= self.log.segment_bytes(),
+            Err((_, error)) => !error.is_fatal(),
+        };
+        if is_measurement_due {
+            self.report_room(self.log.free_bytes()?, &mut done);
+        }
+        match written {
             Ok(None) => {}
             Ok(Some(token)) => done.inputs.push(DiskInput::Synced { incarnation: self.incarnation, token }),
             Err((_, error)) if error.is_fatal() => return Err(error),
@@ -232,7 +250,7 @@ impl<D: Disk> LogWork<D> {
         let mut durable = None;
         while let Some(op) = self.waiting.front() {
             let token = match op {
-                DiskOp::Append { .. } => Some(self.append_records(hints).map_err(|error| (durable, error))?),
+                DiskOp::Append { .. } => Some(self.append_what_fits(hints).map_err(|error| (durable, error))?),
                 _ => self.run_one(inputs).map_err(|error| (durable, error))?,
             };
             durable = token.or(durable);
@@ -302,23 +320,34 @@ impl<D: Disk> LogWork<D> {
         }
     }
 
-    /// Appends the records of all appends at the front of the waiting operations. Returns the token of the last append.
-    fn append_records(&mut self, hints: &LogHints) -> Result<u64, LogError> {
+    /// Executes the appends at the front of the waiting operations, or some of them if not all fit: the replica may have
+    /// applied the first ones, and can only then take the snapshot that frees space. Returns the last token.
+    fn append_what_fits(&mut self, hints: &LogHints) -> Result<u64, LogError> {
+        let mut count = self.waiting.iter().take_while(|op| matches!(op, DiskOp::Append { .. })).count();
+        loop {
+            match self.append_records(count, hints) {
+                Err(error) if !error.is_fatal() && count > 1 => count /= 2,
+                appended => return appended,
+            }
+        }
+    }
+
+    /// Executes the first `count` waiting operations, which are appends. Returns the last token.
+    fn append_records(&mut self, count: usize, hints: &LogHints) -> Result<u64, LogError> {
         self.frames.clear();
-        let mut last = 0;
-        for op in &self.waiting {
+        let (mut last, mut bytes) = (0, 0);
+        for op in self.waiting.range(..count) {
             let DiskOp::Append { token, frame } = op else { break };
             // Some of the records may have been written before the disk was full.
             if frame.zxid() > self.log.last().zxid {
                 self.frames.push(frame.clone());
             }
-            last = *token;
+            (last, bytes) = (*token, bytes + frame.bytes().len() as u64);
         }
         self.log.append(&self.frames, hints)?;
         self.frames.clear();
-        while matches!(self.waiting.front(), Some(DiskOp::Append { .. })) {
-            self.waiting.pop_front();
-        }
+        self.waiting.drain(..count);
+        self.unmeasured_bytes += bytes;
         Ok(last)
     }
 
@@ -330,13 +359,29 @@ impl<D: Disk> LogWork<D> {
             Space::Low => SpaceLevel::Low,
             // A reserved spare segment is enough to accept writes. Filling it can wait.
             Space::Ready | Space::Unfinished if self.log.has_spare() && self.waiting.is_empty() => {
-                let is_short = self.log.free_bytes()? < SHORT_SEGMENTS * self.log.segment_bytes();
+                let free_bytes = self.log.free_bytes()?;
+                if self.room_bytes.is_some() {
+                    self.report_room(free_bytes, done);
+                }
+                let is_short = free_bytes < SHORT_SEGMENTS * self.log.segment_bytes();
                 if is_short { SpaceLevel::Short } else { SpaceLevel::Ample }
             }
             Space::Ready | Space::Unfinished => return Ok(()),
         };
         self.report_level(level, done);
         Ok(())
+    }
+
+    /// Reports half of the space above [`SHORT_SEGMENTS`] as room. The other half is left for the unused ends of
+    /// segments, and for the reserve of the next snapshot.
+    fn report_room(&mut self, free_bytes: u64, done: &mut LogDone) {
+        let segment_bytes = self.log.segment_bytes();
+        let segments = (free_bytes / segment_bytes).saturating_sub(SHORT_SEGMENTS).div_ceil(2);
+        let bytes = ROOM_BYTES_MAX.min(segments * segment_bytes);
+        self.unmeasured_bytes = 0;
+        if self.room_bytes.replace(bytes) != Some(bytes) {
+            done.inputs.push(DiskInput::Room { bytes });
+        }
     }
 
     fn report_level(&mut self, level: SpaceLevel, done: &mut LogDone) {

@@ -84,15 +84,20 @@ impl Fixture {
         DiskOp::Promise { token: self.token, accepted_epoch: Epoch(epoch), accepted_leader: ServerId(1) }
     }
 
-    /// Returns the reports for the replica.
-    fn write(&mut self, mut ops: Vec<DiskOp>) -> Vec<DiskInput> {
+    /// Returns the reports for the replica, except those of the room.
+    fn write(&mut self, ops: Vec<DiskOp>) -> Vec<DiskInput> {
+        without_room(self.write_with_room(ops))
+    }
+
+    fn write_with_room(&mut self, mut ops: Vec<DiskOp>) -> Vec<DiskInput> {
         let done = self.work.write(&mut ops, &LogHints::default()).unwrap();
         assert!(ops.is_empty());
         done.inputs
     }
 
     fn idle(&mut self) -> LogDone {
-        self.work.idle(&LogHints::default()).unwrap()
+        let done = self.work.idle(&LogHints::default()).unwrap();
+        LogDone { inputs: without_room(done.inputs), ..done }
     }
 
     /// Writes until the disk is known to be full, with no operation waiting.
@@ -136,6 +141,11 @@ fn open(disk: &SimDisk) -> (Storage<SimDisk>, quorate_storage::Recovered) {
 
 fn synced(token: u64) -> DiskInput {
     DiskInput::Synced { incarnation: INCARNATION, token }
+}
+
+fn without_room(mut inputs: Vec<DiskInput>) -> Vec<DiskInput> {
+    inputs.retain(|input| !matches!(input, DiskInput::Room { .. }));
+    inputs
 }
 
 const EXHAUSTED: DiskInput = DiskInput::Space(SpaceLevel::Exhausted);
@@ -196,16 +206,38 @@ fn partly_written_records_are_not_repeated() {
     let large = 4_000_000;
     fixture.limit(fixture.used_bytes() + 2 * large as u64 + SEGMENT_BYTES);
     let ops = vec![fixture.append(10), fixture.append(large), fixture.append(large), fixture.append(large)];
-    assert_eq!(fixture.write(ops), [EXHAUSTED], "no record is acknowledged before all of them are written");
-    assert_ne!(
-        fixture.work.log.last(),
-        LogPosition::default(),
-        "the disk was full before the first record, so this test checks nothing"
-    );
+    assert_eq!(fixture.write(ops), [synced(3), EXHAUSTED]);
 
     fixture.free_space();
     assert_eq!(fixture.idle_until_not_low().concat(), [synced(fixture.token), AMPLE]);
     fixture.check_after_power_loss(Epoch(0));
+}
+
+#[test]
+fn beginning_of_a_batch_is_written_if_the_rest_does_not_fit() {
+    let mut fixture = Fixture::new();
+    fixture.prepare_space();
+    fixture.limit(fixture.used_bytes());
+    // The current segment and the spare take one such record each.
+    let ops = (0..5).map(|_| fixture.append(600_000)).collect();
+    assert_eq!(fixture.write(ops), [synced(2), EXHAUSTED]);
+    fixture.free_space();
+    fixture.idle_until_not_low();
+    fixture.check_after_power_loss(Epoch(0));
+}
+
+#[test]
+fn room_is_reported_before_the_batch_that_has_used_it() {
+    let mut fixture = Fixture::new();
+    fixture.prepare_space();
+    fixture.limit(fixture.used_bytes() + (SHORT_SEGMENTS + 4) * SEGMENT_BYTES);
+    let mut write = |count, bytes| {
+        let ops = (0..count).map(|_| fixture.append(bytes)).collect();
+        fixture.write_with_room(ops)
+    };
+    assert_eq!(write(1, 10), [DiskInput::Room { bytes: 2 * SEGMENT_BYTES }, synced(1)]);
+    assert_eq!(write(1, 10), [synced(2)]);
+    assert_eq!(write(8, 1_000_000), [DiskInput::Room { bytes: 0 }, synced(10)]);
 }
 
 #[test]
