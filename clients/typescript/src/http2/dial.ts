@@ -69,11 +69,13 @@ async function start(address: Address, tcp: Socket, signal: AbortSignal, options
     maxSessionMemory: SESSION_MEMORY_MAX_MB,
     createConnection: () => socket,
   });
-  const close = () => {
+  const destroy = () => {
     session.destroy();
     // The session alone would wait until a stopped server has read all data, and has closed its side.
     socket.destroy();
   };
+  // Not at once, because this resets all streams: see `Rpc.cancel`.
+  const close = () => void setImmediate(destroy);
   const name = (hasTls ? options.tls?.serverName : undefined) ?? hostOf(url);
   const authority = `${isIP(name) === 6 ? `[${name}]` : name}:${portOf(url)}`;
   try {

@@ -24,6 +24,7 @@ export class Rpc {
   readonly #messages = new MessageReader();
   #error?: Error;
   #isMalformed = false;
+  #isRejected = false;
 
   /** Throws a `ConnectError` if the session accepts no more streams. */
   constructor(session: http2.ClientHttp2Session, authority: string, path: string, headers: Record<string, string>) {
@@ -57,7 +58,7 @@ export class Rpc {
   listen(onMessage: (message: Buffer) => void, onEnd: (status: ConnectError | undefined) => void): void {
     this.stream.on("data", (chunk: Buffer) => {
       try {
-        if (!this.#isMalformed) for (const message of this.#messages.read(chunk)) onMessage(message);
+        if (!this.#isRejected) for (const message of this.#messages.read(chunk)) onMessage(message);
       } catch (error) {
         this.#onMalformed(error);
       }
@@ -75,17 +76,30 @@ export class Rpc {
   /** Yields the messages. If the caller is slow, the server can send only until the HTTP/2 window is full. */
   async *receive(): AsyncGenerator<Buffer, void, undefined> {
     try {
-      for await (const chunk of this.stream) yield* this.#messages.read(chunk as Buffer);
+      for await (const chunk of this.stream.iterator({ destroyOnReturn: false })) {
+        if (!this.#isRejected) yield* this.#messages.read(chunk as Buffer);
+      }
     } catch (error) {
       // The status reports other failures: `#error`, or the missing status if the stream was closed without an error.
       if (error instanceof ConnectError) this.#error = error;
+    } finally {
+      this.destroy();
     }
     const status = this.#status();
     if (status) throw status;
   }
 
+  /**
+   * Resets the stream, but not at once: callbacks and promises can run while Node.js processes frames, and a reset at
+   * that time can make it loop forever. This happens when a proxy ends several streams together.
+   */
   cancel(): void {
-    this.stream.close(http2.constants.NGHTTP2_CANCEL);
+    setImmediate(() => this.stream.close(http2.constants.NGHTTP2_CANCEL));
+  }
+
+  /** Like `cancel`, and drops unread data. */
+  destroy(error?: Error): void {
+    setImmediate(() => this.stream.destroy(error));
   }
 
   #onMalformed(error: unknown): void {
@@ -96,7 +110,8 @@ export class Rpc {
   /** Ends the call because of an invalid reply. */
   #reject(error: ConnectError): void {
     this.#error = error;
-    this.stream.destroy(error);
+    this.#isRejected = true;
+    this.destroy(error);
   }
 
   #onResponse(headers: Headers): void {

@@ -77,7 +77,7 @@ export class GrpcSession {
       for await (const request of requests) rpc.stream.write(frame(request));
       rpc.stream.end();
     };
-    send().catch((error: Error) => rpc.stream.destroy(error));
+    send().catch((error: Error) => rpc.destroy(error));
     const receive = async function* () {
       for await (const reply of rpc.receive()) yield decode(method.output, reply);
     };
