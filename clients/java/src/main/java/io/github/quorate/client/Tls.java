@@ -1,13 +1,12 @@
 package io.github.quorate.client;
 
-import io.grpc.ChannelCredentials;
-import io.grpc.TlsChannelCredentials;
-import java.io.ByteArrayInputStream;
+import io.github.quorate.client.internal.http2.TlsContexts;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,32 +52,24 @@ public final class Tls {
     return new Tls(ca, Pem.of(certificateText), Pem.of(keyText));
   }
 
-  ChannelCredentials read() throws IOException {
-    TlsChannelCredentials.Builder credentials = TlsChannelCredentials.newBuilder();
-    if (ca != null) {
-      try (InputStream authorities = ca.open()) {
-        credentials.trustManager(authorities);
-      }
-    }
-    if (certificate != null && key != null) {
-      try (InputStream chain = certificate.open();
-          InputStream privateKey = key.open()) {
-        credentials.keyManager(chain, privateKey);
-      }
-    }
-    return credentials.build();
+  SSLContext read() throws IOException, GeneralSecurityException {
+    return TlsContexts.of(read(ca), read(certificate), read(key));
+  }
+
+  private static byte @Nullable [] read(@Nullable Pem pem) throws IOException {
+    return pem == null ? null : pem.read();
   }
 
   @FunctionalInterface
   private interface Pem {
-    InputStream open() throws IOException;
+    byte[] read() throws IOException;
 
     static Pem of(Path file) {
-      return () -> Files.newInputStream(file);
+      return () -> Files.readAllBytes(file);
     }
 
     static Pem of(String text) {
-      return () -> new ByteArrayInputStream(text.getBytes(StandardCharsets.US_ASCII));
+      return () -> text.getBytes(StandardCharsets.US_ASCII);
     }
   }
 }

@@ -334,4 +334,17 @@ class ClientIT {
     assertEquals(20, children.size());
     children.forEach(child -> assertArrayEquals(data, child.data()));
   }
+
+  @Test
+  void serverWithoutTlsIsRecognized() {
+    try (var encrypted =
+        QuorateClient.builder()
+            .addresses("https://" + ensemble.addresses()[0])
+            .connectTimeout(Duration.ofSeconds(10))
+            .failFast()
+            .build()) {
+      String message = assertThrows(QuorateException.class, () -> encrypted.get("/")).getMessage();
+      assertTrue(message.contains("without https://"), message);
+    }
+  }
 }

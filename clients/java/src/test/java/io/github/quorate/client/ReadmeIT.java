@@ -59,20 +59,11 @@ class ReadmeIT {
   }
 
   @Test
-  void exampleBesideAnOlderGrpcNamesTheVersions() throws IOException, InterruptedException {
+  void exampleRunsBesideAnOlderGrpc() throws IOException, InterruptedException {
     try (var ensemble = TestEnsemble.start(1)) {
       String libraries = "target/older-grpc/*" + File.pathSeparator + classPath();
-      String output =
-          run("java", "--class-path", libraries, EXAMPLE, ensemble.addresses()[0]).output();
-      String thrown =
-          output
-              .lines()
-              .filter(line -> line.startsWith("Exception in thread"))
-              .findAny()
-              .orElse("");
-      for (String part : List.of("grpc-core-1.76.0", "grpc-netty-shaded-", "grpc-bom")) {
-        assertTrue(thrown.contains(part), output);
-      }
+      Outcome outcome = run("java", "--class-path", libraries, EXAMPLE, ensemble.addresses()[0]);
+      assertEquals(new Outcome(0, Files.readString(OUTPUT)), outcome);
     }
   }
 
@@ -95,10 +86,11 @@ class ReadmeIT {
     return "target/classes" + File.pathSeparator + Files.readString(LIBRARIES);
   }
 
-  /** Returns the libraries without those of the tests, whose modules would require SLF4J. */
+  /** Returns the libraries without those of the tests, some of which require SLF4J. */
   private static String runtimeLibraries() throws IOException {
     return Stream.of(Files.readString(LIBRARIES).split(File.pathSeparator))
-        .filter(library -> !library.matches(".*(junit|slf4j-simple).*"))
+        .filter(
+            library -> !library.matches(".*(junit|slf4j-simple|grpc-netty|grpc-core|grpc-util).*"))
         .collect(Collectors.joining(File.pathSeparator));
   }
 }

@@ -2,6 +2,7 @@ package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.orCreate;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -12,17 +13,26 @@ import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.FakeHttpProxy;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.grpc.Server;
+import io.grpc.ServerCredentials;
+import io.grpc.TlsServerCredentials;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
+import java.util.concurrent.CompletableFuture;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Assumptions;
@@ -30,6 +40,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests with a server that uses TLS and requires tokens. */
 @Timeout(60)
@@ -151,12 +163,67 @@ class TlsIT {
   }
 
   @Test
+  void messagesOfSeveralMegabytesPassInBothDirections() {
+    var data = new byte[1_000_000];
+    new Random(1).nextBytes(data);
+    try (var client = client("localhost").token(TlsIT::token).build()) {
+      client.create("/large", "");
+      IntStream.range(0, 4)
+          .mapToObj(i -> client.async().create("/large/" + i, data))
+          .toList()
+          .forEach(CompletableFuture::join);
+      List<Child> children = client.children("/large", Options.withData());
+      assertEquals(4, children.size());
+      children.forEach(child -> assertArrayEquals(data, child.data()));
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-256"})
+  void clientSendsItsCertificate(String keyType) throws IOException, InterruptedException {
+    run(
+        "openssl req -x509 -newkey "
+            + keyType
+            + " -nodes -days 2 -subj /CN=alice -keyout client.key -out client.pem");
+    Path certificate = directory.resolve("client.pem");
+    ServerCredentials credentials =
+        TlsServerCredentials.newBuilder()
+            .keyManager(
+                directory.resolve("server.pem").toFile(), directory.resolve("server.key").toFile())
+            .trustManager(certificate.toFile())
+            .clientAuth(TlsServerCredentials.ClientAuth.REQUIRE)
+            .build();
+    var any = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+    Server strict = NettyServerBuilder.forAddress(any, credentials).build().start();
+    Tls trust = Tls.ca(directory.resolve("server.pem"));
+    ClientBuilder builder =
+        QuorateClient.builder()
+            .addresses("localhost:" + strict.getPort())
+            .connectTimeout(Duration.ofSeconds(20))
+            .failFast();
+    try (var anonymous = builder.tls(trust).build();
+        var known =
+            builder.tls(trust.certificate(certificate, directory.resolve("client.key"))).build()) {
+      assertEquals(
+          Reason.UNREACHABLE,
+          assertThrows(QuorateException.class, () -> anonymous.get("/")).reason());
+      // This server has no services.
+      assertEquals(
+          Reason.UNIMPLEMENTED,
+          assertThrows(QuorateException.class, () -> known.get("/")).reason());
+    } finally {
+      strict.shutdownNow();
+    }
+  }
+
+  @Test
   void failuresSayWhatToDo() {
     Duration limit = Duration.ofSeconds(5);
     for (List<Object> mistake :
         List.<List<Object>>of(
             List.of(client("localhost"), "requires a token"),
             List.of(client("localhost").token("Bearer x"), "without `Bearer`"),
+            List.of(client("127.0.0.1"), "No subject alternative names matching IP address"),
             List.of(client("http://localhost"), "write https://"),
             List.of(client("localhost").tls(Tls.systemTrust()), "Tls.ca"))) {
       try (var client = ((ClientBuilder) mistake.get(0)).requestTimeout(limit).failFast().build()) {

@@ -48,7 +48,7 @@ public record Address(String host, int port, boolean isEncrypted) {
         "\"" + text + "\" is not an address: write host:port, or https://host:port for TLS");
   }
 
-  /** Whether the gRPC library can connect to the host. */
+  /** Whether the host is a name or an IP address. */
   boolean hasValidHost() {
     try {
       return new URI(null, host, null, null).getHost() != null;

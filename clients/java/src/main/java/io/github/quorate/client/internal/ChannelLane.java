@@ -247,7 +247,8 @@ final class ChannelLane {
         connection.sendUnary(call);
       } else {
         call.setToken(ended.token());
-        call.fail(ofCalls, /* blamesServer= */ !isOfProxy && !connection.isGivenUp());
+        // The manager itself replaces a connection that is not open.
+        call.fail(ofCalls, /* blamesServer= */ isOfServer);
       }
     }
     advance();

@@ -1,6 +1,5 @@
 package io.github.quorate.client.internal;
 
-import com.google.common.util.concurrent.MoreExecutors;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelOperation;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelRequest;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelResponse;
@@ -8,7 +7,6 @@ import io.github.quorate.client.internal.proto.SessionServiceGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
-import io.grpc.Context;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import java.time.Duration;
@@ -59,9 +57,9 @@ final class ChannelStream extends ClientCall.Listener<ChannelResponse> {
 
   /** Opens the stream, and sends the probe. */
   void start(Channel channel) {
-    CallOptions options = CallOptions.DEFAULT.withExecutor(MoreExecutors.directExecutor());
-    // If the caller serves a gRPC call, the stream would end with the context of that call.
-    Context.ROOT.run(() -> rpc = channel.newCall(SessionServiceGrpc.getChannelMethod(), options));
+    rpc =
+        channel.newCall(
+            SessionServiceGrpc.getChannelMethod(), CallOptions.DEFAULT.withExecutor(Runnable::run));
     started().start(this, new Metadata());
     started().request(1);
     send(PROBE);

@@ -23,7 +23,7 @@ final class ConnectException extends RuntimeException {
       return Optional.of(
           "the server does not reply in HTTP/2: if it uses TLS, write https:// before its address");
     }
-    if (cause.contains("not an SSL/TLS record")) {
+    if (cause.matches("(?s).*Unrecognized (SSL message|record version).*")) {
       return Optional.of("the server does not use TLS: write its address without https://");
     }
     if (cause.contains("valid certification path")) {

@@ -2,9 +2,8 @@ package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.http2.Http2Connection;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
-import io.grpc.ConnectivityState;
-import io.grpc.ManagedChannel;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -24,7 +23,7 @@ final class Connection {
 
   private final ConnectionManager manager;
   private final Address address;
-  private final ManagedChannel channel;
+  private final Http2Connection channel;
   private final Settings settings;
   private final Delays delays;
   private final Map<ChannelKind, ChannelLane> lanes = new EnumMap<>(ChannelKind.class);
@@ -38,7 +37,7 @@ final class Connection {
   Connection(
       ConnectionManager manager,
       Address address,
-      ManagedChannel channel,
+      Http2Connection channel,
       Settings settings,
       Delays delays) {
     this.manager = manager;
@@ -55,7 +54,7 @@ final class Connection {
     return address;
   }
 
-  ManagedChannel channel() {
+  Http2Connection channel() {
     return channel;
   }
 
@@ -164,22 +163,16 @@ final class Connection {
 
   /** Whether the connection takes new streams. */
   boolean isOpen() {
-    return !isGivenUp() && channel.getState(false) == ConnectivityState.READY;
+    return channel.isOpen();
   }
 
-  /** Whether {@link #drain} or {@link #close} was called. */
-  boolean isGivenUp() {
-    return channel.isShutdown();
-  }
-
-  /** Closes the connection when its calls and streams have ended. */
-  void drain() {
-    channel.shutdown();
+  /** Lets the Channels end, so that a connection that takes no new streams closes. */
+  void retireChannels() {
     lanes.values().forEach(ChannelLane::retire);
   }
 
   /** Ends all calls and streams on the connection. */
   void close() {
-    channel.shutdownNow();
+    channel.close();
   }
 }

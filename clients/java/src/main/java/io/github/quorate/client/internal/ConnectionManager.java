@@ -5,8 +5,6 @@ import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.CommonProto.Role;
-import io.grpc.ConnectivityState;
-import io.grpc.ManagedChannel;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -64,6 +62,10 @@ final class ConnectionManager {
       return CompletableFuture.failedFuture(
           QuorateException.of(Reason.CLOSED, "the client was closed"));
     }
+    Connection last = lastConnected();
+    if (last != null && !last.isOpen()) {
+      forget(last);
+    }
     if (current == null || current.isCompletedExceptionally()) {
       current =
           delays
@@ -76,6 +78,11 @@ final class ConnectionManager {
 
   /** Returns the connection if there is one, without connecting. */
   synchronized @Nullable Connection established() {
+    Connection last = lastConnected();
+    return last != null && last.isOpen() ? last : null;
+  }
+
+  private @Nullable Connection lastConnected() {
     if (isClosed || current == null || !current.isDone() || current.isCompletedExceptionally()) {
       return null;
     }
@@ -109,14 +116,13 @@ final class ConnectionManager {
     if (isClosed) {
       connection.close();
     }
-    ManagedChannel channel = connection.channel();
-    // gRPC would open the next connection itself, perhaps to another server, which was not probed.
-    channel.notifyWhenStateChanged(
-        ConnectivityState.READY,
-        () -> {
-          forget(connection);
-          connection.drain();
-        });
+    connection
+        .channel()
+        .whenRetired(
+            () -> {
+              forget(connection);
+              connection.retireChannels();
+            });
     return connection;
   }
 
@@ -207,7 +213,7 @@ final class ConnectionManager {
   }
 
   private boolean isCurrent(Connection connection) {
-    return connection.equals(established());
+    return connection.equals(lastConnected());
   }
 
   void close() {

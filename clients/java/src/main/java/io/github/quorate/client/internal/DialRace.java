@@ -1,6 +1,6 @@
 package io.github.quorate.client.internal;
 
-import io.grpc.ManagedChannel;
+import io.github.quorate.client.internal.http2.Http2Connection;
 import java.net.InetAddress;
 import java.time.Duration;
 import java.util.LinkedHashSet;
@@ -15,16 +15,16 @@ final class DialRace {
   private static final Duration HEAD_START = Duration.ofMillis(250);
 
   private final List<InetAddress> candidates;
-  private final Function<InetAddress, CompletableFuture<ManagedChannel>> dial;
+  private final Function<InetAddress, CompletableFuture<Http2Connection>> dial;
   private final Delays delays;
-  private final CompletableFuture<ManagedChannel> winner = new CompletableFuture<>();
+  private final CompletableFuture<Http2Connection> winner = new CompletableFuture<>();
   private final Set<String> errors = new LinkedHashSet<>();
   private int started;
   private int failed;
 
   private DialRace(
       List<InetAddress> candidates,
-      Function<InetAddress, CompletableFuture<ManagedChannel>> dial,
+      Function<InetAddress, CompletableFuture<Http2Connection>> dial,
       Delays delays) {
     this.candidates = candidates;
     this.dial = dial;
@@ -37,9 +37,9 @@ final class DialRace {
    * @param candidates at least one
    * @param dial throws nothing. Cancelling its future has to close the connection
    */
-  static CompletableFuture<ManagedChannel> run(
+  static CompletableFuture<Http2Connection> run(
       List<InetAddress> candidates,
-      Function<InetAddress, CompletableFuture<ManagedChannel>> dial,
+      Function<InetAddress, CompletableFuture<Http2Connection>> dial,
       Delays delays) {
     var race = new DialRace(candidates, dial, delays);
     race.start(0);
@@ -54,7 +54,7 @@ final class DialRace {
       }
       started++;
     }
-    CompletableFuture<ManagedChannel> attempt = dial.apply(candidates.get(index));
+    CompletableFuture<Http2Connection> attempt = dial.apply(candidates.get(index));
     winner.whenComplete((channel, failure) -> attempt.cancel(true));
     delays.runUnlessDone(attempt, HEAD_START, () -> start(index + 1));
     attempt.whenComplete(
@@ -63,7 +63,7 @@ final class DialRace {
             onFailure(Futures.cause(failure));
             start(index + 1);
           } else if (!winner.complete(channel)) {
-            channel.shutdownNow();
+            channel.close();
           }
         });
   }

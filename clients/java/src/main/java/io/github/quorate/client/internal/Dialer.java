@@ -1,26 +1,21 @@
 package io.github.quorate.client.internal;
 
-import io.grpc.ChannelCredentials;
-import io.grpc.Grpc;
-import io.grpc.InsecureChannelCredentials;
-import io.grpc.ManagedChannel;
-import io.grpc.ManagedChannelBuilder;
+import io.github.quorate.client.internal.http2.Http2Connection;
+import io.github.quorate.client.internal.http2.Route;
 import java.io.IOException;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
+import java.security.GeneralSecurityException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Consumer;
+import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
 
-/**
- * Opens connections. Each has a gRPC channel of its own, so that the backoff of the gRPC library
- * does not apply. Name services and files can block, so the calling thread uses neither.
- */
+/** Opens connections. Name services and files can block, so the calling thread uses neither. */
 final class Dialer {
-  private static final int MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
-  private static final String USER_AGENT = "quorate-java";
-
   private final Settings settings;
   private final ServerProbe probe;
   private final Delays delays;
@@ -36,7 +31,7 @@ final class Dialer {
    * Connects to a server: directly, or else through an HTTP proxy. The future fails with a {@link
    * ConnectException}, or with something {@link Unexpected}.
    */
-  CompletableFuture<ManagedChannel> dial(Address address) {
+  CompletableFuture<Http2Connection> dial(Address address) {
     if (!address.hasValidHost()) {
       return CompletableFuture.failedFuture(
           new ConnectException(
@@ -75,12 +70,12 @@ final class Dialer {
                         : failure));
   }
 
-  private CompletableFuture<ManagedChannel> dialDirectly(Address address, InetAddress candidate) {
+  private CompletableFuture<Http2Connection> dialDirectly(Address address, InetAddress candidate) {
     return connect(
-        address, candidate.getHostAddress(), builder -> builder.proxyDetector(server -> null));
+        address, socket -> socket.connect(new InetSocketAddress(candidate, address.port())));
   }
 
-  private CompletableFuture<ManagedChannel> dialThroughProxy(
+  private CompletableFuture<Http2Connection> dialThroughProxy(
       Address address, ConnectException direct) {
     HttpProxy proxy;
     try {
@@ -91,7 +86,7 @@ final class Dialer {
     if (proxy == null) {
       throw direct;
     }
-    return connect(address, address.host(), proxy::configure)
+    return connect(address, socket -> proxy.connect(socket, address))
         .exceptionallyCompose(
             failure ->
                 CompletableFuture.failedFuture(
@@ -102,53 +97,49 @@ final class Dialer {
                         : failure));
   }
 
-  /**
-   * Opens one connection, and probes its server. Cancelling the future closes the connection.
-   *
-   * @param route chooses the proxy
-   */
-  private CompletableFuture<ManagedChannel> connect(
-      Address address, String host, Consumer<ManagedChannelBuilder<?>> route) {
-    var connected = new CompletableFuture<ManagedChannel>();
+  /** Opens one connection, and probes its server. Cancelling the future closes the connection. */
+  private CompletableFuture<Http2Connection> connect(Address address, Route route) {
+    var connected = new CompletableFuture<Http2Connection>();
+    Duration timeout = settings.connectTimeout();
     try {
-      ManagedChannel channel = open(address, host, route);
-      connected.exceptionally(failure -> channel.shutdownNow());
+      Http2Connection channel =
+          Http2Connection.open(
+              address.host(), address.port(), route, readTls(address), delays.executor());
+      connected.whenComplete(
+          (done, failure) -> {
+            if (failure != null) {
+              channel.close();
+            }
+          });
       probe
-          .run(channel, settings.connectTimeout())
-          .thenRun(() -> connected.complete(channel))
+          .run(channel, timeout)
           .whenComplete(
               (done, failure) -> {
-                if (failure != null) {
+                if (failure == null) {
+                  connected.complete(channel);
+                } else {
                   connected.completeExceptionally(failure);
                 }
               });
+    } catch (IOException e) {
+      connected.completeExceptionally(new ConnectException("cannot open a socket: " + e));
     } catch (RuntimeException | Error e) {
       connected.completeExceptionally(e);
     }
+    delays.runUnlessDone(
+        connected,
+        timeout,
+        () ->
+            connected.completeExceptionally(
+                new ConnectException("no reply within " + timeout.toMillis() + " ms")));
     return connected;
   }
 
-  private ManagedChannel open(
-      Address address, String host, Consumer<ManagedChannelBuilder<?>> route) {
+  private @Nullable SSLContext readTls(Address address) {
     try {
-      ChannelCredentials credentials =
-          address.isEncrypted() ? settings.tls().read() : InsecureChannelCredentials.create();
-      ManagedChannelBuilder<?> builder =
-          Grpc.newChannelBuilderForAddress(host, address.port(), credentials)
-              // The certificate has to be valid for the name, not for its IP address.
-              .overrideAuthority(address.authority())
-              .executor(delays.executor())
-              .userAgent(USER_AGENT)
-              .maxInboundMessageSize(MESSAGE_BYTES_MAX)
-              .disableServiceConfigLookUp()
-              .disableRetry();
-      route.accept(builder);
-      return builder.build();
-    } catch (IOException | RuntimeException e) {
-      if (address.isEncrypted() && Unexpected.findError(e).isEmpty()) {
-        throw new ConnectException("the TLS settings cannot be used: " + e);
-      }
-      throw new IllegalStateException("gRPC cannot create a channel: " + e, e);
+      return address.isEncrypted() ? settings.tls().read() : null;
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
+      throw new ConnectException("the TLS settings cannot be used: " + e);
     }
   }
 }

@@ -32,7 +32,7 @@ public final class GrpcFailures {
       return new AttemptFailure(Unexpected.toException(cause).failure(), null);
     }
     Status status = Status.fromThrowable(cause);
-    com.google.rpc.Status details = StatusProto.fromThrowable(cause);
+    com.google.rpc.Status details = details(cause);
     ErrorInfo info = detail(details, ErrorInfo.class).orElse(ErrorInfo.getDefaultInstance());
     if (!info.getDomain().equals(DOMAIN)) {
       Reason reason = reasonOfForeignStatus(status.getCode());
@@ -75,8 +75,7 @@ public final class GrpcFailures {
   }
 
   private static Optional<ErrorInfo> infoOfServer(Throwable cause) {
-    return detail(StatusProto.fromThrowable(cause), ErrorInfo.class)
-        .filter(info -> info.getDomain().equals(DOMAIN));
+    return detail(details(cause), ErrorInfo.class).filter(info -> info.getDomain().equals(DOMAIN));
   }
 
   /** Returns the failure in a reply on a Channel. */
@@ -101,6 +100,15 @@ public final class GrpcFailures {
         zxid,
         error.hasRetryAfterMs() ? Duration.ofMillis(error.getRetryAfterMs()) : null,
         error.getMaybeApplied());
+  }
+
+  /** Returns the details of a status; null if it has none, or malformed ones. */
+  private static com.google.rpc.@Nullable Status details(Throwable cause) {
+    try {
+      return StatusProto.fromThrowable(cause);
+    } catch (IllegalArgumentException e) {
+      return null;
+    }
   }
 
   private static <M extends Message> Optional<M> detail(

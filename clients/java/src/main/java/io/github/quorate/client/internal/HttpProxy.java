@@ -2,16 +2,22 @@ package io.github.quorate.client.internal;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.grpc.HttpConnectProxiedSocketAddress;
-import io.grpc.ManagedChannelBuilder;
+import java.io.IOException;
+import java.net.Authenticator;
+import java.net.Authenticator.RequestorType;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.PasswordAuthentication;
 import java.net.Proxy;
 import java.net.ProxySelector;
 import java.net.URI;
 import java.net.URLDecoder;
+import java.nio.ByteBuffer;
+import java.nio.channels.SocketChannel;
+import java.util.Base64;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -30,6 +36,9 @@ record HttpProxy(
       List.of("HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy");
   private static final List<String> EXCEPTION_VARIABLES = List.of("NO_PROXY", "no_proxy");
   private static final int DEFAULT_PORT = 80;
+
+  /** Far more than the headers of a proxy. */
+  private static final int HEAD_BYTES_MAX = 16 * 1024;
 
   /** {@link URI} would reject many passwords, and quote them in its exceptions. */
   private static final Pattern URL =
@@ -101,19 +110,50 @@ record HttpProxy(
             text.replaceAll("%(?!\\p{XDigit}{2})", "%25").replace("+", "%2B"), UTF_8);
   }
 
-  /** Lets a channel connect through this proxy. */
-  void configure(ManagedChannelBuilder<?> channel) {
-    // By default, gRPC uses the JVM's proxy, with the password from the JVM's Authenticator.
-    if (!origin.equals(JVM_ORIGIN)) {
-      channel.proxyDetector(
-          server ->
-              HttpConnectProxiedSocketAddress.newBuilder()
-                  .setProxyAddress(new InetSocketAddress(InetAddress.getByName(host), port))
-                  .setTargetAddress((InetSocketAddress) server)
-                  .setUsername(user)
-                  .setPassword(user != null && password == null ? "" : password)
-                  .build());
+  /** Connects a blocking socket to a server, through this proxy. */
+  void connect(SocketChannel socket, Address server) throws IOException {
+    InetAddress address = InetAddress.getByName(host);
+    socket.connect(new InetSocketAddress(address, port));
+    String request =
+        "CONNECT %1$s HTTP/1.1\r\nHost: %1$s\r\n".formatted(server.authority())
+            + authorization(address)
+            + "\r\n";
+    socket.write(UTF_8.encode(request));
+    String status = readHead(socket).lines().findFirst().orElse("");
+    if (!status.matches("HTTP/1\\.[01] 2[0-9]{2}.*")) {
+      throw new IOException("the proxy replies " + status);
     }
+  }
+
+  /** Returns the header line with the password; empty without one. */
+  private String authorization(InetAddress address) {
+    String credentials =
+        user == null ? null : user + ":" + Objects.requireNonNullElse(password, "");
+    if (origin.equals(JVM_ORIGIN)) {
+      PasswordAuthentication known =
+          Authenticator.requestPasswordAuthentication(
+              host, address, port, "https", "", null, null, RequestorType.PROXY);
+      credentials =
+          known == null ? null : known.getUserName() + ":" + new String(known.getPassword());
+    }
+    return credentials == null
+        ? ""
+        : "Proxy-Authorization: Basic "
+            + Base64.getEncoder().encodeToString(credentials.getBytes(UTF_8))
+            + "\r\n";
+  }
+
+  /** Reads the head of the response byte by byte: the server's bytes follow it. */
+  private static String readHead(SocketChannel socket) throws IOException {
+    var head = new StringBuilder();
+    var next = ByteBuffer.allocate(1);
+    while (head.indexOf("\r\n\r\n", head.length() - 4) < 0) {
+      if (head.length() == HEAD_BYTES_MAX || socket.read(next.clear()) < 0) {
+        throw new IOException("the proxy does not reply in HTTP");
+      }
+      head.append((char) Byte.toUnsignedInt(next.get(0)));
+    }
+    return head.toString();
   }
 
   /** Returns the address and its origin, without the password. */

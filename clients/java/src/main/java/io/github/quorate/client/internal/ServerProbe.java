@@ -50,7 +50,11 @@ final class ServerProbe {
     return ("\"" + (char) symbol.length() + symbol).getBytes(StandardCharsets.US_ASCII);
   }
 
-  /** Makes the call. The future fails if the server cannot be used. */
+  /**
+   * Makes the call. The future fails if the server cannot be used.
+   *
+   * @param timeout time limit for the server. The caller needs a timer of its own
+   */
   CompletableFuture<Void> run(Channel channel, Duration timeout) {
     return UnaryCall.send(channel, method, request, timeout, reply -> {})
         .handle(

@@ -1,9 +1,11 @@
 package io.github.quorate.client.internal;
 
-import io.grpc.ChannelCredentials;
 import java.io.IOException;
+import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.List;
+import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
 
 /** The settings of a client. */
 public record Settings(
@@ -31,7 +33,8 @@ public record Settings(
   /** Reads certificates and keys for a new connection. */
   @FunctionalInterface
   public interface TlsCredentials {
-    ChannelCredentials read() throws IOException;
+    /** Returns null only in tests, for a connection without TLS. */
+    @Nullable SSLContext read() throws IOException, GeneralSecurityException;
   }
 
   /** Time without a reply after which the client leaves a server. */

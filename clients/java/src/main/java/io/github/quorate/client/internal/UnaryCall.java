@@ -24,7 +24,7 @@ final class UnaryCall<R> implements StreamObserver<R> {
    * Sends a request. The future is complete after the last response, or fails with the status.
    * Cancelling it cancels the RPC.
    *
-   * @param timeout time limit, which the server gets, too
+   * @param timeout time limit for the server. The caller needs a timer of its own
    */
   static <Q, R> CompletableFuture<Void> send(
       Channel channel,

@@ -174,6 +174,7 @@ class DialerTest {
           failure(create(new Calls(transport).withTimeout(Duration.ofHours(1))));
       assertTrue(
           failure.getMessage().contains("NoSuchMethodError: for the test"), failure.getMessage());
+      assertTrue(failure.getMessage().contains("grpc-api-1."), failure.getMessage());
       assertFalse(failure.maybeApplied());
     }
   }

@@ -5,7 +5,6 @@ import io.github.quorate.client.internal.proto.ZnodeProto.CreateRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.CreateResponse;
 import io.github.quorate.client.internal.proto.ZnodeServiceGrpc.ZnodeServiceImplBase;
 import io.grpc.BindableService;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Server;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -91,7 +90,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
     return new Transport(
         new Settings(
             List.of(addresses),
-            InsecureChannelCredentials::create,
+            () -> null,
             credentials,
             Duration.ofSeconds(10),
             requestTimeout,

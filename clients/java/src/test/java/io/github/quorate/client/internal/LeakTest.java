@@ -33,8 +33,8 @@ class LeakTest {
   /** For what the JVM and gRPC create at first use. A leak in these tests is much larger. */
   private static final long HEAP_GROWTH_MAX = 4 * 1024 * 1024;
 
-  /** gRPC starts up to two network threads for each processor, here also for the server. */
-  private static final int THREADS_MAX = 4 * Runtime.getRuntime().availableProcessors() + 50;
+  /** For idle threads of the client, and for the server's threads, two for each processor. */
+  private static final int THREADS_MAX = 2 * Runtime.getRuntime().availableProcessors() + 50;
 
   private static long heap() {
     System.gc();
@@ -141,7 +141,7 @@ class LeakTest {
         assertEquals(Reason.TIMEOUT, failure(late).reason());
       }
       assertFalls("heap", LeakTest::heap, heap + HEAP_GROWTH_MAX);
-      // Flow control has stopped the client, so gRPC buffers no further writes.
+      // Flow control has stopped the client, so the connection buffers no further writes.
       var held = create(calls.withTimeout(Duration.ofMillis(200)));
       assertFalse(failure(held).maybeApplied());
     }

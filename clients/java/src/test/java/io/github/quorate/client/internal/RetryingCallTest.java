@@ -324,7 +324,7 @@ class RetryingCallTest {
       while (first.equals(connections.get().exceptionally(failure -> null).join())) {
         pause(Duration.ofMillis(10));
       }
-      assertTrue(first.channel().isShutdown());
+      assertFalse(first.isOpen());
     }
   }
 
