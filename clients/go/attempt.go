@@ -46,7 +46,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	link.recordCall(connection, startedAt)
 	call.requireObservedState(c.observed)
 	stalledAt := startedAt.Add(c.stallTimeout)
-	isSent, err := c.sendOnChannel(ctx, connection, token, call, stalledAt)
+	isSent, err := c.sendOnChannel(ctx, connection, token, call, &stalledAt)
 	if err == errNoChannel {
 		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt)
 	}
@@ -63,8 +63,9 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	return err
 }
 
+// sendOnChannel postpones stalledAt while the Channel makes progress with earlier calls.
 func (c *core) sendOnChannel(ctx *callContext, connection *connection, token string, call *call,
-	stalledAt time.Time) (isSent bool, err *Error) {
+	stalledAt *time.Time) (isSent bool, err *Error) {
 	pending := c.unusedCalls.get()
 	defer c.unusedCalls.put(pending)
 	request, invalid := proto.MarshalOptions{}.MarshalAppend(pending.request, call.request)
@@ -77,12 +78,10 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 	}
 	operation := operationOf(call.request)
 	pending.field, pending.request, pending.token = operation.field, request, token
-	pending.deadline, pending.expiresAt = ctx.deadline, stalledAt
-	if ctx.deadline.Before(stalledAt) {
-		pending.expiresAt = ctx.deadline
-	}
+	pending.deadline, pending.stalledAt, pending.stallTimeout = ctx.deadline, *stalledAt, c.stallTimeout
 	// The channels keep the time, so the context needs no timer.
 	connection.channels.send(ctx.Context, call.kind, pending)
+	*stalledAt = pending.stalledAt
 	switch err = pending.err; {
 	case pending.hasReply:
 		err = pending.reply.decode(operation, call.response)

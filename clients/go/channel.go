@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"container/list"
+	"time"
 
 	"github.com/quorate/quorate/clients/go/internal/wire"
 )
@@ -13,6 +14,8 @@ type channel struct {
 	queue list.List
 	// stream is nil before the first call, and between streams.
 	stream *channelStream
+	// progressAt is the time of the last reply that showed progress while other calls waited.
+	progressAt time.Time
 }
 
 // advance does all that is possible without a wait: it closes a retired stream, opens the next one, and sends calls.
@@ -29,7 +32,7 @@ func (ch *channel) advance() {
 				ch.owner.connect(func() {})
 			}
 			return
-		case !s.hasProbeReply || s.isRetired || s.wire.IsBusy():
+		case !s.hasProbeReply || s.isRetired || s.mustWait(ch.first()) || s.wire.IsBusy():
 			return
 		default:
 			s.sendMessage()

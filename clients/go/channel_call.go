@@ -21,14 +21,17 @@ type channelCall struct {
 	// request is encoded.
 	request []byte
 	token   string
-	// deadline is sent to the server. expiresAt is the end of the attempt, which can be earlier.
-	deadline, expiresAt time.Time
+	// deadline is sent to the server.
+	deadline     time.Time
+	stallTimeout time.Duration
 	// signal tells the caller that the call is finished, or has to wait on another connection.
 	signal chan struct{}
 
 	// The mutex of the channels guards the following fields.
 
 	channel *channel
+	// stalledAt is the time at which the server counts as stopped.
+	stalledAt time.Time
 	// queued is the place in the queue; nil for a call that has left it.
 	queued *list.Element
 	// id is 0 for a call that was not sent.
@@ -59,6 +62,24 @@ func (p *callPool) put(c *channelCall) {
 		*c = channelCall{request: c.request[:0], reply: channelReply{result: c.reply.result[:0]}, signal: c.signal}
 		p.unused.Put(c)
 	}
+}
+
+func (c *channelCall) isLarge() bool { return len(c.request) > sharedCallBytesMax }
+
+// postponeStall counts the stall timeout from the channel's last progress, if that is later than the call's start: a
+// server that works through a queue has not stopped.
+func (c *channelCall) postponeStall() {
+	if at := c.channel.progressAt.Add(c.stallTimeout); at.After(c.stalledAt) {
+		c.stalledAt = at
+	}
+}
+
+// expiresAt returns the end of the attempt.
+func (c *channelCall) expiresAt() time.Time {
+	if c.deadline.Before(c.stalledAt) {
+		return c.deadline
+	}
+	return c.stalledAt
 }
 
 // setReply keeps a copy of a reply.

@@ -20,6 +20,7 @@ const (
 	replyField      protowire.Number = 1  // of ChannelItem
 	zxidField       protowire.Number = 2  // of ChannelReply
 	errorField      protowire.Number = 31 // of ChannelReply
+	reasonField     protowire.Number = 1  // of Error
 )
 
 // probe is a ChannelRequest with one operation without content, whose id is 0. Each server rejects it at once.
@@ -78,6 +79,23 @@ func parseReply(message []byte) (reply channelReply, err error) {
 		}
 	}
 	return reply, err
+}
+
+// isProgress tells whether a reply shows that the server can serve. A server that cannot still rejects the probe, and
+// replies UNAVAILABLE or DEADLINE_EXCEEDED.
+func (r channelReply) isProgress() bool {
+	if r.field != errorField {
+		return true
+	}
+	var reason quoratepb.ErrorReason
+	var err error
+	for part := (fieldScanner{rest: r.result}); part.next(&err); {
+		if part.number == reasonField {
+			reason = quoratepb.ErrorReason(part.varint)
+		}
+	}
+	return r.id != 0 && reason != quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE &&
+		reason != quoratepb.ErrorReason_ERROR_REASON_DEADLINE_EXCEEDED
 }
 
 // decode decodes the result of an operation into a response, or returns the error in its place.

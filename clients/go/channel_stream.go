@@ -3,6 +3,7 @@ package quorate
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/clients/go/internal/wire"
@@ -22,6 +23,10 @@ const (
 	// messageBytes is the size from which a message gets no further call. Larger messages would hardly save time.
 	messageBytes = 256 << 10
 
+	// sharedCallBytesMax is the size of the largest call that shares its stream. A larger one can exceed a limit of the
+	// server, which then ends the stream.
+	sharedCallBytesMax = 256 << 10
+
 	// proxiedBytesMax is the maximum size of all requests on a stream through a proxy. By default nginx ends a request
 	// at 1 MiB.
 	proxiedBytesMax = 1_000_000
@@ -38,9 +43,12 @@ type channelStream struct {
 	// calls has the sent calls whose callers still wait, by id.
 	calls map[uint64]*channelCall
 	// lastID is that of the last sent call; 0 before the first.
-	lastID     uint64
-	lastSentAt time.Time
-	sentBytes  int
+	lastID uint64
+	// repliedID is that of the last call with a reply, also if its caller no longer waits. Replies come in order.
+	repliedID   uint64
+	isLastLarge bool
+	lastSentAt  time.Time
+	sentBytes   int
 	// buffer is the space for the next message.
 	buffer []byte
 	// timer ends the wait for the probe's reply, and later the stream if it is idle.
@@ -74,11 +82,19 @@ func (s *channelStream) send(message []byte, now time.Time) {
 	s.wire.Send(message)
 }
 
+// mustWait tells whether a call has to wait for replies, because a large call has the stream to itself.
+func (s *channelStream) mustWait(call *channelCall) bool {
+	return s.repliedID < s.lastID && (s.isLastLarge || call.isLarge())
+}
+
 // sendMessage sends queued calls in one message. It retires the stream if the next call needs another one.
 func (s *channelStream) sendMessage() {
 	message, now, queue := s.buffer[:0], time.Now(), &s.channel.queue
 	for count := 0; queue.Len() > 0 && count < messageOperationsMax && len(message) < messageBytes; count++ {
 		call := s.channel.first()
+		if s.mustWait(call) {
+			break
+		}
 		longer := call.appendTo(message, s.lastID+1, now)
 		isFull := s.isProxied && s.sentBytes+wire.PrefixBytes+len(longer) > proxiedBytesMax
 		// A new stream takes a call in any case: the next stream would be no better.
@@ -88,6 +104,7 @@ func (s *channelStream) sendMessage() {
 		}
 		queue.Remove(call.queued)
 		s.lastID++
+		s.isLastLarge = call.isLarge()
 		message, call.queued, call.id, s.calls[s.lastID] = longer, nil, s.lastID, call
 	}
 	if len(message) > 0 {
@@ -142,23 +159,29 @@ func (s *channelStream) OnMessage(message []byte) {
 		s.OnEnd(fmt.Errorf("%w: %w", wire.ErrMalformed, err))
 		return
 	}
+	hasProgress := slices.ContainsFunc(replies, channelReply.isProgress)
 	// Before the callers continue, so that their next reads require this state.
 	if header != nil {
 		for _, reply := range replies {
 			header.Zxid = max(header.Zxid, reply.zxid)
 		}
-		s.owner.record(header)
+		s.owner.record(header, hasProgress)
 	}
 	s.whileOpen(func() {
 		if !s.hasProbeReply {
 			s.hasProbeReply, s.isProxied, s.owner.isUnary = true, s.wire.HasServerHeader(), false
 		}
 		for _, reply := range replies {
+			s.repliedID = max(s.repliedID, reply.id)
 			if call := s.calls[reply.id]; call != nil {
 				s.owner.finish(call)
 				call.setReply(reply)
 				call.notify()
 			}
+		}
+		// Only calls that are left waiting need the time.
+		if hasProgress && len(s.calls)+s.channel.queue.Len() > 0 {
+			s.channel.progressAt = time.Now()
 		}
 	})
 }
@@ -192,7 +215,6 @@ func (s *channelStream) failQueuedCalls(cause error) {
 // failSentCalls handles an end after the reply to the probe. Queued calls get the next stream.
 func (s *channelStream) failSentCalls(cause error) {
 	failure, isOfServer := errorOfStatus(cause)
-	cut := &Error{Reason: ErrConnectionLost, Message: "the Channel was cut: " + failure.Message, isCut: true}
 	switch {
 	case errors.Is(cause, wire.ErrBroken):
 		failure = newError(ErrConnectionLost, "%v", cause)
@@ -200,22 +222,9 @@ func (s *channelStream) failSentCalls(cause error) {
 		failure = newError(ErrProtocol, "%v", cause)
 	case !isOfServer:
 		// The status of a proxy tells nothing about the calls that it has passed on.
-		failure = cut
-	case failure.Reason == ErrTooLarge && len(s.calls) > 0:
-		// The other calls succeed without the largest one.
-		s.owner.fail(s.largestCall(), failure)
-		failure = cut
+		failure = &Error{Reason: ErrConnectionLost, Message: "the Channel was cut: " + failure.Message, isCut: true}
 	}
 	for _, call := range s.calls {
 		s.owner.fail(call, new(*failure))
 	}
-}
-
-func (s *channelStream) largestCall() (largest *channelCall) {
-	for _, call := range s.calls {
-		if largest == nil || len(call.request) > len(largest.request) {
-			largest = call
-		}
-	}
-	return largest
 }

@@ -40,8 +40,8 @@ type channels struct {
 	dial func(context.Context) (*wire.Conn, error)
 	// metadata returns the names and values that begin a stream with a token.
 	metadata func(token string) []string
-	// record processes the header of a message.
-	record func(*quoratepb.ReplyHeader)
+	// record processes the header of a message, and whether one of its replies shows progress.
+	record func(header *quoratepb.ReplyHeader, hasProgress bool)
 
 	// mu also guards each channel, with its stream and calls.
 	mu     sync.Mutex
@@ -74,7 +74,7 @@ func (cs *channels) send(ctx context.Context, kind channelKind, call *channelCal
 		return
 	}
 	call.channel, call.queued = ch, ch.queue.PushBack(call)
-	cs.expireAt(call.expiresAt)
+	cs.expireAt(call.expiresAt())
 	if cs.waking == 0 {
 		ch.advance()
 	}
@@ -87,6 +87,10 @@ func (cs *channels) send(ctx context.Context, kind channelKind, call *channelCal
 		if !isSignalled && !call.isFinished {
 			cs.finish(call)
 		}
+	}
+	if !call.hasReply || call.reply.field == errorField {
+		// The caller decides by this time whether it leaves the server.
+		call.postponeStall()
 	}
 	if cs.waking--; cs.waking == 0 {
 		cs.advance()
@@ -138,8 +142,9 @@ func (cs *channels) expire() {
 	now := time.Now()
 	for kind := range cs.byKind {
 		for call := range cs.byKind[kind].calls {
-			if call.expiresAt.After(now) {
-				cs.expireAt(call.expiresAt)
+			call.postponeStall()
+			if at := call.expiresAt(); at.After(now) {
+				cs.expireAt(at)
 			} else {
 				cs.fail(call, nil)
 			}

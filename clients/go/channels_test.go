@@ -62,6 +62,11 @@ func forbidCreation(context.Context, *quoratepb.CreateRequest) (*quoratepb.Creat
 	return nil, serverError(codes.PermissionDenied, ErrNoAuth, nil)
 }
 
+// errorAt returns an error whose reply has a header with this zxid.
+func errorAt(reason Reason, zxid uint64) error {
+	return serverError(codes.Unknown, reason, map[string]string{"cluster_id": "1", "zxid": fmt.Sprint(zxid)})
+}
+
 // endAfterOperations makes the first Channel of a server end with an error, when it has received some calls.
 func (f *fakeServer) endAfterOperations(count int, end func() error) {
 	f.channel = func(stream channelServer) error {
@@ -305,16 +310,154 @@ func TestRefusedChannelFailsCallsAsNeverSent(t *testing.T) {
 	})
 }
 
-func TestTooLargeMessageFailsOnlyTheLargestCall(t *testing.T) {
-	server := &fakeServer{create: createAtOnce}
-	server.endAfterOperations(2, func() error { return serverError(codes.InvalidArgument, ErrTooLarge, nil) })
-	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
-		go func() {
-			_, err := client.Create(t.Context(), "/large", make([]byte, 100))
-			expectError(t, err, ErrTooLarge, false)
-		}()
-		if _, err := client.Create(t.Context(), "/small", nil); err != nil {
-			t.Error(err)
+func TestLargeCallHasItsChannelToItself(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		timeout time.Duration
+		// end is the server's reaction to the large call; nil for a reply.
+		end      error
+		expected error
+	}{
+		{"accepted", time.Minute, nil, nil},
+		{"rejected", time.Minute, serverError(codes.InvalidArgument, ErrTooLarge, nil), ErrTooLarge},
+		{"accepted late", 1500 * time.Millisecond, nil, ErrTimeout},
+		{"rejected late", 1500 * time.Millisecond, serverError(codes.InvalidArgument, ErrTooLarge, nil), ErrTimeout},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			arrivals := make(chan time.Time, 16)
+			server := &fakeServer{create: createAtOnce}
+			// Receives at once, and reacts to each call after a second.
+			server.channel = func(stream channelServer) error {
+				server.answerProbe(stream)
+				received := make(chan *quoratepb.ChannelOperation, 16)
+				go func() {
+					defer close(received)
+					for message, err := stream.Recv(); err == nil; message, err = stream.Recv() {
+						for _, operation := range message.Operations {
+							arrivals <- time.Now()
+							received <- operation
+						}
+					}
+				}()
+				for operation := range received {
+					time.Sleep(time.Second)
+					if operation.GetCreate().Path == "/large" && test.end != nil {
+						return test.end
+					}
+					stream.Send(server.answer(stream.Context(), operation))
+				}
+				return nil
+			}
+			inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+				var calls sync.WaitGroup
+				create := func(path string, size int, timeout time.Duration, expected error) {
+					calls.Go(func() {
+						ctx, cancel := context.WithTimeout(t.Context(), timeout)
+						defer cancel()
+						if _, err := client.Create(ctx, path, make([]byte, size)); !errors.Is(err, expected) {
+							t.Errorf("%s: %v", path, err)
+						}
+					})
+					synctest.Wait()
+				}
+				startedAt := time.Now()
+				create("/before", 1, time.Minute, nil)
+				create("/large", sharedCallBytesMax, test.timeout, test.expected)
+				create("/after", 1, time.Minute, nil)
+				calls.Wait()
+				var sentAfter []time.Duration
+				for len(arrivals) > 0 {
+					sentAfter = append(sentAfter, (<-arrivals).Sub(startedAt))
+				}
+				if !slices.Equal(sentAfter, []time.Duration{0, time.Second, 2 * time.Second}) {
+					t.Errorf("calls were sent after %v", sentAfter)
+				}
+			})
+		})
+	}
+}
+
+func TestStallTimeoutCountsFromTheLastProgress(t *testing.T) {
+	for _, test := range []struct {
+		// reason is that of the replies to three earlier calls, one each second. The last call gets no reply.
+		reason  Reason
+		timeout time.Duration
+		// leftAfter is 0 if the client stays with the server.
+		leftAfter time.Duration
+	}{
+		{"", time.Minute, 4500 * time.Millisecond},
+		{"", 3500 * time.Millisecond, 0},
+		{ErrNoNode, time.Minute, 4500 * time.Millisecond},
+		{ErrUnavailable, time.Minute, 1500 * time.Millisecond},
+		{ErrDeadlineExceeded, time.Minute, 1500 * time.Millisecond},
+	} {
+		server := &fakeServer{get: func(ctx context.Context, r *getRequest) (*getResponse, error) {
+			if r.Path == "/last" {
+				<-ctx.Done()
+			} else if sleep(ctx, time.Second); test.reason != "" {
+				return nil, errorAt(test.reason, 1)
+			}
+			return echoPath(ctx, r)
+		}}
+		inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+			client.stallTimeout = 1500 * time.Millisecond
+			connectWithoutCall(t, client)
+			inUse := client.pool.calls.current.inUse
+			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
+			defer cancel()
+			for _, path := range []string{"/a", "/b", "/c", "/last"} {
+				go client.Get(ctx, path)
+				synctest.Wait()
+			}
+			var leftAfter time.Duration
+			if took := timeOf(func() { sleep(inUse, 10*time.Second) }); inUse.Err() != nil {
+				leftAfter = took
+			}
+			if leftAfter != test.leftAfter {
+				t.Errorf("%v: left after %v", test, leftAfter)
+			}
+		})
+	}
+}
+
+func TestServerThatRepliesUnavailableIsLeft(t *testing.T) {
+	for _, endsChannels := range []bool{false, true} {
+		unavailable := &fakeServer{get: func(context.Context, *getRequest) (*getResponse, error) {
+			return nil, errorAt(ErrUnavailable, 9)
+		}}
+		if endsChannels {
+			unavailable.channel = func(stream channelServer) error {
+				probe, _ := stream.Recv()
+				reply := unavailable.answer(stream.Context(), probe.Operations[0])
+				reply.Header = header(1)
+				stream.Send(reply)
+				stream.Recv()
+				return errorAt(ErrUnavailable, 9)
+			}
+		}
+		working := &fakeServer{get: func(_ context.Context, r *getRequest) (*getResponse, error) {
+			return &getResponse{Data: fmt.Append(nil, r.Options.MinZxid.GetZxid())}, nil
+		}}
+		inMemory(t, unavailable, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+			working.serve(t, network.listen(t, testHost+":2"))
+			client.pool.dialer.addresses = []address{{hostPort: testAddress}, {hostPort: testHost + ":2"}}
+			if took := timeOf(func() { mustGet(t, client, "9") }); took <= lookingMax || took > 3*lookingMax {
+				t.Errorf("the call took %v", took)
+			}
+		})
+	}
+}
+
+func TestShortCallsLeaveServerThatRepliesDeadlineExceeded(t *testing.T) {
+	server := &fakeServer{get: func(context.Context, *getRequest) (*getResponse, error) {
+		time.Sleep(time.Second)
+		return nil, errorAt(ErrDeadlineExceeded, 1)
+	}}
+	inMemory(t, server, Config{Timeout: 3 * time.Second}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		for _, sockets := range []int32{2, 2, 0} {
+			_, err := client.Get(t.Context(), "/a")
+			expectError(t, err, ErrDeadlineExceeded, false)
+			expectCount(t, "sockets", &network.open, sockets)
 		}
 	})
 }

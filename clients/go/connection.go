@@ -26,7 +26,8 @@ type connection struct {
 	users int
 	// lookingSince is the time at which the server first reported that it has no leader; zero while it has one.
 	lookingSince time.Time
-	// silentSince is the time of the first call since the last reply; zero without such a call.
+	// silentSince is the time of the first call since the last reply; zero without such a call. The errors UNAVAILABLE
+	// and DEADLINE_EXCEEDED do not count as replies.
 	silentSince time.Time
 }
 

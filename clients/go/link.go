@@ -106,7 +106,13 @@ func (l *link) dial(round *dialRound, wait time.Duration) {
 	l.current, l.dialing, l.lastFailure, round.err = connection, nil, err, err
 	close(round.done)
 	if connection != nil {
-		connection.channels.record = func(header *quoratepb.ReplyHeader) { l.record(connection, header) }
+		connection.channels.record = func(header *quoratepb.ReplyHeader, hasProgress bool) {
+			if hasProgress {
+				l.record(connection, header)
+			} else {
+				l.recordWithoutProgress(connection, header)
+			}
+		}
 		// Ends the calls in progress, also on a connection that the client has left.
 		connection.unbind = context.AfterFunc(l.closed, func() {
 			l.leave(connection)
@@ -207,6 +213,16 @@ func (l *link) record(c *connection, header *quoratepb.ReplyHeader) {
 	}
 }
 
+// recordWithoutProgress processes the header of replies that are no sign that the server can serve.
+func (l *link) recordWithoutProgress(c *connection, header *quoratepb.ReplyHeader) {
+	l.observed.record(header)
+	if header.GetRole() == quoratepb.Role_ROLE_LOOKING {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.recordLooking(c)
+	}
+}
+
 // recordFailure processes the failure of a call or stream. It leaves a server that cannot serve.
 func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Duration) {
 	l.mu.Lock()
@@ -222,12 +238,11 @@ func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Du
 		if !c.silentSince.IsZero() && time.Since(c.silentSince) >= stallTimeout-deadlineSlack {
 			l.leaveLocked(c)
 		}
+	case failure.Reason == ErrUnavailable:
+		// Usually the server has no leader.
+		l.recordLooking(c)
 	default:
 		c.silentSince = time.Time{}
-		if failure.Reason == ErrUnavailable {
-			// Usually the server has no leader.
-			l.recordLooking(c)
-		}
 	}
 }
 
