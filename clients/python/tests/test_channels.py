@@ -3,15 +3,18 @@
 import asyncio
 import math
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import grpc
 import pytest
 from fake_server import HEADER, PROBE_REPLY, SESSION_HANDLERS, abort, hang, reply
+from raw_server import Peer
 from waits import PATIENCE, eventually
 
-from quorate_client import Client, QuorateError, Timeout, aio, credentials, messages
-from quorate_client.transport import lane
+from quorate_client import Client, QuorateError, Timeout, aio, calls, connections, credentials, messages, retry
+from quorate_client.transport import frames, lane
 
 HANDLERS = {
     messages.GET: lambda request, context: reply(messages.GET, data=request.path.encode()),
@@ -192,13 +195,13 @@ def test_write_that_waited_for_the_probe_is_never_sent(start):
     assert [request.path for request in server.requests] == ["/connects", "/next"]
 
 
-@pytest.mark.parametrize("status", [None, grpc.StatusCode.UNAVAILABLE], ids=["OK", "UNAVAILABLE"])
+@pytest.mark.parametrize("status", grpc.StatusCode, ids=lambda status: status.name)
 def test_cut_channel_is_replaced_on_the_same_connection(start, in_order, status):
     cut = []
 
     def end(operation, context):
         cut.append(operation.set_data)
-        if status is not None:
+        if status is not grpc.StatusCode.OK:
             context.abort(status, "cut")
 
     server, other = start(after_first_call(end)), start()
@@ -207,11 +210,82 @@ def test_cut_channel_is_replaced_on_the_same_connection(start, in_order, status)
     assert (server.requests, server.opened, server.unary_count, other.opened) == (cut, 2, 0, 0)
 
 
-def test_write_on_a_cut_channel_may_have_been_applied(start):
-    server = start(after_first_call(lambda _, context: context.abort(grpc.StatusCode.PERMISSION_DENIED, "cut")))
-    with Client(server.address) as client, pytest.raises(QuorateError) as raised:
+@pytest.mark.parametrize("code", [frames.CANCEL, frames.REFUSED_STREAM, frames.INADEQUATE_SECURITY])
+def test_write_on_a_cut_channel_may_have_been_applied(start_raw, monkeypatch, code):
+    def serve(accepted):
+        peer = Peer(accepted)
+        for stream_id, _ in peer.operations():
+            peer.http2.reset_stream(stream_id, code)
+
+    monkeypatch.setattr(retry, "LAST_ATTEMPT_MIN", math.inf)
+    with Client(start_raw(serve).address) as client, pytest.raises(QuorateError) as raised:
         client.set("/a", b"")
-    assert (raised.value.reason, raised.value.maybe_applied) == ("NO_AUTH", True)
+    assert (raised.value.reason, raised.value.maybe_applied) == ("CONNECTION_LOST", True)
+
+
+def test_malformed_message_is_no_cut(start_raw):
+    def serve(accepted):
+        peer = Peer(accepted)
+        for stream_id, _ in peer.operations():
+            peer.http2.send_data(stream_id, b"\0\0\0\0\1\xff")
+
+    with Client(start_raw(serve).address) as client, pytest.raises(QuorateError) as raised:
+        client.set("/a", b"")
+    assert (raised.value.reason, raised.value.maybe_applied) == ("PROTOCOL", True)
+
+
+def test_client_stays_with_a_server_that_still_answers_earlier_calls(start, monkeypatch):
+    clock, looks, may_reply = [time.monotonic()], [], threading.Semaphore(0)
+
+    def now():
+        looks.append((threading.get_ident(), clock[0]))
+        return looks[-1][1]
+
+    def get(request, context):
+        may_reply.acquire(timeout=PATIENCE)
+        return reply(messages.GET)
+
+    for module in (calls, lane):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=now))
+    monkeypatch.setattr(calls, "STALL_TIMEOUT_MIN", 0)
+    server = start(handlers={messages.GET: get})
+    with ThreadPoolExecutor() as executor, Client(server.address, timeout=0.05) as client:
+        client.sync(timeout=PATIENCE)
+        connection = client._core._calls.context.connections.usable()
+        reads = [executor.submit(client.get, "/a", timeout=PATIENCE) for _ in range(3)]
+        eventually(lambda: len(connection._lanes["read"]._channel._calls) == 3)
+        for waiting in (3, 2, 1):
+            clock[0] += 0.04
+            eventually(lambda count=waiting: len({thread for thread, at in looks if at == clock[0]}) >= count)
+            may_reply.release()
+            eventually(lambda: connection.replied_at("read") == clock[0])
+        for read in reads:
+            read.result()
+    assert (server.opened, len(server.requests)) == (1, 4)
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_progress"), [("NO_NODE", True), ("UNAVAILABLE", False), ("DEADLINE_EXCEEDED", False)]
+)
+def test_errors_of_a_stuck_server_do_not_restart_the_stall_timeout(start, monkeypatch, reason, is_progress):
+    monkeypatch.setattr(retry, "LAST_ATTEMPT_MIN", math.inf)
+    server = start(handlers={messages.SET_DATA: lambda request, context: abort(context, None, reason)})
+    with Client(server.address, timeout=2 * PATIENCE) as client:
+        client.get("/connects")
+        connection = client._core._calls.context.connections.usable()
+        with pytest.raises(QuorateError):
+            client.set("/a", b"", timeout=PATIENCE)
+        client.get("/after-the-reactor-has-finished-with-the-error")
+        assert math.isfinite(connection.replied_at("write")) == is_progress
+
+
+def test_server_that_keeps_replying_unavailable_is_left(start, in_order, monkeypatch):
+    monkeypatch.setattr(connections, "LOOKING_MAX", 0)
+    failing = start(handlers={messages.GET: lambda request, context: abort(context, None, "UNAVAILABLE", zxid="0x69")})
+    working = start()
+    with Client([failing.address, working.address], timeout=PATIENCE) as client:
+        client.get("/a")
+    assert (len(failing.requests), working.requests[0].options.min_zxid.zxid) == (2, 0x69)
 
 
 def test_write_remains_in_doubt_when_its_token_is_replaced(start):
@@ -314,6 +388,55 @@ def test_channel_through_a_proxy_is_retired_before_1_mb(start, header, counts):
     assert [len(operations_of(received)) for received in server.channels] == counts
 
 
+def test_call_above_256_kib_has_a_message_of_its_own(start):
+    have_started = threading.Event()
+
+    def serve_late(requests, context):
+        have_started.wait(PATIENCE)
+        yield from server.serve_channel(requests, context)
+
+    async def write():
+        async with aio.Client(server.address, timeout=PATIENCE) as client:
+            await client.get("/connects")
+            writes = asyncio.gather(*(client.set("/a", bytes(size)) for size in (1, 256 * 1024, 1)))
+            await asyncio.sleep(0)
+            await client.get("/after-the-reactor-has-taken-all")
+            have_started.set()
+            await writes
+
+    server = start(None, serve_late)
+    asyncio.run(write())
+    assert [len(request.operations) for request in server.channels[1]] == [1, 1, 1]
+
+
+@pytest.mark.parametrize("is_rejected", [False, True])
+def test_calls_wait_for_the_reply_to_a_cancelled_large_call(start, is_rejected):
+    has_arrived, may_reply = threading.Event(), threading.Event()
+
+    def set_data(request, context):
+        if request.path == "/large":
+            has_arrived.set()
+            may_reply.wait(PATIENCE)
+            if is_rejected:
+                abort(context.channel, grpc.StatusCode.OUT_OF_RANGE, "TOO_LARGE")
+        return reply(messages.SET_DATA)
+
+    async def write():
+        async with aio.Client(server.address, timeout=PATIENCE) as client:
+            large = asyncio.ensure_future(client.set("/large", bytes(256 * 1024)))
+            assert await asyncio.to_thread(has_arrived.wait, PATIENCE)
+            large.cancel()
+            small = asyncio.ensure_future(client.set("/small", b""))
+            await asyncio.sleep(0)
+            await client.get("/after-the-reactor-has-taken-both")
+            may_reply.set()
+            await small
+
+    server = start(handlers={messages.SET_DATA: set_data})
+    asyncio.run(write())
+    assert server.opened == 2 + is_rejected
+
+
 def test_too_large_call_fails_no_other_one(ensemble):
     async def write():
         async with aio.Client(ensemble.addresses, timeout=PATIENCE) as client:
@@ -322,3 +445,16 @@ def test_too_large_call_fails_no_other_one(ensemble):
             return await asyncio.gather(*writes, return_exceptions=True)
 
     assert [getattr(result, "reason", None) for result in asyncio.run(write())] == [None, None, "TOO_LARGE", None, None]
+
+
+def test_transaction_with_too_many_operations_fails_no_other_call(ensemble):
+    async def write():
+        async with aio.Client(ensemble.addresses, timeout=PATIENCE) as client:
+            await client.create("/beside-long")
+            change = client.transaction()
+            for _ in range(66_000):
+                change.delete("/a")
+            writes = client.set("/beside-long", b"1"), change.commit(), client.set("/beside-long", b"3")
+            return await asyncio.gather(*writes, return_exceptions=True)
+
+    assert [getattr(result, "reason", None) for result in asyncio.run(write())] == [None, "TOO_LARGE", None]

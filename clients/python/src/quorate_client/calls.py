@@ -71,7 +71,8 @@ class Context:
 
     @cached_property
     def stall_timeout(self) -> float:
-        """Time without a reply after which a repeatable call is sent to another server."""
+        """Time without a reply after which a repeatable call is sent to another server. Replies to earlier calls on
+        its Channel restart this time."""
         # A client whose calls have no time limit also has to leave a stopped server.
         timeout = DEFAULT_TIMEOUT if self.timeout == math.inf else self.timeout
         return max(timeout / len(self.connections), STALL_TIMEOUT_MIN)
@@ -255,20 +256,25 @@ class Calls:
             request.freshness.add_to(request.message.options)
         metadata = context.credentials.metadata(connection.address, token)
         call = Call(request.method, request.method.encode(request.message), request.kind, metadata, request.deadline)
-        remaining = request.deadline - time.monotonic()
         # A repeatable call leaves time for other servers.
-        limit = min(remaining, context.stall_timeout) if request.is_repeatable else remaining
+        patience = context.stall_timeout if request.is_repeatable else math.inf
+        now = started_at = time.monotonic()
+        waits_until = min(request.deadline, started_at + patience)
         try:
-            if limit > 0:
+            if now < waits_until:
                 connection.send(call)
-                await context.runtime.wait_any(call, timeout=limit)
+            while now < waits_until and not await context.runtime.wait_any(call, timeout=waits_until - now):
+                # A server that still answers earlier calls is only busy.
+                now, silent_since = time.monotonic(), max(started_at, connection.replied_at(call.kind))
+                waits_until = min(request.deadline, silent_since + patience)
         finally:
             if not call.is_done:
                 connection.abandon(call)
         if call.is_done and call.error is None:
             context.connections.record_reply(connection, is_looking=call.is_looking)
             return call.result()
-        error = _error_of(call, has_stalled=limit < remaining)
+        error = _error_of(call, has_stalled=waits_until < request.deadline)
+        limit = request.deadline - max(started_at, connection.replied_at(call.kind))
         # A healthy server may need longer than a short limit.
         if not call.is_cut and (not isinstance(error, Timeout) or limit + STALL_TOLERANCE >= context.stall_timeout):
             context.connections.record_failure(connection, error)
@@ -279,7 +285,7 @@ def _error_of(call: Call, *, has_stalled: bool) -> QuorateError:
     """Returns why a call has no reply. `has_stalled`: its caller has waited for less than the time to its deadline."""
     error = call.error
     if isinstance(error, QuorateError) and not call.is_abandoned:
-        is_explained = error.stated_maybe_applied is not None and not call.is_cut
+        is_explained = error.stated_maybe_applied is not None
         if error.reason != "DEADLINE_EXCEEDED" or is_explained:
             return error
     if has_stalled:

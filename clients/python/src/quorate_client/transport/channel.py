@@ -6,7 +6,7 @@ import time
 from operator import attrgetter
 
 from quorate_client.errors import QuorateError, from_message, from_status
-from quorate_client.messages import CHANNEL, ROLE_LOOKING, Message, Metadata
+from quorate_client.messages import CHANNEL, ROLE_LOOKING, Message, Metadata, enum_name
 from quorate_client.observed_state import ObservedState
 from quorate_client.transport.call import Call
 from quorate_client.transport.link import Link
@@ -19,7 +19,7 @@ OPERATIONS_MAX = 4096
 BATCH_BYTES_MAX = 256 * 1024
 """Size at which a message gets no further operations: the window of a stream."""
 
-SHARED_BYTES_MAX = 1024 * 1024
+SHARED_BYTES_MAX = 256 * 1024
 """A larger call has the Channel to itself. If the server finds it too large, the Channel ends with all its calls."""
 
 PROXY_BYTES_MAX = 1_000_000
@@ -30,6 +30,9 @@ OVERHEAD_BYTES_MAX = 40
 
 PROBE = CHANNEL.encode(CHANNEL.request(operations=[{"id": 0}]))
 """An operation without content, which every server rejects at once."""
+
+NO_PROGRESS = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
+"""Errors that a server still sends when it has lost its leader, or its disk hangs."""
 
 _zxid_of = attrgetter("zxid")
 
@@ -47,7 +50,7 @@ class Channel:
         self._observed = observed
         self._calls: dict[int, Call] = {}
         self._last_id = 0
-        self._exclusive_id = 0  # of the last call above `SHARED_BYTES_MAX`
+        self._exclusive_id = 0  # of a call above `SHARED_BYTES_MAX` until its reply, even if it is forgotten
         self._sent_bytes = OVERHEAD_BYTES_MAX
         self._stream = link.open(CHANNEL, metadata, on_change)
         self._stream.send(PROBE)
@@ -84,8 +87,9 @@ class Channel:
             self._stream.send(CHANNEL.encode(request))
             self.used_at = time.monotonic()
 
-    def receive(self) -> None:
-        """Completes the calls whose replies have arrived."""
+    def receive(self) -> bool:
+        """Completes the calls whose replies have arrived. Returns whether a reply shows that the server works."""
+        has_progressed = False
         while (response := self._stream.take()) is not None:
             self.is_confirmed, self.is_overdue = True, False
             header, items = response.header, response.items
@@ -98,7 +102,12 @@ class Channel:
                 call = self._calls.pop(reply.id, None)
                 if call is not None:
                     call.is_looking = is_looking
-                    _complete(call, reply)
+                    has_progressed |= _complete(call, reply)
+                elif reply.id:  # not the probe
+                    has_progressed |= _is_progress(reply)
+            if self._exclusive_id and any(reply.id == self._exclusive_id for reply in replies):
+                self._exclusive_id = 0
+        return has_progressed
 
     def forget(self, call: Call) -> None:
         """Drops the reply to a call."""
@@ -106,16 +115,17 @@ class Channel:
             del self._calls[call.id]
 
     def close(self) -> None:
-        """Ends the stream. Calls without a reply fail with its status."""
+        """Ends the stream. Calls without a reply fail with its status, or as lost if a proxy has cut it."""
         self._stream.cancel()
         status = self._stream.status
         assert status is not None
-        is_cut = status.details.reason is None and not status.is_disconnected
+        is_cut = status.details.reason is None and not status.is_disconnected and not status.is_violation
         for call in self._calls.values():
-            error = from_status(status, self._observed)
-            if is_cut:
-                call.is_cut = error.stated_maybe_applied = True  # the server has not said what became of the call
-            call.set_exception(error)
+            call.is_cut = is_cut
+            if is_cut:  # the status of a proxy does not tell what became of the call
+                call.set_exception(QuorateError("CONNECTION_LOST", f"a proxy has cut the Channel: {status.message}"))
+            else:
+                call.set_exception(from_status(status, self._observed))
         self._calls.clear()
 
     def _admit(self, call: Call) -> bool:
@@ -124,7 +134,7 @@ class Channel:
         is_full = self._stream.is_from_proxy and self.has_carried_calls and total_bytes > PROXY_BYTES_MAX
         if is_full or call.metadata != self.metadata:
             self.is_retired = True
-        if self.is_retired or self._exclusive_id in self._calls:
+        if self.is_retired or self._exclusive_id:
             return False
         return len(call.request) <= SHARED_BYTES_MAX or not self._calls
 
@@ -139,13 +149,20 @@ class Channel:
         content.MergeFromString(call.request)
 
 
-def _complete(call: Call, reply: Message) -> None:
+def _complete(call: Call, reply: Message) -> bool:
+    """Returns whether the reply shows that the server works."""
     result = reply.WhichOneof("result")
     if result == call.method.operation:
         call.set_result(getattr(reply, result))
-    elif result == "error":
+        return True
+    if result == "error":
         error = from_message(reply.error)
         error.zxid = reply.zxid or None
         call.set_exception(error)
     else:
         call.set_exception(QuorateError("PROTOCOL", f"the reply to {call.method.operation} has the result {result}"))
+    return _is_progress(reply)
+
+
+def _is_progress(reply: Message) -> bool:
+    return not reply.HasField("error") or enum_name(reply.error, "reason").upper() not in NO_PROGRESS

@@ -38,6 +38,10 @@ class Connection:
     def send(self, call: Call) -> None:
         self._reactor.submit(self._send, call)
 
+    def replied_at(self, kind: Kind) -> float:
+        """Returns when the server has last shown on a Channel that it works through the calls of this kind."""
+        return self._lanes[kind].replied_at
+
     def abandon(self, call: Call) -> None:
         """Drops a call whose caller waits no longer, and its reply."""
         call.is_abandoned = True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import time
 
 from quorate_client.errors import from_status
@@ -48,6 +49,8 @@ class Fallback:
 
 class Lane:
     def __init__(self, reactor: Reactor, link: Link, fallback: Fallback, observed: ObservedState) -> None:
+        self.replied_at = -math.inf
+        """Time of the last reply on a Channel that has shown that the server works."""
         self._reactor = reactor
         self._link = link
         self._fallback = fallback
@@ -79,7 +82,8 @@ class Lane:
 
     def _serve(self, channel: Channel) -> None:
         was_confirmed = channel.is_confirmed
-        channel.receive()
+        if channel.receive():
+            self.replied_at = time.monotonic()
         if channel.status is not None:
             self._close(channel)
             # Otherwise, a peer that ends each stream right after the probe would get new ones without a pause.

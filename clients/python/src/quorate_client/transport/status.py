@@ -67,6 +67,8 @@ class Status:
     """The server has certainly processed nothing of the stream."""
     is_disconnected: bool = False
     """The stream has ended because its connection has, or because the connection takes no more streams."""
+    is_violation: bool = False
+    """The client has ended the stream, because the response violates the protocol."""
 
     @classmethod
     def of_headers(cls, headers: dict[bytes, bytes]) -> Status:
@@ -90,7 +92,7 @@ class Status:
     @classmethod
     def of_violation(cls, text: str) -> Status:
         """Returns the status for a response that violates the protocol. Callers get the reason `PROTOCOL`."""
-        return cls(Code.DATA_LOSS, text)
+        return cls(Code.DATA_LOSS, text, is_violation=True)
 
     @classmethod
     def of_disconnection(cls, text: str, *, is_unsent: bool) -> Status:
