@@ -63,6 +63,35 @@ test("a message has at most 4,096 operations, and no further one after 256 KiB",
   await Promise.all([...reads, ...writes]);
 });
 
+test("a call above 256 KiB has its Channel to itself", async (context) => {
+  const { peer, client } = await start(context);
+  const writes = [1, 256 * 1024, 1].map((size, at) => client.set(`/${at}`, new Uint8Array(size)));
+  const channel = await peer.open();
+  for (const path of ["/0", "/1", "/2"]) {
+    const operations = await channel.next();
+    await peer.settle();
+    assert.deepEqual([pathsOf(operations), channel.unread.length], [[path], 0]);
+    channel.send(operations.map(replyTo));
+  }
+  await Promise.all(writes);
+});
+
+test("later calls do not share the fate of a large call that was cancelled", async (context) => {
+  const { peer, client } = await start(context);
+  const controller = new AbortController();
+  const large = client.set("/large", new Uint8Array(256 * 1024), { signal: controller.signal });
+  const channel = await peer.open();
+  await channel.next();
+  controller.abort();
+  await assert.rejects(large, { name: "AbortError" });
+  const small = client.set("/small", "");
+  await peer.settle();
+  assert.equal(channel.unread.length, 0);
+  channel.end(trailersOf(status(Code.OutOfRange, "TOO_LARGE")));
+  assert.deepEqual(pathsOf(await (await peer.open()).answer()), ["/small"]);
+  await small;
+});
+
 test("writes, reads and local reads have a Channel each, so a slow write delays no read", async (context) => {
   const { peer, client } = await start(context);
   const slow: Promise<unknown>[] = [client.set("/write", ""), requestSession(client.calls, {})].map((call) =>
@@ -157,6 +186,10 @@ test("a write is repeated with its request id after any break of its Channel", a
     "end with OK": [(channel) => channel.end({ "grpc-status": "0" }), false],
     "reset by a proxy": [({ stream }) => stream.close(constants.NGHTTP2_INTERNAL_ERROR), false],
     "status of a proxy": [(channel) => channel.end({ "grpc-status": "14" }), false],
+    "CANCEL by a proxy": [({ stream }) => stream.close(constants.NGHTTP2_CANCEL), false],
+    "CANCELLED of a proxy": [(channel) => channel.end({ "grpc-status": "1" }), false],
+    "INVALID_ARGUMENT of a proxy": [(channel) => channel.end({ "grpc-status": "3" }), false],
+    "UNAUTHENTICATED of a proxy": [(channel) => channel.end({ "grpc-status": "16" }), false],
     "broken connection": [({ stream }) => stream.session!.destroy(), true],
     "malformed message": [({ stream }) => stream.write(Uint8Array.of(0, 0, 0, 0, 1, 255)), true],
     "reply to no request": [(channel) => channel.send([{ id: 77n }]), true],
@@ -176,6 +209,20 @@ test("a write is repeated with its request id after any break of its Channel", a
   }
   channel.send(operations.map(replyTo));
   await write;
+});
+
+test("a write on a Channel that a proxy cuts with any status is lost, and may have been applied", async (context) => {
+  const { peer, client } = await start(context);
+  for (let code = 0; code <= 16; code++) {
+    // The time limit leaves no room for another attempt.
+    const write = client.set("/a", "", { timeoutMs: 100 });
+    const failed = assert.rejects(write, { reason: "CONNECTION_LOST", maybeApplied: true });
+    const channel = await peer.open();
+    await channel.next();
+    channel.end({ "grpc-status": String(code) });
+    await failed;
+  }
+  assert.equal(peer.counts.connections, 1);
 });
 
 test("a reply of the wrong type leaves a write in doubt", async (context) => {

@@ -26,6 +26,9 @@ const BATCH_OPERATIONS_MAX = 4_096;
 /** A message of this size gets no further operations, so that it stays below the servers' limit of 8 MiB. */
 const BATCH_BYTES_MAX = 256 * 1024;
 
+/** A larger call has the Channel to itself. If the server finds it too large, the Channel ends with all its calls. */
+const SHARED_BYTES_MAX = 256 * 1024;
+
 /** Bytes of all requests of a stream through a proxy. By default, nginx ends a request at 1 MiB. */
 const PROXIED_BYTES_MAX = 1_000_000;
 
@@ -51,6 +54,8 @@ export interface ChannelOwner {
 
 const writer = new Writer();
 
+const isLarge = ({ call }: Attempt) => call.message.length > SHARED_BYTES_MAX;
+
 export class Channel {
   /** Time of the last message with replies to calls. */
   repliedAt = 0;
@@ -64,6 +69,8 @@ export class Channel {
   readonly #sent = new Queue<{ id: number; attempt: Attempt }>();
   #lastSentId = 0;
   #lastAnsweredId = 0;
+  /** Whether the last call that was sent is above {@link SHARED_BYTES_MAX}, even if it was abandoned since. */
+  #isLastSentLarge = false;
   #sentBytes = 0;
   #sentBytesMax = Infinity;
   /** Time of the last message with calls. */
@@ -118,11 +125,18 @@ export class Channel {
   /** Sends the waiting calls that the stream accepts, and closes the stream if it is of no more use. */
   readonly flush = (): void => {
     this.#isFlushScheduled = false;
-    while (this.#state === "open" && this.#waiting.first && this.#acceptsData()) this.#sendBatch();
+    while (this.#state === "open" && this.#nextToSend() && this.#acceptsData()) this.#sendBatch();
     const isDrained = !this.#sent.first && !this.#waiting.first && !this.owner.isOpen();
     const isDone = this.#state === "retired" && this.#lastAnsweredId === this.#lastSentId;
     if (!this.hasEnded && (isDrained || isDone)) this.#close();
   };
+
+  /** Returns the first waiting attempt, unless it or the last sent call has to have the Channel to itself. */
+  #nextToSend(): Attempt | undefined {
+    const attempt = this.#waiting.first;
+    if (!attempt || this.#lastAnsweredId === this.#lastSentId) return attempt;
+    return this.#isLastSentLarge || isLarge(attempt) ? undefined : attempt;
+  }
 
   #acceptsData(): boolean {
     const { stream } = this.rpc;
@@ -132,13 +146,14 @@ export class Channel {
   #sendBatch(): void {
     const now = performance.now();
     for (let count = 0; count < BATCH_OPERATIONS_MAX && writer.length < BATCH_BYTES_MAX; count++) {
-      const attempt = this.#waiting.first;
+      const attempt = this.#nextToSend();
       if (!attempt) break;
       if (!this.#canCarry(attempt)) {
         this.#state = "retired";
         break;
       }
       const id = ++this.#lastSentId;
+      this.#isLastSentLarge = isLarge(attempt);
       if (count === 0) writer.skip(PREFIX_BYTES);
       writeOperation(writer, id, attempt.timeoutMs(now), attempt);
       this.#waiting.shift();
@@ -181,7 +196,7 @@ export class Channel {
     if (this.#isProbing()) return this.#onProbeReply(now);
     this.repliedAt = now;
     for (const reply of replies) this.#onReply(reply, header, now);
-    if (this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
+    if (this.#waiting.first || this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
   }
 
   #onReply({ id, zxid, field, result }: ChannelReply, header: Header | undefined, now: number): void {
@@ -231,24 +246,17 @@ export class Channel {
     if (hasEnded) return;
     const reason = readErrorDetails(status)?.reason;
     const isByProxy = reason === undefined && this.owner.isOpen();
-    if (!isProbing) this.#failSent(status, reason, isByProxy && !this.rpc.isMalformed);
+    if (!isProbing) this.#failSent(status, reason === undefined && !this.rpc.isMalformed);
     else if (isByProxy || reason === "QUOTA_EXCEEDED") this.owner.onProbe(false);
     else return this.#passOnWaiting(status);
     this.#passOnWaiting();
   }
 
-  #failSent(status: ConnectError, reason: string | undefined, isCut: boolean): void {
-    const attempts: Attempt[] = [];
-    for (let sent; (sent = this.#sent.shift());) attempts.push(sent.attempt);
-    // The server rejects a message that is too large as a whole. Without the longest call, the others can succeed.
-    if (reason === "TOO_LARGE") {
-      const [longest, ...others] = attempts.sort((a, b) => b.call.message.length - a.call.message.length);
-      const cut = new ConnectError("the server ended the Channel, because another call is too large", Code.Unavailable);
-      longest?.onStatus(status, "channel");
-      for (const attempt of others) attempt.onStatus(cut, "cut");
-    } else {
-      for (const attempt of attempts) attempt.onStatus(status, isCut ? "cut" : "channel");
-    }
+  /** `isLost`: the status is from a proxy or the transport, so its code does not tell what became of the calls. */
+  #failSent(status: ConnectError, isLost: boolean): void {
+    const failure = isLost ? new ConnectError(status.rawMessage, Code.Unavailable) : status;
+    const of = isLost && this.owner.isOpen() ? "cut" : "channel";
+    for (let sent; (sent = this.#sent.shift());) sent.attempt.onStatus(failure, of);
   }
 
   /** Returns the waiting attempts to the owner, except those to which the server's refusal of the stream applies. */

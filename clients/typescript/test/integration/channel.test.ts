@@ -26,6 +26,15 @@ test("a call that is too large for a message fails alone", needsServer, async ()
   await assert.rejects(client.create("/large", new Uint8Array(9 << 20)), { reason: "TOO_LARGE", maybeApplied: false });
 });
 
+test("a call that is too large fails no other write of its session", needsServer, async (context) => {
+  const session = await client.openSession();
+  context.after(() => session.close());
+  await session.create("/ordered");
+  const [first, large, last] = ["1", new Uint8Array(9 << 20), "3"].map((data) => session.set("/ordered", data));
+  await Promise.all([first, assert.rejects(large!, { reason: "TOO_LARGE" }), last]);
+  assert.equal((await session.get("/ordered")).text, "3");
+});
+
 test("more writes than the window of request ids are each applied once", needsServer, async () => {
   await client.create("/counted");
   const results = await Promise.all(Array.from({ length: 1_000 }, () => client.set("/counted", "")));
