@@ -241,6 +241,12 @@ impl StreamHandler for Channel {
         message.token.take()
     }
 
+    /// Client libraries begin with one empty operation, and make unary calls if it gets no reply.
+    fn is_probe(&self, message: &v1::ChannelRequest) -> bool {
+        let is_first = matches!(self.attach_state, AttachState::First) && message.attach.is_none();
+        is_first && matches!(message.operations[..], [v1::ChannelOperation { operation: None, .. }])
+    }
+
     fn tenant(&self) -> Option<&TenantName> {
         self.call.caller.tenant.as_ref()
     }

@@ -53,6 +53,11 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
         None
     }
 
+    /// Whether this message shows that the client can do without the stream: see [`OpenStream::make_optional`].
+    fn is_probe(&self, _: &Self::In) -> bool {
+        false
+    }
+
     /// The caller's tenant. Deliveries are translated into its view before they are handled, except for the events of
     /// watches.
     fn tenant(&self) -> Option<&TenantName>;
@@ -181,7 +186,14 @@ impl<H: StreamHandler> Exchange<H> {
                     {
                         return false;
                     }
-                    self.handler.on_request(message, &self.inbox, &mut self.outgoing)
+                    if let Some(open_stream) = &mut self.open_stream
+                        && self.handler.is_probe(&message)
+                        && let Err(refused) = open_stream.make_optional()
+                    {
+                        Flow::Break(Err(error::plain(&refused)))
+                    } else {
+                        self.handler.on_request(message, &self.inbox, &mut self.outgoing)
+                    }
                 }
             };
             let pending = || self.handler.pending_idempotency();

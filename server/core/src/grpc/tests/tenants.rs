@@ -104,6 +104,27 @@ fn path_of(item: &v1::WatchItem) -> &str {
 }
 
 #[tokio::test]
+async fn channels_with_a_probe_leave_the_streams_of_the_tenant_to_others() {
+    let (_driver, client) = ShopClient::connected();
+    let open = async || {
+        let (requests, stream) = requests();
+        let responses = SessionServiceClient::new(client.clone()).channel(stream).await;
+        (requests, responses.expect("other streams are not refused").into_inner())
+    };
+    let probe = || v1::ChannelRequest { operations: vec![v1::ChannelOperation::default()], ..Default::default() };
+    let mut channels = Vec::new();
+    for _ in 0..TenantLimits::default().streams.unwrap() {
+        let (requests, mut responses) = open().await;
+        requests.send(probe());
+        responses.message().await.unwrap().unwrap();
+        channels.push((requests, responses));
+    }
+    let (requests, mut responses) = open().await;
+    requests.send(probe());
+    check_status(&responses.message().await.unwrap_err(), tonic::Code::ResourceExhausted, "QUOTA_EXCEEDED");
+}
+
+#[tokio::test]
 async fn paths_of_creates_are_translated_in_both_directions() {
     let (mut driver, client) = ShopClient::connected();
     let mut znodes = ZnodeServiceClient::new(client);

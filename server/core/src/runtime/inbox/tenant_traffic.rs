@@ -81,6 +81,8 @@ pub(crate) struct TenantTraffic {
     /// Contains the limits.
     registry: Registry,
     open_streams: AtomicU64,
+    /// See [`OpenStream::make_optional`].
+    optional_streams: AtomicU64,
     buckets: Mutex<Buckets>,
     requests: AtomicU64,
     written_bytes: AtomicU64,
@@ -117,6 +119,7 @@ impl TenantTraffic {
             tenant,
             registry,
             open_streams: AtomicU64::new(0),
+            optional_streams: AtomicU64::new(0),
             buckets: Mutex::new(buckets),
             requests: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
@@ -133,8 +136,12 @@ impl TenantTraffic {
     /// # Errors
     /// [`Code::QuotaExceeded`] if the tenant has too many.
     pub(crate) fn open_stream(self: &Arc<Self>) -> Result<OpenStream, Error> {
-        let earlier = self.open_streams.fetch_add(1, Ordering::Relaxed);
-        let stream = OpenStream(Arc::clone(self));
+        self.count_stream(false)
+    }
+
+    fn count_stream(self: &Arc<Self>, is_optional: bool) -> Result<OpenStream, Error> {
+        let stream = OpenStream { traffic: Arc::clone(self), is_optional };
+        let earlier = stream.counter().fetch_add(1, Ordering::Relaxed);
         match self.limits().streams {
             Some(max) if earlier >= max => {
                 let detail = format!(
@@ -218,17 +225,34 @@ impl TenantTraffic {
 
 /// An open stream or connection of a tenant.
 #[derive(Debug)]
-pub(crate) struct OpenStream(Arc<TenantTraffic>);
+pub(crate) struct OpenStream {
+    traffic: Arc<TenantTraffic>,
+    is_optional: bool,
+}
 
 impl OpenStream {
     pub(crate) fn traffic(&self) -> &Arc<TenantTraffic> {
-        &self.0
+        &self.traffic
+    }
+
+    /// Counts this stream among those that their clients can do without. They have the limit `streams` for themselves,
+    /// so that they never take the place of a session or a watch.
+    ///
+    /// # Errors
+    /// [`Code::QuotaExceeded`] if the tenant has too many of them.
+    pub(crate) fn make_optional(&mut self) -> Result<(), Error> {
+        *self = self.traffic.count_stream(true)?;
+        Ok(())
+    }
+
+    fn counter(&self) -> &AtomicU64 {
+        if self.is_optional { &self.traffic.optional_streams } else { &self.traffic.open_streams }
     }
 }
 
 impl Drop for OpenStream {
     fn drop(&mut self) {
-        self.0.open_streams.fetch_sub(1, Ordering::Relaxed);
+        self.counter().fetch_sub(1, Ordering::Relaxed);
     }
 }
 
