@@ -245,6 +245,20 @@ test("the client stays with a server that still answers earlier calls", async (c
   assert.equal(peer.counts.connections, 1);
 });
 
+test("the client leaves a server that only lets calls expire", async (context) => {
+  const { clock, peer, client } = await start(context, { timeoutMs: 1_000 });
+  const expired = assert.rejects(client.get("/a", { timeoutMs: 950 }), { reason: "DEADLINE_EXCEEDED" });
+  const later = client.get("/b", { timeoutMs: 5_000 });
+  const channel = await peer.open();
+  const { id } = (await channel.next())[0]!;
+  clock.advance(900);
+  channel.send([{ id, result: { case: "error", value: { reason: ErrorReason.DEADLINE_EXCEEDED } } }]);
+  await expired;
+  clock.advance(200);
+  await Promise.all([(await peer.open()).answer(), later]);
+  assert.equal(peer.counts.connections, 2);
+});
+
 test("a call with a newer token waits for the replies on the old Channel, and gets a new one", async (context) => {
   const tokens = ["old", "new"];
   const { peer, client } = await start(context, { token: () => tokens.shift()! });

@@ -14,7 +14,7 @@ import { OPERATION_FIELDS, OPERATION_OVERHEAD_MAX_BYTES, writeOperation, writePr
 import { Writer } from "../codec/writer.js";
 import { readErrorDetails } from "../error-details.js";
 import type { Freshness } from "../freshness.js";
-import type { Error as WireError } from "../proto/quorate/v1/common_pb.js";
+import { ErrorReason, type Error as WireError } from "../proto/quorate/v1/common_pb.js";
 import { Queue } from "../queue.js";
 import type { Header } from "../transport.js";
 import { fillPrefix, PREFIX_BYTES } from "./framing.js";
@@ -194,7 +194,7 @@ export class Channel {
     }
     if (replies.length === 0) return;
     if (this.#isProbing()) return this.#onProbeReply(now);
-    this.repliedAt = now;
+    if (replies.some(showsProgress)) this.repliedAt = now;
     for (const reply of replies) this.#onReply(reply, header, now);
     if (this.#waiting.first || this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
   }
@@ -271,4 +271,11 @@ export class Channel {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(callback, milliseconds).unref();
   }
+}
+
+/** A server whose disk hangs, or that has lost its leader, still rejects calls for these two reasons. */
+function showsProgress({ field, result }: ChannelReply): boolean {
+  if (field !== ERROR_FIELD) return true;
+  const { reason } = result as WireError;
+  return reason !== ErrorReason.UNAVAILABLE && reason !== ErrorReason.DEADLINE_EXCEEDED;
 }
