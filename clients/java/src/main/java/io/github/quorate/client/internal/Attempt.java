@@ -100,9 +100,11 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
     return isSent;
   }
 
-  /** Handles a response that may not be the last: the stall timeout starts again. */
-  void onResponse() {
-    silentSince = System.nanoTime();
+  /** Handles a response on the call's stream: the stall timeout starts again at that time. */
+  void onResponse(long time) {
+    if (time - silentSince > 0) {
+      silentSince = time;
+    }
   }
 
   /** Whether the server has been silent for the stall timeout. */

@@ -1,6 +1,7 @@
 package io.github.quorate.client.internal;
 
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.proto.CommonProto.ErrorReason;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelItem;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
@@ -40,6 +41,11 @@ final class ChannelLane {
 
   /** Time of the stream's last message; until it is confirmed, that is the probe. */
   private long sentAt;
+
+  /**
+   * Time of the last reply that showed progress: a server that works through a queue is not left.
+   */
+  private volatile long progressAt = System.nanoTime();
 
   private boolean wantsProbe;
   private boolean isAdvancing;
@@ -179,13 +185,19 @@ final class ChannelLane {
 
   void onMessage(ChannelStream sender, ChannelResponse message) {
     // First, so that a caller's next read requires the state that its reply has shown.
-    connection.onReply(newestState(message));
+    if (showsProgress(message)) {
+      progressAt = System.nanoTime();
+      connection.onReply(newestState(message));
+    } else {
+      connection.onError(newestState(message));
+    }
     // Callers whom the replies wake leave their next calls to this thread, for a single message.
     boolean hasTurn = takeTurn();
     try {
       for (ChannelItem item : message.getItemsList()) {
         Attempt<?, ?> call = item.hasReply() ? takeCall(sender, item.getReply()) : null;
         if (call != null) {
+          call.onResponse(progressAt);
           call.onReply(item.getReply(), message.getHeader());
         }
       }
@@ -196,6 +208,19 @@ final class ChannelLane {
         advance();
       }
     }
+  }
+
+  /** Whether a message has a reply that a server which cannot serve would not send. */
+  private static boolean showsProgress(ChannelResponse message) {
+    for (ChannelItem item : message.getItemsList()) {
+      ErrorReason reason = item.getReply().getError().getReason();
+      if (item.getReply().getId() != ChannelStream.PROBE_ID
+          && reason != ErrorReason.ERROR_REASON_UNAVAILABLE
+          && reason != ErrorReason.ERROR_REASON_DEADLINE_EXCEEDED) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Returns the header of a message, with the highest zxid in the message. */
@@ -241,7 +266,10 @@ final class ChannelLane {
       detachStream();
     }
     // The status of a proxy is about the stream: the server may have applied earlier messages.
-    AttemptFailure ofCalls = isOfServer ? failure : failure.withMaybeApplied(true);
+    boolean isDefect = Unexpected.findError(status).isPresent();
+    AttemptFailure cut =
+        isDefect ? failure : AttemptFailure.of(Reason.CONNECTION_LOST, failure.failure().message());
+    AttemptFailure ofCalls = isOfServer ? failure : cut.withMaybeApplied(true);
     for (Attempt<?, ?> call : unanswered) {
       if (isRefused) {
         connection.sendUnary(call);
@@ -279,6 +307,7 @@ final class ChannelLane {
     List<Attempt<?, ?>> diverted = List.of();
     synchronized (this) {
       long now = System.nanoTime();
+      calls.onResponse(progressAt);
       expired = calls.removeExpired(now);
       // The stream stays open: if the server was only slow, its reply ends the unary calls.
       if (stream != null && !isConfirmed && probeDeadline() - now <= 0 && calls.hasWaiting()) {

@@ -118,7 +118,7 @@ final class Connection {
               call.request(),
               call.remaining(),
               response -> {
-                call.onResponse();
+                call.onResponse(System.nanoTime());
                 onReply(call.rpc().header().apply(response));
                 responses.add(response);
               });
@@ -156,9 +156,14 @@ final class Connection {
     manager.onReply(this, header);
   }
 
+  /** Handles the header of a message that does not show that the server can serve. */
+  void onError(ReplyHeader header) {
+    manager.onError(header);
+  }
+
   /** Handles the status with which an RPC has failed. */
   void onError(Throwable status) {
-    manager.onError(GrpcFailures.headerOf(status));
+    onError(GrpcFailures.headerOf(status));
   }
 
   /** Whether the connection takes new streams. */

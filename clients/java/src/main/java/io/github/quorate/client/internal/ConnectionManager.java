@@ -154,7 +154,7 @@ final class ConnectionManager {
     onUnavailable(connection);
   }
 
-  /** Handles the header of an error. Unlike that of a reply, it lacks the server's role. */
+  /** Handles the header of an error. It is no sign that the server has recovered. */
   void onError(ReplyHeader header) {
     observed.record(header);
   }

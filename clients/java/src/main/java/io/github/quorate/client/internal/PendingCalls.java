@@ -83,6 +83,11 @@ final class PendingCalls {
     return all;
   }
 
+  /** Tells all calls the time of the last reply on their Channel. */
+  void onResponse(long time) {
+    all().forEach(call -> call.onResponse(time));
+  }
+
   /** Removes and returns the calls whose time has passed. */
   List<Attempt<?, ?>> removeExpired(long now) {
     List<Attempt<?, ?>> expired = new ArrayList<>();

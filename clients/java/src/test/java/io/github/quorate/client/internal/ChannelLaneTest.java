@@ -199,7 +199,7 @@ class ChannelLaneTest {
   }
 
   @ParameterizedTest
-  @EnumSource(names = {"OK", "UNAVAILABLE", "INTERNAL"})
+  @EnumSource(names = {"OK", "UNAVAILABLE", "CANCELLED", "PERMISSION_DENIED"})
   void cutChannelIsReplacedOnTheSameConnection(Status.Code code) throws Exception {
     Connection before = connection();
     CompletableFuture<String> write = create(calls);
@@ -232,6 +232,36 @@ class ChannelLaneTest {
       Connection before = connection();
       assertEquals(FakeChannels.PATH, create(calls.withTimeout(LONG)).get());
       assertNotSame(before, connection());
+    }
+  }
+
+  @Test
+  void serverThatWorksThroughAQueueIsNotLeft() throws Exception {
+    use(transport(Duration.ofSeconds(2), server.address()));
+    Calls patient = calls.withTimeout(LONG);
+    Stream stream = answer(get(patient));
+    Connection before = connection();
+    CompletableFuture<Long> last = get(patient);
+    ChannelOperation queued = stream.next();
+    for (long end = System.nanoTime() + Duration.ofMillis(2_500).toNanos();
+        end - System.nanoTime() > 0; ) {
+      // The reply to an earlier call, which has timed out.
+      stream.succeed(queued.toBuilder().setId(1).build());
+      Thread.sleep(20);
+    }
+    assertSame(before, connection());
+    stream.succeed(queued);
+    last.get();
+  }
+
+  @Test
+  void serverThatStaysUnavailableIsLeft() throws Exception {
+    channels.onOperation =
+        (stream, operation) -> stream.fail(operation, ErrorReason.ERROR_REASON_UNAVAILABLE);
+    channels.isAutomatic = true;
+    try (var other = new FakeServer(List.of(), FakeChannels.automatic())) {
+      use(transport(LONG, server.address(), other.address()));
+      assertEquals(FakeChannels.PATH, create(calls).get());
     }
   }
 

@@ -23,6 +23,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /** The Channels of a {@link FakeServer}. By default, the test replies to each operation. */
@@ -37,7 +38,9 @@ final class FakeChannels implements BindableService {
 
   volatile Consumer<Stream> onProbe = Stream::confirm;
 
-  /** Whether each operation succeeds at once. Streams and operations are then not recorded. */
+  volatile BiConsumer<Stream, ChannelOperation> onOperation = Stream::succeed;
+
+  /** Whether {@link #onOperation} replies. Streams and operations are then not recorded. */
   volatile boolean isAutomatic;
 
   /** Whether responses have the header of a proxy. */
@@ -149,7 +152,9 @@ final class FakeChannels implements BindableService {
           streams.add(this);
         }
       } else {
-        message.getOperationsList().forEach(isAutomatic ? this::succeed : operations::add);
+        message
+            .getOperationsList()
+            .forEach(isAutomatic ? each -> onOperation.accept(this, each) : operations::add);
       }
     }
 
