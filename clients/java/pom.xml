@@ -100,7 +100,7 @@
                   <attribute name="file"/>
                   <attribute name="class"/>
                   <sequential>
-                    <copy file="../../proto/quorate/v1/@{file}" todir="${project.build.directory}/proto/quorate/v1"
+                    <copy file="src/main/proto/@{file}" todir="${project.build.directory}/proto/quorate/v1"
                         overwrite="true" encoding="UTF-8">
                       <filterchain>
                         <tokenfilter>

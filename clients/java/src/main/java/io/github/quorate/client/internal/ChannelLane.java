@@ -158,7 +158,7 @@ final class ChannelLane {
   private @Nullable Runnable stepOn(ChannelStream open) {
     if (calls.hasWaiting()) {
       boolean hasOldToken = !Objects.equals(open.token(), credentials.token());
-      isRetired |= hasOldToken || calls.nextBytes() > open.bytesLeft();
+      isRetired |= hasOldToken || !open.hasSpaceFor(calls.nextBytes());
     }
     if (isRetired) {
       if (calls.hasSent()) {
@@ -170,6 +170,13 @@ final class ChannelLane {
     if (!calls.hasWaiting() || !isConfirmed || !open.isReady()) {
       return null;
     }
+    // A large call may exceed a limit of the server, which then ends the stream. So no other call
+    // may wait for a reply on it, and none follows.
+    boolean isLarge = calls.nextBytes() > PendingCalls.MESSAGE_BYTES_MAX;
+    if (isLarge && calls.hasSent()) {
+      return null;
+    }
+    isRetired = isLarge;
     sentAt = System.nanoTime();
     ChannelRequest message = calls.takeMessage(open.bytesLeft(), open.token(), sentAt);
     return () -> open.send(message);

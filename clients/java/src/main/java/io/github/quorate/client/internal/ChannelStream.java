@@ -75,6 +75,11 @@ final class ChannelStream extends ClientCall.Listener<ChannelResponse> {
     return isProxied ? PROXIED_BYTES_MAX - sentBytes : Long.MAX_VALUE;
   }
 
+  /** Whether the stream takes a call of this size. Its first call can have any size. */
+  boolean hasSpaceFor(int bytes) {
+    return bytes <= bytesLeft() || sentBytes <= PREFIX_BYTES + PROBE.getSerializedSize();
+  }
+
   void send(ChannelRequest message) {
     sentBytes += PREFIX_BYTES + message.getSerializedSize();
     started().sendMessage(message);

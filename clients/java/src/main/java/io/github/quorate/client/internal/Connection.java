@@ -63,7 +63,7 @@ final class Connection {
     ChannelLane lane = lanes.get(kind);
     if (call.remaining().isNegative()) {
       call.expire();
-    } else if (lane == null || !fitsChannel(call)) {
+    } else if (lane == null || call.rpc().channelForm() == null) {
       sendUnary(call);
     } else if (isUnary) {
       sendUnary(call);
@@ -73,14 +73,6 @@ final class Connection {
     } else {
       lane.send(call);
     }
-  }
-
-  /**
-   * Whether a Channel can carry the call. A large request is an RPC of its own: if it exceeded a
-   * limit of the server or of a proxy, it would end the Channel, and the calls of other threads.
-   */
-  private static boolean fitsChannel(Attempt<?, ?> call) {
-    return call.rpc().channelForm() != null && call.bytes() <= PendingCalls.MESSAGE_BYTES_MAX;
   }
 
   private boolean takeTurnToProbe() {

@@ -18,7 +18,7 @@ final class PendingCalls {
   /** The servers' limit for a message. */
   static final int OPERATIONS_MAX = 4_096;
 
-  /** Maximum size of a message: the servers' flow-control window of a stream. */
+  /** Maximum size of a message with several calls: the servers' window of a stream. */
   static final int MESSAGE_BYTES_MAX = 256 * 1024;
 
   private final Map<Long, Attempt<?, ?>> waiting = new LinkedHashMap<>();
@@ -53,7 +53,7 @@ final class PendingCalls {
       Map.Entry<Long, Attempt<?, ?>> entry = entries.next();
       Attempt<?, ?> call = entry.getValue();
       bytesLeft -= call.bytes();
-      if (bytesLeft < 0) {
+      if (bytesLeft < 0 && message.getOperationsCount() > 0) {
         break;
       }
       message.addOperations(call.toOperation(entry.getKey(), now));

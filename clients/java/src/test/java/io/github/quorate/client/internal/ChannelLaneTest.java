@@ -101,6 +101,29 @@ class ChannelLaneTest {
   }
 
   @Test
+  void largeCallHasItsChannelToItself() throws Exception {
+    channels.isProxied = true;
+    connection();
+    List<CompletableFuture<String>> writes =
+        List.of(create(calls), create(calls, 300_000), create(calls, 2_000_000), create(calls));
+    Stream first = channels.next();
+    first.succeed(first.next());
+    first.succeed(first.next());
+    first.closed.get();
+    assertEquals(
+        List.of(1, 1, 1), first.messages.stream().map(each -> each.getOperationsCount()).toList());
+    for (int bytes : List.of(2_000_000, 0)) {
+      Stream stream = channels.next();
+      ChannelOperation operation = stream.next();
+      assertEquals(bytes, operation.getCreate().getData().size());
+      stream.succeed(operation);
+    }
+    for (CompletableFuture<String> write : writes) {
+      assertEquals(FakeChannels.PATH, write.get());
+    }
+  }
+
+  @Test
   void slowWriteDelaysNoReadAndSlowReadNoLocalRead() throws Exception {
     CompletableFuture<String> write = create(calls);
     channels.next().next();

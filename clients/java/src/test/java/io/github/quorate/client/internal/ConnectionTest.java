@@ -120,13 +120,4 @@ class ConnectionTest {
       }
     }
   }
-
-  @Test
-  void requestThatIsLargerThanAMessageIsUnary() throws Exception {
-    try (var transport = transport(LONG, LONG)) {
-      var calls = new Calls(transport);
-      assertEquals(UNARY, create(calls, PendingCalls.MESSAGE_BYTES_MAX).get());
-      assertEquals(FakeChannels.PATH, create(calls, PendingCalls.MESSAGE_BYTES_MAX - 100).get());
-    }
-  }
 }
