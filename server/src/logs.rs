@@ -1,5 +1,6 @@
 //! `quorate log`: shows the records of a server's log, read with the server's own code.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -18,6 +19,9 @@ Examples:
   quorate log dump ./quorate-data --output json | jq .zxid
 
 The server may be running or stopped.";
+
+/// Maximum number of attempts to open a log, which fail if a running server removes a segment meanwhile.
+const OPEN_ATTEMPTS_MAX: usize = 10;
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
@@ -77,7 +81,14 @@ pub(crate) async fn run(Command::Log(Log::Dump(dump)): Command, global: Global) 
 /// end, and leads to the newest state.
 pub(crate) fn open(dir: &Path) -> Result<Vec<ReadOnlyLog<RealDisk>>, Failure> {
     let disk = open_disk(dir)?;
-    let parts = match ReadOnlyLog::open(disk.clone()) {
+    let mut opened = ReadOnlyLog::open(disk.clone());
+    for _ in 1..OPEN_ATTEMPTS_MAX {
+        if !matches!(&opened, Err(OpenError::Io(error)) if error.source.kind() == ErrorKind::NotFound) {
+            break;
+        }
+        opened = ReadOnlyLog::open(disk.clone());
+    }
+    let parts = match opened {
         Err(OpenError::Corrupt(_) | OpenError::Meta(MetaError::Missing | MetaError::Damaged)) => {
             ReadOnlyLog::open_damaged(disk)
         }
