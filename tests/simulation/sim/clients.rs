@@ -299,7 +299,7 @@ impl Client {
             }
             38..52 => {
                 let (path, value) = (self.register_path(), self.unique_value());
-                self.write(Write::Register { path, value }, context)
+                self.write(Write::Register { path, value, is_ordered: self.has_exclusive_session() }, context)
             }
             // One at a time: concurrent operations of one client would weaken the check.
             52..66 if !self.in_flight.values().any(|in_flight| matches!(in_flight.kind, RequestKind::Shared(..))) => {
@@ -480,7 +480,7 @@ impl Client {
                 let (data, mode) = (Some(token.clone().into()), CreateMode::PersistentSequential);
                 WriteOp::Create { path, data, acl, mode, parents: true }
             }
-            Write::Register { path, value } => {
+            Write::Register { path, value, .. } => {
                 let (path, data) = (Path::new(path.as_str()).unwrap(), Some(format!("{value} {padding}").into()));
                 match self.has_register {
                     true => WriteOp::SetData { path, data, precondition: Precondition::None, create: Some(acl) },

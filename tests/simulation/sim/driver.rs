@@ -278,15 +278,18 @@ impl World {
                     self.checker.sessions.on_message(id, sender, reported_touches, now.monotonic_ms);
                 }
             }
-            let ended = match &input {
-                Input::Peer(quorate_zab::Input::Disconnected(connection)) => Some(*connection),
-                _ => None,
+            let (ended, received) = match &input {
+                Input::Peer(quorate_zab::Input::Disconnected(connection)) => (Some(*connection), None),
+                Input::SnapshotReceived { connection, .. } => (None, Some(*connection)),
+                _ => (None, None),
             };
             process.replica.step(input, now);
             if let Some(connection) = ended {
                 self.drop_transfers(id, connection);
             }
-            self.update_snapshot_slot(id);
+            if let Some(connection) = received {
+                self.update_snapshot_slot(id, connection);
+            }
         }
     }
 

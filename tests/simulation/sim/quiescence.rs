@@ -72,7 +72,10 @@ impl World {
         self.clients_paused = true;
         let resumed_us = self.servers.iter().map(|server| server.paused_until_us).max().unwrap_or_default();
         self.advance_by(resumed_us.saturating_sub(self.now_us));
-        self.wait_for("a common leader", LIMIT_MS, World::has_converged);
+        self.wait_for("a common leader", LIMIT_MS, |world| {
+            world.restart_needed_voters();
+            world.has_converged()
+        });
         self.check_txn_times();
         self.clients_paused = false;
         self.advance_by(TRAFFIC_MS * 1000);
@@ -267,6 +270,21 @@ impl World {
             }
         }
         Some(survivors)
+    }
+
+    /// A reconfiguration whose client has given up may still reach the leader after servers have stopped. If the new
+    /// members have no quorum without these servers, an operator starts them again.
+    fn restart_needed_voters(&mut self) {
+        for configs in self.checker.history.live_configs() {
+            if configs.is_quorum(|server| !self.servers[Id::of(server).0].is_retired) {
+                continue;
+            }
+            for id in configs.voters().map(Id::of) {
+                if std::mem::take(&mut self.server(id).is_retired) {
+                    self.schedule(0, None, Event::Start(id));
+                }
+            }
+        }
     }
 
     /// Whether a server can connect to any of these servers: one of the two has to have the other in its configuration.

@@ -79,8 +79,9 @@ impl World {
             return Some(Progress::Unfinished);
         }
         let leader = self.servers[transfer.leader.0].process.as_mut()?;
-        let offered = leader.offered.remove(&leader_connection)?;
-        assert_eq!(offered, transfer.base.zxid, "the leader offers another snapshot than it has announced");
+        // In a later epoch the leader may have offered a newer snapshot. That offer stays valid.
+        let offered = *leader.offered.get(&leader_connection).filter(|zxid| **zxid == transfer.base.zxid)?;
+        leader.offered.remove(&leader_connection);
         let Ok(reader) = leader.snapshots.dir().read(offered) else {
             self.push_peer_input(transfer.leader, quorate_zab::Input::SnapshotFailed(leader_connection));
             return None;
@@ -118,15 +119,17 @@ impl World {
         Some(Progress::Finished)
     }
 
-    /// Updates the slot if the replica has started to install the received snapshot.
-    pub(crate) fn update_snapshot_slot(&mut self, id: Id) {
+    /// The replica has got the snapshot from `connection`: it installs the snapshot, or has ignored it.
+    pub(crate) fn update_snapshot_slot(&mut self, id: Id, connection: ConnectionId) {
         let Some(process) = &mut self.servers[id.0].process else { return };
-        let installs = |op: &DiskOp| matches!(op, DiskOp::Install { .. });
-        if matches!(process.snapshot_slot, SnapshotSlot::Received(_))
-            && process.replica.effects().disk.iter().any(installs)
-        {
+        if !matches!(process.snapshot_slot, SnapshotSlot::Received(from) if from == connection) {
+            return;
+        }
+        if matches!(process.replica.effects().disk.last(), Some(DiskOp::Install { .. })) {
             process.snapshot_slot = SnapshotSlot::Installing;
             self.count("snapshots installed");
+        } else {
+            process.snapshot_slot = SnapshotSlot::Free;
         }
     }
 

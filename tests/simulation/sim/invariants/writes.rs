@@ -25,8 +25,9 @@ pub(crate) enum Write {
     Unique { path: String },
     /// Creates a sequential znode with unique data.
     Sequential { token: String },
-    /// Sets a register that only this client writes. Values ascend.
-    Register { path: String, value: u64 },
+    /// Sets a register that only this client writes. Values ascend. Unless `is_ordered`, a write of unknown outcome may
+    /// take effect after writes on a later connection.
+    Register { path: String, value: u64, is_ordered: bool },
 }
 
 #[derive(Default)]
@@ -39,6 +40,8 @@ pub(crate) struct Writes {
     unresolved: BTreeSet<String>,
     /// By path: all values that were sent, in order.
     registers: BTreeMap<String, Vec<(u64, WriteStatus)>>,
+    /// Paths of the registers whose writes are not ordered across connections.
+    unordered: BTreeSet<String>,
     pub(crate) acknowledged: u64,
     pub(crate) refused: u64,
     pub(crate) unknown: u64,
@@ -49,8 +52,9 @@ impl Writes {
         match write {
             Write::Unique { path } => drop(self.unique.insert(path.clone(), WriteStatus::Sent)),
             Write::Sequential { token } => drop(self.sequential.insert(token.clone(), (WriteStatus::Sent, None))),
-            Write::Register { path, value } => {
+            Write::Register { path, value, is_ordered } => {
                 self.registers.entry(path.clone()).or_default().push((*value, WriteStatus::Sent));
+                self.unordered.extend((!is_ordered).then(|| path.clone()));
             }
         }
     }
@@ -90,7 +94,7 @@ impl Writes {
         match write {
             Write::Unique { path } => drop(self.unique.insert(path.clone(), status)),
             Write::Sequential { token } => drop(self.sequential.insert(token.clone(), (status, None))),
-            Write::Register { path, value } => {
+            Write::Register { path, value, .. } => {
                 let sent = self.registers.get_mut(path).and_then(|sent| sent.iter_mut().find(|(v, _)| v == value));
                 sent.expect("the write was sent").1 = status;
             }
@@ -161,11 +165,12 @@ impl Writes {
                 _ => false,
             };
             let acknowledged = sent.iter().filter(|(_, status)| is_part(status)).map(|(v, _)| *v).max();
+            let status = |value| sent.iter().find(|(v, _)| *v == value).map(|(_, status)| status.clone());
+            let may_be_late = self.unordered.contains(path) && value.and_then(status) == Some(WriteStatus::Unknown);
             assert!(
-                value >= acknowledged,
+                value >= acknowledged || may_be_late,
                 "AckedWrites: {path} holds {value:?}, but {acknowledged:?} was acknowledged"
             );
-            let status = |value| sent.iter().find(|(v, _)| *v == value).map(|(_, status)| status.clone());
             if let Some(value) = value {
                 let status =
                     status(value).unwrap_or_else(|| panic!("AckedWrites: {path} holds {value}, which was never sent"));
