@@ -7,6 +7,7 @@
 
 mod program;
 mod reports;
+mod rust_proxies;
 mod servers;
 
 use std::process::Command;
@@ -70,6 +71,11 @@ async fn clients_of_all_languages_work_through_nginx() {
 #[tokio::test]
 async fn clients_of_all_languages_work_through_envoy() {
     check(Some("envoy")).await;
+}
+
+#[tokio::test]
+async fn clients_of_all_languages_work_through_a_proxy_that_buffers_channels() {
+    check(Some("envoy-buffering")).await;
 }
 
 async fn check(proxy_kind: Option<&str>) {

@@ -22,7 +22,7 @@ use crate::{Client, Tls};
 pub enum Access {
     /// Bidirectional gRPC streams with many operations in a message: one for reads, one for writes, and one for reads
     /// with [`Consistency::Local`](crate::Consistency::Local) if there are any. This is the fast path; reads never wait
-    /// behind writes.
+    /// behind writes. Behind a proxy that does not pass these streams on, the client makes unary calls by itself.
     #[default]
     Channel,
     /// One gRPC call for each operation. Calls make progress only while they are polled, and a write waits while 256

@@ -65,6 +65,8 @@ pub(crate) struct Connection {
     /// Set when the client stops using the connection. Streams on it then end.
     retired: watch::Sender<bool>,
     response_check: ResponseCheck,
+    /// Set when a proxy has not passed a Channel on.
+    needs_unary_calls: AtomicBool,
 }
 
 impl Connection {
@@ -76,6 +78,7 @@ impl Connection {
             looking_since: Mutex::new(None),
             retired: watch::Sender::new(false),
             response_check: ResponseCheck::default(),
+            needs_unary_calls: AtomicBool::new(false),
         }
     }
 
@@ -108,7 +111,28 @@ impl Connection {
 
     /// Marks the error as that of an unapplied write if an API other than the gRPC API replied to the call.
     pub(crate) fn mark_if_unapplied(&self, error: Error) -> Error {
-        if self.response_check.is_error_of_other_api(&error) { error.of_unapplied_write() } else { error }
+        if self.is_error_of_other_api(&error) { error.of_unapplied_write() } else { error }
+    }
+
+    /// See [`ResponseCheck::is_error_of_other_api`].
+    pub(crate) fn is_error_of_other_api(&self, error: &Error) -> bool {
+        self.response_check.is_error_of_other_api(error)
+    }
+
+    /// Whether a proxy passes a unary call on to a server, and replies soon.
+    pub(crate) async fn is_behind_proxy(&self) -> bool {
+        timeout(HEALTH_TIMEOUT, standard_services::is_behind_proxy(self.grpc_channel.clone())).await.unwrap_or(false)
+    }
+
+    /// From now on, the Channels on this connection make unary calls.
+    pub(crate) fn use_unary_calls(&self) {
+        if !self.needs_unary_calls.swap(true, Ordering::Relaxed) {
+            tracing::info!("a proxy does not pass the RPC `Channel` on: calls are unary, and take longer");
+        }
+    }
+
+    pub(crate) fn needs_unary_calls(&self) -> bool {
+        self.needs_unary_calls.load(Ordering::Relaxed)
     }
 
     /// Returns when the connection is retired.
@@ -280,7 +304,9 @@ impl ConnectionManager {
             let (index, address) = (connection.address_index, self.dialer.address(connection.address_index));
             state.current = None;
             state.failures_since_reply = state.failures_since_reply.saturating_add(1);
-            if let Some(reason) = connection.response_check.wrong_address() {
+            // A proxy that refuses only the Channel is no wrong address.
+            if let Some(reason) = connection.response_check.wrong_address().filter(|_| !connection.needs_unary_calls())
+            {
                 let failure = format!("cannot use {address}: {reason}");
                 state.last_failure = Some(Error::new(Reason::Unreachable, &*failure));
                 state.wrong_addresses.insert(index, failure);

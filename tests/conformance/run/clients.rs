@@ -18,8 +18,9 @@ use crate::conformance::{messages, vector};
 /// Time limit for the start of a program, which may have to be compiled.
 const START_TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Kinds of [`Proxy`]. The last two do not pass a Channel on, so calls have to be unary.
-const PROXY_KINDS: [&str; 4] = ["nginx", "envoy", "nginx-unary", "envoy-buffering"];
+/// Kinds of [`Proxy`], and whether they pass a Channel on.
+const PROXY_KINDS: [(&str, bool); 4] =
+    [("nginx", true), ("envoy", true), ("nginx-unary", false), ("envoy-buffering", false)];
 
 /// After this number of failed cases, the other cases are not run: each failure can take the time limit of a case.
 const FAILURES_MAX: usize = 10;
@@ -56,15 +57,20 @@ async fn check(name: &str, tool: &str, options: &[&str]) {
         return report::note(&format!("conformance: client `{title}` skipped, because `{tool}` is not installed"));
     }
     run_cases(name, options, Server::start().address("grpc"), &format!("`{title}`")).await;
-    for kind in PROXY_KINDS {
+    for (kind, passes_channels) in PROXY_KINDS {
         let server = Server::start();
         let proxy = Proxy::start(kind, &[server.address("grpc")]);
-        run_cases(name, options, proxy.address(), &format!("`{title}` and {kind}")).await;
+        let step_count = run_cases(name, options, proxy.address(), &format!("`{title}` and {kind}")).await;
+        let unary_count = server.rest().metric("quorate_call_duration_seconds_count").await;
+        report::note(&format!("conformance: {unary_count} unary calls by `{title}` through {kind}"));
+        // Some calls are always unary, and others are while the first probe is late.
+        assert_eq!(unary_count < step_count as u64 / 2, passes_channels, "{kind}: {unary_count} unary calls");
     }
 }
 
-/// Runs the cases with the server or proxy at `address`. `route` describes the client and the proxy.
-async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) {
+/// Runs the cases with the server or proxy at `address`. `route` describes the client and the proxy. Returns the
+/// number of steps.
+async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) -> usize {
     let mut program = ClientProgram::start(name, options, address).await;
     let mut failures = Vec::new();
     let (mut case_count, mut step_count) = (0, 0);
@@ -89,6 +95,7 @@ async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) {
     report::note(&format!("conformance: {case_count} cases, {step_count} steps through the client {route}"));
     assert!(failures.is_empty(), "{route}: {} of {case_count} cases fail:\n{}", failures.len(), failures.join("\n"));
     assert!(case_count > 100, "only {case_count} cases are for clients");
+    step_count
 }
 
 /// A running client program. Killed when dropped.

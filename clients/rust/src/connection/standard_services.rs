@@ -6,7 +6,7 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
-use tonic::{Code, Request, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::{Client, Error};
 
@@ -36,7 +36,12 @@ impl Client {
 /// Asks a server whether it accepts writes.
 pub(crate) async fn check_health(channel: Channel) -> Result<bool, Status> {
     let response = call(channel, HEALTH_PATH, HEALTH_REQUEST).await?;
-    Ok(*response == SERVING)
+    Ok(**response.get_ref() == SERVING)
+}
+
+/// Whether the reply to a health check comes through a proxy. Proxies add the header `server`, a server does not.
+pub(crate) async fn is_behind_proxy(channel: Channel) -> bool {
+    call(channel, HEALTH_PATH, HEALTH_REQUEST).await.is_ok_and(|response| response.metadata().contains_key("server"))
 }
 
 /// Path of the RPC that describes the server's API. It needs no credentials.
@@ -65,11 +70,11 @@ fn check_status(status: &Status) -> Result<(), String> {
 }
 
 /// Sends a request, and returns the first response.
-async fn call(channel: Channel, path: &'static str, request: &'static [u8]) -> Result<Bytes, Status> {
+async fn call(channel: Channel, path: &'static str, request: &'static [u8]) -> Result<Response<Bytes>, Status> {
     let mut grpc = Grpc::new(channel);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let request = Request::new(Bytes::from_static(request));
-    Ok(grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await?.into_inner())
+    grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await
 }
 
 /// Passes encoded messages on.

@@ -11,6 +11,7 @@ mod codec;
 mod shared;
 mod state;
 mod tasks;
+mod unary_calls;
 
 use std::future::Future;
 use std::pin::Pin;

@@ -30,6 +30,11 @@ pub(crate) fn options_mut(operation: &mut WireOperation) -> Option<&mut Option<v
     }
 }
 
+pub(crate) fn changes_znodes(operation: &WireOperation) -> bool {
+    use v1::channel_operation::Operation::{Create, Delete, Multi, SetAcl, SetData};
+    matches!(operation, Create(_) | Delete(_) | Multi(_) | SetAcl(_) | SetData(_))
+}
+
 /// Returns the name of the operation in the protocol.
 pub(crate) fn name(operation: &WireOperation) -> &'static str {
     match operation {

@@ -40,7 +40,7 @@ pub(super) type CallId = DefaultKey;
 /// Whether this is the request by which the client keeps the attached session alive. At most one is in flight. It
 /// overtakes waiting calls and does not count as a call in flight: under load, calls can wait for longer than the
 /// session's timeout.
-fn is_keep_alive(operation: &WireOperation) -> bool {
+pub(super) fn is_keep_alive(operation: &WireOperation) -> bool {
     matches!(operation, WireOperation::KeepAlive(request) if request.session.is_none())
 }
 
@@ -353,20 +353,20 @@ impl State {
 
     /// Processes a reply.
     pub(super) fn complete(&mut self, reply: v1::ChannelReply, deferred: &mut Deferred) {
-        self.pending_replies = self.pending_replies.saturating_sub(1);
-        let Some(call) = self
-            .calls
-            .get_mut(KeyData::from_ffi(reply.id).into())
-            .filter(|call| matches!(call.progress, Progress::Sent))
-        else {
-            return;
-        };
-        self.in_flight -= usize::from(call.is_in_flight());
         let outcome = match reply.result {
             Some(WireReply::Error(error)) => Err(Error::from(error).at_zxid(reply.zxid)),
             Some(result) => Ok((reply.zxid, result)),
             None => Err(Error::unexpected_reply()),
         };
+        self.complete_with(reply.id, outcome, deferred);
+    }
+
+    /// Processes the server's answer to the call with this id on the wire.
+    pub(super) fn complete_with(&mut self, id: u64, outcome: Result<(u64, WireReply), Error>, deferred: &mut Deferred) {
+        self.pending_replies = self.pending_replies.saturating_sub(1);
+        let call = self.calls.get_mut(KeyData::from_ffi(id).into());
+        let Some(call) = call.filter(|call| matches!(call.progress, Progress::Sent)) else { return };
+        self.in_flight -= usize::from(call.is_in_flight());
         let outcome = outcome.map_err(|error| match (call.is_write, call.reply_lost) {
             (false, _) => error,
             (true, false) => error.of_sent_write(),

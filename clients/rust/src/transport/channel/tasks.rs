@@ -3,20 +3,26 @@
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::Stream;
 use quorate_proto::v1;
 use tokio::time::{Instant, sleep_until};
+use tonic::Code;
 use tonic::codegen::http::uri::PathAndQuery;
 
 use super::codec::{self, ChannelCodec};
 use super::shared::{Shared, StallTimeout, StreamTaskGuard};
 use super::state::{Deferred, State};
+use super::unary_calls::UnaryCalls;
 use crate::connection::authorized_channel::AuthorizedChannel;
 use crate::connection::{Connection, MESSAGE_BYTES_MAX};
 use crate::core::backoff::Backoff;
 use crate::{Error, Reason, SessionState};
+
+/// Time after which a stream without response headers may be stuck in a proxy. A server sends them at once.
+const OPENING_MAX: Duration = Duration::from_millis(500);
 
 /// The outgoing messages of one gRPC stream. The connection polls for the next message whenever it can take bytes.
 struct Outgoing {
@@ -89,7 +95,9 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
         let end = run_stream(shared, &connection, channel, &mut has_received).await;
         failures = if has_received { 0 } else { failures + 1 };
         tracing::debug!(?end, has_received, "channel stream ended");
-        shared.set_session_state(SessionState::Suspended);
+        if !matches!(end, StreamEnd::Blocked(_)) {
+            shared.set_session_state(SessionState::Suspended);
+        }
         if may_be_broken(&end, has_received) && !shared.connections.check_health_for_other_callers(&connection).await {
             shared.connections.retire(&connection);
         }
@@ -110,6 +118,8 @@ enum StreamEnd {
     Finished,
     /// The connection broke.
     Lost(Error),
+    /// A proxy did not pass the stream on.
+    Blocked(Error),
 }
 
 /// Runs one stream until it ends. Sets `has_received` when a message arrives.
@@ -124,12 +134,33 @@ async fn run_stream(
     let stream = shared.update(State::begin_stream);
     let outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true, message: BytesMut::new() };
     let exchange = async {
+        if connection.needs_unary_calls() {
+            shared.state.lock().set_refusal(None);
+            return UnaryCalls::new(shared, connection).run(outgoing, has_received).await.map(|()| StreamEnd::Finished);
+        }
         let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         grpc.ready().await.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
         let path = PathAndQuery::from_static(codec::PATH);
-        let opened = grpc.streaming(tonic::Request::new(outgoing), path, ChannelCodec).await;
+        let opened = tokio::select! {
+            biased;
+            opened = grpc.streaming(tonic::Request::new(outgoing), path, ChannelCodec) => opened,
+            () = detect_buffering_proxy(connection) => {
+                connection.use_unary_calls();
+                return Ok(StreamEnd::Blocked(Error::new(Reason::ConnectionLost, "a proxy holds the Channel back")));
+            }
+        };
+        let lacks_route = opened.as_ref().is_err_and(|status| {
+            status.details().is_empty() && matches!(status.code(), Code::Unimplemented | Code::PermissionDenied)
+        });
         // Marks the error if it shows that no write of this stream was applied.
         let opened = opened.map_err(|status| connection.mark_if_unapplied(Error::from(status).of_unopened_stream()));
+        if let Err(error) = &opened
+            && (lacks_route || connection.is_error_of_other_api(error))
+            && connection.is_behind_proxy().await
+        {
+            connection.use_unary_calls();
+            return Ok(StreamEnd::Blocked(error.clone().of_unapplied_write()));
+        }
         // A broken connection is no refusal by the server.
         let refusal = opened.as_ref().err().filter(|error| error.reason() != Reason::ConnectionLost);
         shared.state.lock().set_refusal(refusal.cloned());
@@ -171,6 +202,16 @@ async fn run_stream(
     }
     let is_replaced = shared.credentials.try_replace(first_token.as_ref(), &error).await;
     if is_replaced { StreamEnd::TokenReplaced(error) } else { StreamEnd::Refused(error) }
+}
+
+/// Returns if a stream has not opened in time, while a proxy passes a unary call on.
+async fn detect_buffering_proxy(connection: &Connection) {
+    loop {
+        tokio::time::sleep(OPENING_MAX).await;
+        if connection.is_behind_proxy().await {
+            return;
+        }
+    }
 }
 
 /// Returns when the server has owed a reply and sent nothing for the stall timeout. Its host or disk may have stalled.
@@ -224,7 +265,7 @@ fn may_be_broken(end: &StreamEnd, has_received: bool) -> bool {
         // A connection that has transferred messages may still work: the next stream will show that.
         StreamEnd::Finished => !has_received,
         StreamEnd::Refused(error) => !has_received && error.is_retryable(),
-        StreamEnd::TokenReplaced(_) | StreamEnd::Session(_) => false,
+        StreamEnd::TokenReplaced(_) | StreamEnd::Session(_) | StreamEnd::Blocked(_) => false,
     }
 }
 
@@ -241,7 +282,9 @@ fn handle_stream_end(shared: &Shared, end: StreamEnd) {
         StreamEnd::Finished => {
             state.end_stream(&Error::new(Reason::ConnectionLost, "the server ended the stream"), deferred);
         }
-        StreamEnd::TokenReplaced(error) | StreamEnd::Lost(error) => state.end_stream(&error, deferred),
+        StreamEnd::TokenReplaced(error) | StreamEnd::Lost(error) | StreamEnd::Blocked(error) => {
+            state.end_stream(&error, deferred);
+        }
     });
 }
 

@@ -1,0 +1,145 @@
+//! `UnaryCalls`: takes the place of a Channel's stream behind a proxy that does not pass the stream on.
+//!
+//! Each operation becomes a unary RPC. To keep the order of a Channel, writes are sent one at a time, and so are all
+//! calls of a session except its keep-alive requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{Stream, StreamExt as _};
+use prost::Message as _;
+use quorate_proto::v1;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+use super::shared::Shared;
+use super::state::is_keep_alive;
+use crate::connection::Connection;
+use crate::transport::operation::{self, WireOperation, WireReply};
+use crate::transport::request::no_reply_error;
+use crate::transport::unary;
+use crate::{Error, Header, Reason, SessionState, Timeline};
+
+/// The zxid of a reply and the reply, or the error of a call.
+type Outcome = Result<(u64, WireReply), Error>;
+
+pub(super) struct UnaryCalls<'a> {
+    shared: &'a Shared,
+    connection: &'a Arc<Connection>,
+    /// Held by the call whose turn it is. Waiting calls get it in the order of their arrival.
+    turn: Mutex<()>,
+}
+
+impl<'a> UnaryCalls<'a> {
+    pub(super) fn new(shared: &'a Shared, connection: &'a Arc<Connection>) -> UnaryCalls<'a> {
+        UnaryCalls { shared, connection, turn: Mutex::new(()) }
+    }
+
+    /// Makes the calls in `messages`, which are encoded `ChannelRequest`s. Fails with the first error that would have
+    /// ended a stream. Sets `has_received` when a reply arrives.
+    pub(super) async fn run(
+        &self,
+        mut messages: impl Stream<Item = Bytes> + Unpin,
+        has_received: &mut bool,
+    ) -> Result<(), Error> {
+        self.confirm_session().await?;
+        let mut calls = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                biased;
+                Some(answered) = calls.next() => {
+                    let (id, outcome) = answered?;
+                    *has_received = true;
+                    self.shared.update(|state, deferred| {
+                        state.complete_with(id, outcome, deferred);
+                        // Without a zxid: the proxy may pass the next call to a server with an older state.
+                        state.record_message(Instant::now(), 0);
+                    });
+                }
+                message = messages.next() => {
+                    let Some(message) = message else { return Ok(()) };
+                    let request = v1::ChannelRequest::decode(message).expect("this client has encoded the message");
+                    calls.extend(request.operations.into_iter().map(|operation| self.call_in_turn(operation)));
+                }
+            }
+        }
+    }
+
+    /// Finds out whether the session is alive, as the attachment of a stream would.
+    async fn confirm_session(&self) -> Result<(), Error> {
+        let Some(attachment) = &self.shared.attachment else { return Ok(()) };
+        let request = v1::KeepAliveRequest { session: Some(attachment.credential.clone()), token: None };
+        let limit = self.shared.stall_timeout.normal;
+        let reply = timeout(limit, self.send(&WireOperation::KeepAlive(request), Instant::now() + limit)).await;
+        let reply = reply.map_err(|_| Error::new(Reason::ConnectionLost, "the server stopped replying"))?;
+        let (_, WireReply::KeepAlive(kept)) = reply? else { return Err(Error::unexpected_reply()) };
+        let state = SessionState::from_wire(kept.state());
+        self.shared.set_session_state(state);
+        state.error().filter(|_| state.is_final()).map_or(Ok(()), Err)
+    }
+
+    /// Returns the id of the call and its outcome. Fails if later calls must not be sent on this connection, or not
+    /// before this one is sent again.
+    async fn call_in_turn(&self, call: v1::ChannelOperation) -> Result<(u64, Outcome), Error> {
+        let mut operation = call.operation.expect("this client sends no empty operation");
+        let deadline = Instant::now() + Duration::from_millis(call.timeout_ms.into());
+        let is_write = operation::changes_znodes(&operation);
+        let is_ordered = is_write || self.shared.attachment.is_some() && !is_keep_alive(&operation);
+        let _turn = if is_ordered { Some(self.turn.lock().await) } else { None };
+        if Instant::now() >= deadline {
+            return Ok((call.id, Err(no_reply_error())));
+        }
+        let is_of_session = self.add_session(&mut operation);
+        if !is_write {
+            operation::require_min_zxid(&mut operation, self.shared.observed.min_zxid());
+        }
+        let ends_stream = |error: &Error| match error.reason() {
+            Reason::ConnectionLost => true,
+            Reason::Unavailable => is_write && !error.states_not_applied(),
+            reason => is_of_session && SessionState::from_error(reason).is_some(),
+        };
+        match self.send(&operation, deadline).await {
+            // Even if this call was not applied, other calls in flight may have been.
+            Err(error) if ends_stream(&error) => Err(Error::new(error.reason(), error.message())),
+            outcome => Ok((call.id, outcome)),
+        }
+    }
+
+    /// Names the Channel's session in an operation that names none. Returns whether it has done so.
+    fn add_session(&self, operation: &mut WireOperation) -> bool {
+        let Some(attachment) = &self.shared.attachment else { return false };
+        let session = match operation {
+            WireOperation::KeepAlive(request) => Some(&mut request.session),
+            other => operation::options_mut(other).map(|options| &mut options.get_or_insert_default().session),
+        };
+        let Some(session) = session.filter(|session| session.is_none()) else { return false };
+        *session = Some(attachment.credential.clone());
+        true
+    }
+
+    /// Makes a unary call. Makes it once more if the server rejects the token, and there is a newer one.
+    async fn send(&self, operation: &WireOperation, deadline: Instant) -> Outcome {
+        let Shared { connections, credentials, observed, .. } = self.shared;
+        let mut may_replace_token = true;
+        loop {
+            let channel = self.connection.authorize(credentials).await?;
+            let token = channel.token().cloned();
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let error = match unary::call(connections, self.connection, channel, operation.clone(), remaining).await {
+                Ok(reply) => return Ok(reply),
+                Err(status) => Error::from(status),
+            };
+            if let Some(header) = error.header() {
+                observed.record(Header::from(&header), Timeline::of(&header));
+            }
+            if error.reason() == Reason::Unavailable {
+                connections.record_looking(self.connection);
+            }
+            if !std::mem::take(&mut may_replace_token) || !credentials.try_replace(token.as_ref(), &error).await {
+                return Err(error);
+            }
+        }
+    }
+}
