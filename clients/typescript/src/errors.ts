@@ -105,9 +105,16 @@ export class QuorateError extends Error {
     }
   }
 
-  /** Returns the fields of a problem of the HTTP API, except those about the HTTP request and its status. */
+  /**
+   * Returns this error's own properties, and the fields of a problem of the HTTP API, except those about the HTTP
+   * request and its status.
+   */
   toJSON(): Json {
     return {
+      reason: this.reason,
+      reasonName: this.reasonName,
+      retryAfterMs: this.retryAfterMs,
+      maybeApplied: this.maybeApplied,
       code: this.reason,
       detail: this.message,
       name: this.reasonName,

@@ -50,5 +50,6 @@ test("znodes, stats, events and errors have the JSON of the HTTP API", needsServ
   assert.deepEqual(jsonOf((await watch.next()).value), event);
 
   const { code, detail, path, zxid } = await http("znodes/missing");
-  assert.deepEqual(await client.get("/missing").catch(jsonOf), { code, detail, path, zxid });
+  const own = { reason: "NO_NODE", maybeApplied: false };
+  assert.deepEqual(await client.get("/missing").catch(jsonOf), { ...own, code, detail, path, zxid });
 });
