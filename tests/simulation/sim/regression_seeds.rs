@@ -19,10 +19,7 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (651, "a forwarded write was never answered, because its server got the txn within a snapshot"),
     (4467, "a restarted server applied more txns than its log had room for, before it had measured its free space"),
     (4541, "a batch did not fit on the disk, so its first records were not written either, although they were applied"),
-    (
-        23232,
-        "in the checker: without an attached session, a write of unknown outcome may follow later writes",
-    ),
+    (23232, "in the checker: without an attached session, a write of unknown outcome may follow later writes"),
     (38847, "in the model: a learner asked for a snapshot whose offer a later epoch had replaced"),
     (45921, "in the model: a snapshot that its learner had ignored kept the place of the next one"),
     (47916, "in the model: a reconfiguration reached the leader after its new voters had stopped forever"),
