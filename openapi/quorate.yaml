@@ -1524,6 +1524,186 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+  /v1/gateway:
+    get:
+      tags:
+      - operations
+      summary: Get the gateway's settings.
+      description: Tells whether the gateway is read-only, and where people can sign in. Needs no token.
+      operationId: getGateway
+      parameters: []
+      responses:
+        '200':
+          description: The settings
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/GatewayInfo'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+      security: []
+  /v1/history/{path}:
+    get:
+      tags:
+      - znodes
+      summary: List the past changes of a znode.
+      description: |-
+        Servers keep the newest changes of all znodes in memory, so that watches can resume. The znode need not exist any
+        more. The caller needs READ on it, now and at the time of each change.
+      operationId: listChanges
+      parameters:
+      - name: limit
+        in: query
+        description: |-
+          Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB, but never
+          within a txn.
+        required: false
+        schema:
+          type: integer
+          format: int32
+          maximum: 1000
+          minimum: 1
+        example: 10
+      - name: page_token
+        in: query
+        description: 'Start of the page: the `next_page_token` of the previous page.'
+        required: false
+        schema:
+          type: string
+          minLength: 1
+      - name: consistency
+        in: query
+        description: 'Required freshness of the state. Default: `session`.'
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: A page of changes
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/History'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
   /v1/multi:
     post:
       tags:
@@ -1761,7 +1941,266 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+  /v1/search/{path}:
+    get:
+      tags:
+      - znodes
+      summary: Search a subtree.
+      description: |-
+        Finds the znodes below `path` whose name or data contains a text, and `path` itself if its data does. The search
+        shows one state, while writes continue. Znodes that the client may not read are left out, with their descendants.
+        The response is streamed, in the same two forms as a subtree.
+      operationId: search
+      parameters:
+      - name: text
+        in: query
+        description: The text to find, of at most 1,024 bytes. It is no pattern.
+        required: true
+        schema:
+          type: string
+          maxLength: 1024
+          minLength: 1
+        example: db-7
+      - name: in
+        in: query
+        description: 'Search only names, or only data. Default: both.'
+        required: false
+        schema:
+          type: string
+          enum:
+          - names
+          - data
+      - name: match_case
+        in: query
+        description: 'Distinguish the letters A to Z from a to z. Other letters always have to match exactly. Default: false.'
+        required: false
+        schema:
+          type: boolean
+      - name: limit
+        in: query
+        description: 'Maximum number of znodes; `truncated` tells whether there are more. Default: 1,000.'
+        required: false
+        schema:
+          type: integer
+          format: int32
+          minimum: 1
+        example: 100
+      - name: consistency
+        in: query
+        description: 'Required freshness of the state. Default: `session`.'
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: The znodes that contain the text
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SearchResult'
+            application/x-ndjson:
+              schema:
+                $ref: '#/components/schemas/SearchLine'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
   /v1/sessions:
+    get:
+      tags:
+      - sessions
+      summary: List the open sessions.
+      description: Needs the scope `cluster:read`. A caller in a tenant needs `tenant:admin`, and gets the sessions of its tenant.
+      operationId: listSessions
+      parameters:
+      - name: id
+        in: query
+        description: List only this session, if it is open.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: limit
+        in: query
+        description: 'Maximum number of sessions. Default: 100.'
+        required: false
+        schema:
+          type: integer
+          format: int32
+          maximum: 1000
+          minimum: 1
+        example: 100
+      - name: page_token
+        in: query
+        description: 'Start of the page: the `next_page_token` of the previous page.'
+        required: false
+        schema:
+          type: string
+          minLength: 1
+      responses:
+        '200':
+          description: A page of sessions
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Sessions'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
     post:
       tags:
       - sessions
@@ -1947,7 +2386,9 @@ paths:
       tags:
       - sessions
       summary: Close a session.
-      description: Its ephemeral znodes are deleted in the same txn.
+      description: |-
+        Its ephemeral znodes are deleted in the same txn. Without the secret, this ends the session of another client, which
+        needs the scope `cluster:admin`; in a tenant, `tenant:admin`.
       operationId: closeSession
       parameters:
       - name: id
@@ -1961,9 +2402,11 @@ paths:
       - name: Quorate-Session-Secret
         in: header
         description: Proves ownership of the session
-        required: true
+        required: false
         schema:
-          type: string
+          type:
+          - string
+          - 'null'
           pattern: ^[0-9A-Za-z_-]{22}$
         example: AAECAwQFBgcICQoLDA0ODw
       responses:
@@ -5306,6 +5749,27 @@ components:
           - 'null'
           description: The position for `from` in the next request. Null if the next request must start without a position.
           example: 0x100000007.0
+    Excerpt:
+      type: object
+      description: The first occurrence of the text in the data, with up to 40 bytes before and after it.
+      required:
+      - offset
+      - data
+      - encoding
+      properties:
+        data:
+          type: string
+          description: The excerpt, in the given `encoding`.
+          example: host=db-7.example
+        encoding:
+          $ref: '#/components/schemas/Encoding'
+          description: Encoding of `data`.
+        offset:
+          type: integer
+          format: int64
+          description: Offset of the excerpt in the data, in bytes.
+          example: 0
+          minimum: 0
     Failure:
       type: object
       description: The error of one of several reads.
@@ -5334,6 +5798,59 @@ components:
           type: string
           description: The kind of problem in words.
           example: The znode does not exist
+    GatewayInfo:
+      type: object
+      description: The gateway's settings that concern its callers.
+      required:
+      - version
+      - read_only
+      - tokens
+      - providers
+      properties:
+        providers:
+          type: array
+          items:
+            $ref: '#/components/schemas/Provider'
+          description: Where people can sign in to the web console.
+        read_only:
+          type: boolean
+          description: The gateway refuses all changes.
+        tokens:
+          type: boolean
+          description: The gateway passes the tokens of its callers on to the servers.
+        version:
+          type: string
+          description: Release of the gateway.
+          example: 0.1.0
+    History:
+      type: object
+      description: A page of the changes of a znode.
+      required:
+      - path
+      - since_zxid
+      - changes
+      - next_page_token
+      properties:
+        changes:
+          type: array
+          items:
+            $ref: '#/components/schemas/PastChange'
+          description: Newest first.
+        next_page_token:
+          type:
+          - string
+          - 'null'
+          description: Start of the next page, which may exist even if this one is empty; null for the last page.
+          example: null
+        path:
+          type: string
+          description: The znode.
+          example: /app/color
+        since_zxid:
+          type: string
+          description: The server has all changes after this txn.
+          example: '0x100000002'
+          pattern: ^0x[0-9a-f]{1,16}$
     Identity:
       type: object
       description: An identity, as in an ACL entry.
@@ -5377,6 +5894,72 @@ components:
           maximum: 255
           minimum: 1
       additionalProperties: false
+    ListedSession:
+      type: object
+      description: An open session.
+      required:
+      - session_id
+      - timeout_ms
+      - remaining_ms
+      - age_ms
+      - age_exact
+      - tenant
+      - client
+      - ephemeral_count
+      - ephemerals
+      properties:
+        age_exact:
+          type: boolean
+          description: 'If false, the session is at least `age_ms` old: it was opened before the leader''s process started.'
+        age_ms:
+          type: integer
+          format: int64
+          description: Time since the session was opened.
+          example: 3600000
+          minimum: 0
+        client:
+          oneOf:
+          - $ref: '#/components/schemas/SessionClient'
+            description: Null until the client has kept the session alive, or has created an ephemeral znode.
+          - type: 'null'
+        ephemeral_count:
+          type: integer
+          format: int64
+          description: Number of ephemeral znodes.
+          example: 1
+          minimum: 0
+        ephemerals:
+          type: array
+          items:
+            type: string
+          description: The paths of up to 100 ephemeral znodes, without those in tenants that the caller cannot use.
+          example:
+          - /workers/w-0000000007
+        remaining_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Time until the session expires without further requests; null unless the leader has made the list.
+          example: 27500
+          minimum: 0
+        session_id:
+          type: string
+          description: 'Id of the session: the `ephemeral_owner` of its ephemeral znodes.'
+          example: '0x1f00000001'
+          pattern: ^0x[0-9a-f]{1,16}$
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: The session's tenant; null if it has none.
+          example: shop
+        timeout_ms:
+          type: integer
+          format: int64
+          description: Granted time without requests after which the session expires.
+          example: 30000
+          minimum: 0
     Mark:
       type: object
       description: |-
@@ -5409,6 +5992,30 @@ components:
           description: 'For a bookmark: all events up to this zxid were delivered.'
           example: '0x100000007'
           pattern: ^0x[0-9a-f]{1,16}$
+    Match:
+      type: object
+      description: A znode that contains the text of a search.
+      required:
+      - path
+      - stat
+      - in_name
+      - excerpt
+      properties:
+        excerpt:
+          oneOf:
+          - $ref: '#/components/schemas/Excerpt'
+            description: Null unless the data contains the text.
+          - type: 'null'
+        in_name:
+          type: boolean
+          description: Whether the name contains the text.
+        path:
+          type: string
+          description: The full path.
+          example: /app/config
+        stat:
+          $ref: '#/components/schemas/Stat'
+          description: The metadata.
     Member:
       type: object
       description: One server of the ensemble. Fields that the reporting server (`told_by_id`) does not know are null.
@@ -5801,6 +6408,64 @@ components:
               The znode's metadata; for a change, the metadata after it. For `exists`: null if the znode does not exist.
               Missing for `delete` and `check`.
           - type: 'null'
+    PastChange:
+      type: object
+      description: A past change of a znode.
+      required:
+      - type
+      - zxid
+      - index
+      - stat
+      - data
+      - encoding
+      - previous
+      properties:
+        data:
+          type:
+          - string
+          - 'null'
+          description: The data after the change, in the given `encoding`; null for null data and for a deletion.
+          example: blue
+        encoding:
+          $ref: '#/components/schemas/Encoding'
+          description: Encoding of `data`.
+        index:
+          type: integer
+          format: int64
+          description: Index of the change within its txn.
+          example: 0
+          minimum: 0
+        previous:
+          oneOf:
+          - $ref: '#/components/schemas/PreviousData'
+            description: The data before the change. Null if it was null, or if the server has read the change from its log at its start.
+          - type: 'null'
+        stat:
+          $ref: '#/components/schemas/Stat'
+          description: The metadata after the change; for a deletion, the last one.
+        type:
+          type: string
+          description: '`created`, `changed` or `deleted`.'
+          example: changed
+        zxid:
+          type: string
+          description: The txn of the change.
+          example: '0x10000000a'
+          pattern: ^0x[0-9a-f]{1,16}$
+    PreviousData:
+      type: object
+      description: The data before a change.
+      required:
+      - data
+      - encoding
+      properties:
+        data:
+          type: string
+          description: The data, in the given `encoding`.
+          example: green
+        encoding:
+          $ref: '#/components/schemas/Encoding'
+          description: Encoding of `data`.
     Problem:
       type: object
       description: An error (RFC 9457).
@@ -5877,6 +6542,68 @@ components:
             Zxid of the state in which the server detected the problem. If the server sent none, it is the newest zxid that
             the gateway has seen, or missing if the gateway passes tokens on: that zxid may be from another caller's reply.
           example: '0x100000002'
+    Provider:
+      type: object
+      description: An OpenID Connect provider, and the public client that is registered there.
+      required:
+      - name
+      - issuer
+      - client_id
+      - client_secret
+      - scopes
+      - audiences
+      - accepts_id_tokens
+      - authorization_endpoint
+      - token_endpoint
+      properties:
+        accepts_id_tokens:
+          type: boolean
+          description: Otherwise, the servers accept the ID token.
+        audiences:
+          type: array
+          items:
+            type: string
+          description: Send the access token if it is a JWT of the issuer with one of these audiences.
+          example:
+          - quorate
+        authorization_endpoint:
+          type:
+          - string
+          - 'null'
+          description: Where people sign in; null until the servers have reached the provider.
+          example: https://login.example/realms/corp/auth
+        client_id:
+          type: string
+          description: Id of the client.
+          example: quorate-console
+        client_secret:
+          type:
+          - string
+          - 'null'
+          description: Not confidential. Null unless the provider demands a secret from clients in a browser.
+          example: null
+        issuer:
+          type: string
+          description: The claim `iss` of its tokens.
+          example: https://login.example/realms/corp
+        name:
+          type: string
+          description: Name of the issuer in the servers' auth file.
+          example: corp
+        scopes:
+          type: array
+          items:
+            type: string
+          description: The scopes to request.
+          example:
+          - openid
+          - profile
+        token_endpoint:
+          type:
+          - string
+          - 'null'
+          description: Where the client gets tokens; null until the servers have reached the provider.
+          example: https://login.example/realms/corp/token
     ReadOperation:
       type: object
       description: Reads a znode.
@@ -5913,6 +6640,60 @@ components:
           description: The txn that replaced the state.
           example: '0x10000002a'
           pattern: ^0x[0-9a-f]{1,16}$
+    SearchLine:
+      oneOf:
+      - allOf:
+        - $ref: '#/components/schemas/Match'
+          description: A znode that contains the text.
+        - type: object
+          required:
+          - type
+          properties:
+            type:
+              type: string
+              enum:
+              - znode
+        description: A znode that contains the text.
+      - allOf:
+        - $ref: '#/components/schemas/TreeEnd'
+          description: The last line.
+        - type: object
+          required:
+          - type
+          properties:
+            type:
+              type: string
+              enum:
+              - end
+        description: The last line.
+      description: A line of the response in JSON lines.
+    SearchResult:
+      type: object
+      description: The result of a search.
+      required:
+      - path
+      - zxid
+      - znodes
+      - truncated
+      properties:
+        path:
+          type: string
+          description: The root of the subtree.
+          example: /app
+        truncated:
+          type: boolean
+          description: There are more matches than `limit`.
+          example: false
+        znodes:
+          type: array
+          items:
+            $ref: '#/components/schemas/Match'
+          description: Parents before their children, siblings ordered by the bytes of their names.
+        zxid:
+          type: string
+          description: The zxid of the state that was searched.
+          example: '0x10000000a'
+          pattern: ^0x[0-9a-f]{1,16}$
     Session:
       type: object
       description: A live session.
@@ -5931,6 +6712,37 @@ components:
           description: Minimum lifetime of the session from now on.
           example: 30000
           minimum: 0
+    SessionClient:
+      type: object
+      description: The client that has last kept a session alive.
+      required:
+      - server_id
+      - api
+      - address
+      - caller
+      properties:
+        address:
+          type:
+          - string
+          - 'null'
+          description: '`IP:PORT` of the client, or of a proxy or gateway in between; null for `http`.'
+          example: 10.0.0.7:51234
+        api:
+          type: string
+          description: '`grpc`, `zookeeper`, or `http` for the server''s own HTTP API.'
+          example: grpc
+        caller:
+          type:
+          - string
+          - 'null'
+          description: An identity that the client has proven; null if there is none.
+          example: jwt:corp/alice
+        server_id:
+          type: integer
+          format: int64
+          description: The server that the client is connected to.
+          example: 2
+          minimum: 0
     SessionWish:
       type: object
       description: Options of a new session.
@@ -5944,6 +6756,31 @@ components:
           example: 30000
           minimum: 1
       additionalProperties: false
+    Sessions:
+      type: object
+      description: A page of the open sessions.
+      required:
+      - sessions
+      - total
+      - next_page_token
+      properties:
+        next_page_token:
+          type:
+          - string
+          - 'null'
+          description: Start of the next page; null for the last page.
+          example: null
+        sessions:
+          type: array
+          items:
+            $ref: '#/components/schemas/ListedSession'
+          description: Ordered by id.
+        total:
+          type: integer
+          format: int64
+          description: Number of all sessions that the caller may list.
+          example: 1
+          minimum: 0
     SetAclOperation:
       type: object
       description: Replaces a znode's ACL.
@@ -6329,7 +7166,7 @@ components:
       properties:
         truncated:
           type: boolean
-          description: The subtree has more znodes than `limit`.
+          description: There are more znodes than `limit`.
           example: false
         znodes:
           type: integer

@@ -25,6 +25,7 @@ mod random;
 mod recipes;
 mod reconfiguration;
 mod released;
+mod search_and_history;
 mod shared_server;
 mod startup;
 mod streams;

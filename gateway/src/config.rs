@@ -29,6 +29,10 @@ pub struct Config {
     ///
     /// By default, the gateway ignores passwords, and rejects them if it passes tokens on.
     pub passes_passwords: bool,
+    /// Refuse all requests that can change something.
+    pub is_read_only: bool,
+    /// Serve the web console. Default: yes.
+    pub has_console: bool,
     /// Compress responses that the gateway writes itself, for callers that accept it.
     pub compression: bool,
     /// Maximum size of a request's body. The default holds the largest znode, 1,048,487 bytes, in base64 with a stat.
@@ -111,6 +115,8 @@ impl Default for Config {
             cors_origins: Vec::new(),
             passes_tokens: false,
             passes_passwords: false,
+            is_read_only: false,
+            has_console: true,
             compression: true,
             body_bytes_max: 1_500_000,
             all_bodies_bytes_max: 128 * 1024 * 1024,

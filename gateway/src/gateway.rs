@@ -23,7 +23,7 @@ use crate::metrics::exposition::Exposition;
 use crate::middleware::cors::Cors;
 use crate::openapi;
 use crate::openapi::docs;
-use crate::problem::{Limit, Problem};
+use crate::problem::{Limit, Problem, Rejection};
 use crate::serve::stream_registry::StreamRegistry;
 
 /// A handle to the state that all routes share, with a client.
@@ -138,6 +138,12 @@ impl Gateway {
     /// Returns the client for a call whose zxids belong to `timeline`. `None` means the current timeline.
     pub(crate) fn client_for_timeline(&self, timeline: Option<u64>) -> Cow<'_, Client> {
         timeline.map_or(Cow::Borrowed(&self.client), |id| Cow::Owned(self.client.of_timeline(id)))
+    }
+
+    /// Rejects a change if the gateway is read-only.
+    pub(crate) fn check_writable(&self) -> Result<(), Problem> {
+        let detail = "`http_read_only` is set: make changes with the command line, or through another gateway";
+        if self.state.config.is_read_only { Err(Problem::rejection(Rejection::ReadOnly, detail)) } else { Ok(()) }
     }
 
     /// Acquires a permit for an open stream.

@@ -9,6 +9,7 @@
 mod caller;
 mod condition;
 mod config;
+mod console;
 mod events;
 mod gateway;
 mod header;
@@ -40,8 +41,8 @@ use crate::middleware::MiddlewareLayer;
 use crate::problem::{Problem, Rejection};
 use crate::representation::accepts_page;
 use crate::routes::{
-    access_checks, acls, children, cluster, members, multi, operations, revocations, sessions, snapshot, stats,
-    tenants, tree, watch, who_am_i, znodes,
+    access_checks, acls, children, cluster, gateway_info, history, members, multi, operations, revocations, search,
+    sessions, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
 };
 
 pub use crate::config::{Config, Origins};
@@ -61,6 +62,10 @@ pub fn router(client: Client, config: Config) -> Router {
 /// checks and headers apply to all routes.
 pub fn router_with(client: Client, config: Config, others: Router) -> Router {
     let (routes, _) = api().split_for_parts();
+    let (routes, home) = match config.has_console {
+        true => (routes.merge(console::routes()), "console/"),
+        false => (routes, "docs"),
+    };
     let gateway = Gateway::new(client, config);
     routes
         // The wildcard of a path matches at least one character, so the root znode has routes of its own.
@@ -69,9 +74,11 @@ pub fn router_with(client: Client, config: Config, others: Router) -> Router {
         .route("/v1/stats/", routing::get(stats::get))
         .route("/v1/acls/", routing::get(acls::get).put(acls::put))
         .route("/v1/tree/", routing::get(tree::get))
+        .route("/v1/search/", routing::get(search::get))
+        .route("/v1/history/", routing::get(history::get))
         .with_state(gateway.clone())
         .merge(others)
-        .fallback(reject_unknown_path)
+        .fallback(async move |request| reject_unknown_path(&request, home))
         .method_not_allowed_fallback(reject_method)
         .layer(MiddlewareLayer(gateway))
 }
@@ -85,9 +92,11 @@ fn api() -> OpenApiRouter<Gateway> {
         .routes(routes!(acls::get, acls::put))
         .routes(routes!(access_checks::post))
         .routes(routes!(tree::get))
+        .routes(routes!(search::get))
+        .routes(routes!(history::get))
         .routes(routes!(multi::post))
         .routes(routes!(watch::get))
-        .routes(routes!(sessions::open))
+        .routes(routes!(sessions::list, sessions::open))
         .routes(routes!(sessions::get, sessions::close))
         .routes(routes!(sessions::keep_alive))
         .routes(routes!(cluster::get))
@@ -100,6 +109,7 @@ fn api() -> OpenApiRouter<Gateway> {
         .routes(routes!(revocations::post_for_tenant))
         .routes(routes!(revocations::post))
         .routes(routes!(who_am_i::get))
+        .routes(routes!(gateway_info::get))
         .routes(routes!(operations::livez))
         .routes(routes!(operations::readyz))
         .routes(routes!(operations::metrics))
@@ -111,14 +121,15 @@ fn znode_methods() -> MethodRouter<Gateway> {
     routing::get(znodes::get).head(znodes::head).put(znodes::put).post(znodes::post).delete(znodes::delete)
 }
 
-async fn reject_unknown_path(request: Request) -> Response {
+/// Browsers are led from `/` to the page `home`.
+fn reject_unknown_path(request: &Request, home: &'static str) -> Response {
     let url = request.uri().path();
     if url == "/" && accepts_page(request.headers()) {
         // Relative, because a proxy may serve the gateway below another path.
-        return (StatusCode::FOUND, [(LOCATION, "docs")]).into_response();
+        return (StatusCode::FOUND, [(LOCATION, home)]).into_response();
     }
     let hint = match url {
-        "/v1/znodes" | "/v1/children" | "/v1/stats" | "/v1/acls" | "/v1/tree" => {
+        "/v1/znodes" | "/v1/children" | "/v1/stats" | "/v1/acls" | "/v1/tree" | "/v1/search" | "/v1/history" => {
             "; the root znode is at the same URL with a slash at the end"
         }
         _ => "; /docs describes all resources",

@@ -23,6 +23,8 @@ pub(crate) enum Resource {
     Acls,
     AccessChecks,
     Tree,
+    Search,
+    History,
     Multi,
     Watch,
     Sessions,
@@ -31,13 +33,15 @@ pub(crate) enum Resource {
 }
 
 impl Resource {
-    const ALL: [Resource; 11] = [
+    const ALL: [Resource; 13] = [
         Resource::Znodes,
         Resource::Children,
         Resource::Stats,
         Resource::Acls,
         Resource::AccessChecks,
         Resource::Tree,
+        Resource::Search,
+        Resource::History,
         Resource::Multi,
         Resource::Watch,
         Resource::Sessions,
@@ -55,6 +59,8 @@ impl Resource {
             "acls" => Resource::Acls,
             "access-checks" => Resource::AccessChecks,
             "tree" => Resource::Tree,
+            "search" => Resource::Search,
+            "history" => Resource::History,
             "multi" => Resource::Multi,
             "watch" => Resource::Watch,
             "sessions" => Resource::Sessions,
@@ -71,6 +77,8 @@ impl Resource {
             Resource::Acls => "acls",
             Resource::AccessChecks => "access-checks",
             Resource::Tree => "tree",
+            Resource::Search => "search",
+            Resource::History => "history",
             Resource::Multi => "multi",
             Resource::Watch => "watch",
             Resource::Sessions => "sessions",

@@ -54,6 +54,9 @@ const FIELD_OVERHEAD_BYTES: usize = 32;
 /// overloaded.
 const UNLIMITED_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
+/// Paths to which reads are sent with POST. Their routes reject changes themselves if the gateway is read-only.
+const POSTED_READS: [&str; 2] = ["/v1/access-checks", "/v1/multi"];
+
 /// Start of the paths of all routes that call the servers with the caller's credentials.
 const API_PREFIX: &str = "/v1/";
 
@@ -224,6 +227,9 @@ impl InFlightRequest {
         if let Some(response) = self.gateway.cors.preflight(&parts.method, &parts.headers)? {
             return Ok(Admission::Responded(response));
         }
+        if !parts.method.is_safe() && !POSTED_READS.contains(&parts.uri.path()) {
+            self.gateway.check_writable()?;
+        }
         if UNLIMITED_PATHS.contains(&parts.uri.path()) {
             return Ok(Admission::ToRoute(None));
         }
@@ -267,7 +273,13 @@ impl InFlightRequest {
         let resource = Resource::of(self.uri.path());
         let is_tree = matches!(
             resource,
-            Resource::Znodes | Resource::Children | Resource::Stats | Resource::Acls | Resource::Tree
+            Resource::Znodes
+                | Resource::Children
+                | Resource::Stats
+                | Resource::Acls
+                | Resource::Tree
+                | Resource::Search
+                | Resource::History
         );
         is_tree && self.method.is_safe()
     }

@@ -76,6 +76,14 @@ pub(crate) struct Options {
     #[arg(long, env = "QUORATE_HTTP_HOSTS", value_delimiter = ',', value_name = "NAME,..")]
     http_hosts: Option<Vec<String>>,
 
+    /// Refuse all changes through this gateway and its web console
+    #[arg(long, env = "QUORATE_HTTP_READ_ONLY", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    http_read_only: Option<bool>,
+
+    /// Serve the web console at /console/ [default: true]
+    #[arg(long, env = "QUORATE_CONSOLE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    console: Option<bool>,
+
     /// Maximum number of connections; further ones are closed at once
     #[arg(long, env = "QUORATE_CONNECTIONS_MAX", default_value_t = 20_000, value_name = "COUNT")]
     connections_max: usize,
@@ -237,6 +245,8 @@ fn gateway_config(
         // A request can have a password that only a proxy in front of the gateway needs. Without TLS to the servers,
         // others on the network could read that password.
         passes_passwords: options.insecure || client.builder().addresses_without_tls().is_empty(),
+        is_read_only: options.http_read_only.unwrap_or(false),
+        has_console: options.console.unwrap_or(true),
         body_bytes_max: BODY_BYTES_MAX,
         connections_max: options.connections_max,
         request_timeout: client.timeout,

@@ -238,6 +238,8 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         cors_origins: config.cors_origins.clone(),
         passes_tokens: server.authenticator().is_enabled(),
         passes_passwords: true,
+        is_read_only: config.http_read_only,
+        has_console: config.console,
         body_bytes_max: quorate_gateway::Config::body_bytes_for(config.zookeeper.write_limits().data_bytes),
         connections_max: config.connections_max,
         shared_connections: server.connection_permits(),

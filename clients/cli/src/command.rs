@@ -4,8 +4,9 @@ use clap::Subcommand;
 use quorate_client::Client;
 
 use crate::commands::{
-    acl, add_watch, bench, config, count, create, delete, elect, ephemerals, export, import, list, lock, members,
-    multi, quota, read, reconfig, set, shell, status, sync, tenant, tree, version, watch, who_am_i,
+    acl, add_watch, bench, config, count, create, delete, elect, ephemerals, export, history, import, list, lock,
+    members, multi, quota, read, reconfig, search, sessions, set, shell, status, sync, tenant, tree, version, watch,
+    who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -100,6 +101,15 @@ pub enum Command {
     /// Print a subtree as a drawing
     #[command(after_help = tree::EXAMPLES, after_long_help = with_exit_codes(tree::EXAMPLES))]
     Tree(tree::Tree),
+    /// Find znodes whose name or data contains a text
+    #[command(after_help = search::EXAMPLES, after_long_help = with_exit_codes(search::EXAMPLES))]
+    Search(search::Search),
+    /// Print the recent changes of a znode
+    #[command(after_help = history::EXAMPLES, after_long_help = with_exit_codes(history::EXAMPLES))]
+    History(history::History),
+    /// List the open sessions, or end one
+    #[command(after_help = sessions::EXAMPLES, after_long_help = with_exit_codes(sessions::EXAMPLES))]
+    Sessions(sessions::Sessions),
     /// Export a subtree, as of one zxid
     #[command(after_help = export::EXAMPLES, after_long_help = with_exit_codes(export::EXAMPLES))]
     Export(export::Export),
@@ -168,6 +178,9 @@ impl Command {
                 | Command::AddWatch(_)
                 | Command::RemoveWatches(_)
                 | Command::Tree(_)
+                | Command::Search(_)
+                | Command::History(_)
+                | Command::Sessions(sessions::Sessions { end: false, .. })
                 | Command::Export(_)
                 | Command::Status(_)
                 | Command::Members(_)
@@ -205,6 +218,9 @@ impl Command {
             Command::Lock(command) => command.run(client, printer).await,
             Command::Elect(command) => command.run(client, printer).await,
             Command::Tree(command) => command.run(client, printer).await,
+            Command::Search(command) => command.run(client, printer).await,
+            Command::History(command) => command.run(client, printer).await,
+            Command::Sessions(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::Export(command) => command.run(client, printer).await,
             Command::Import(command) => command.run(client, printer).await,
             Command::Status(command) => command.run(client, printer).await,

@@ -7,13 +7,15 @@
 
 mod child_process;
 
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::recipes::Guard;
-use quorate_client::{Client, Error, Session};
+use quorate_client::recipes::{Guard, Lock};
+use quorate_client::{Client, Error, Session, Znode};
+use quorate_json::Timestamp;
 use serde::Serialize;
 
 use self::child_process::ChildProcess;
@@ -24,6 +26,13 @@ use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::{self, Signals};
+use crate::text::data_on_a_line;
+
+/// Wait after which the holder is named. Shorter waits are not worth a message.
+const HOLDER_DELAY: Duration = Duration::from_secs(1);
+
+/// Interval of checks for another holder. A watch would wake all waiting clients at each release.
+const HOLDER_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Description of the command's environment and exit code, for `--help`.
 pub(crate) const COMMAND_HELP: &str = "\
@@ -94,10 +103,12 @@ impl GuardedCommand {
     }
 
     /// Waits for the lock or for leadership, until the time limit or a signal. `what` names the lock or the leadership
-    /// in messages: "the lock /a".
+    /// in messages: "the lock /a". `session` waits for it at `path`.
     pub(crate) async fn acquire(
         &self,
         what: &str,
+        session: &Session,
+        path: &str,
         acquire: impl Future<Output = Result<Guard, Error>>,
         signals: &mut Signals,
     ) -> Result<Guard, Failure> {
@@ -112,6 +123,7 @@ impl GuardedCommand {
         };
         tokio::select! {
             guard = in_time => guard,
+            never = name_holders(what, session, path) => match never {},
             signal = signals.interrupted() => {
                 let message = format!("interrupted while waiting for {what}");
                 Err(Failure::Ended { code: signals::exit_code(signal), message: Some(message) })
@@ -163,6 +175,26 @@ impl GuardedCommand {
                 }
             }
         }
+    }
+}
+
+/// Prints who holds the lock at `path`, and each later holder.
+async fn name_holders(what: &str, session: &Session, path: &str) -> Infallible {
+    let (lock, mut named) = (Lock::new(session, path), None);
+    tokio::time::sleep(HOLDER_DELAY).await;
+    loop {
+        // The wait itself reports errors.
+        let holder = lock.contenders().await.unwrap_or_default().into_iter().next();
+        if let Some(holder) = holder.filter(|holder| named != Some(holder.number))
+            && let Ok(Znode { stat, .. }) = session.get(&holder.path).await
+            && stat.ephemeral_owner != session.id()
+        {
+            let who = holder.data.as_ref().map_or_else(String::new, |data| format!("{}, ", data_on_a_line(data)));
+            let (id, since) = (hex(stat.ephemeral_owner), Timestamp(stat.ctime_ms));
+            print_message(format_args!("quorate: waiting for {what}: held by {who}session {id}, requested at {since}"));
+            named = Some(holder.number);
+        }
+        tokio::time::sleep(HOLDER_INTERVAL).await;
     }
 }
 

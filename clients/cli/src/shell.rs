@@ -207,6 +207,9 @@ async fn run_command(
         Command::Deleteall(delete) => {
             return delete.run(&client, printer, async |what| editor.confirm(what).await).await;
         }
+        Command::Sessions(sessions) => {
+            return sessions.run(&client, printer, async |what| editor.confirm(what).await).await;
+        }
         Command::Tenant(tenant) => {
             return tenant.run(&client, printer, async |what, name| editor.confirm_name(what, name).await).await;
         }

@@ -52,7 +52,8 @@ pub(crate) fn event_line(event: &Event, with_data: bool) -> String {
     line
 }
 
-fn data_on_a_line(data: &Bytes) -> String {
+/// Formats data on one line: text in quotes, with line breaks escaped; binary data by its size.
+pub(crate) fn data_on_a_line(data: &Bytes) -> String {
     match std::str::from_utf8(data) {
         Ok(text) => format!("{text:?}"),
         Err(_) => format!("({} bytes)", data.len()),
@@ -70,6 +71,17 @@ pub(crate) fn name_of(path: &str) -> &str {
 /// Returns the number of segments of a path.
 pub(crate) fn depth_of(path: &str) -> usize {
     if path == "/" { 0 } else { path.matches('/').count() }
+}
+
+/// Formats a time with its two largest units.
+pub(crate) fn format_duration(milliseconds: u128) -> String {
+    let seconds = milliseconds / 1000;
+    match (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60, seconds % 60) {
+        (0, 0, 0, seconds) => format!("{seconds} s"),
+        (0, 0, minutes, seconds) => format!("{minutes} min {seconds} s"),
+        (0, hours, minutes, _) => format!("{hours} h {minutes} min"),
+        (days, hours, _, _) => format!("{days} d {hours} h"),
+    }
 }
 
 /// Formats a count with its noun: "1 watch", "2 watches".

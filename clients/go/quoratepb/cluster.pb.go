@@ -700,6 +700,207 @@ func (x *WhoAmIResponse) GetTokenExpiresMs() uint64 {
 	return 0
 }
 
+// See ClusterService.ListProviders.
+type ListProvidersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListProvidersRequest) Reset() {
+	*x = ListProvidersRequest{}
+	mi := &file_quorate_v1_cluster_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListProvidersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListProvidersRequest) ProtoMessage() {}
+
+func (x *ListProvidersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_cluster_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListProvidersRequest.ProtoReflect.Descriptor instead.
+func (*ListProvidersRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{9}
+}
+
+// See ClusterService.ListProviders.
+type ListProvidersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The issuers in the auth file that have a `console_client_id`, ordered by name.
+	Providers     []*Provider `protobuf:"bytes,1,rep,name=providers,proto3" json:"providers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListProvidersResponse) Reset() {
+	*x = ListProvidersResponse{}
+	mi := &file_quorate_v1_cluster_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListProvidersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListProvidersResponse) ProtoMessage() {}
+
+func (x *ListProvidersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_cluster_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListProvidersResponse.ProtoReflect.Descriptor instead.
+func (*ListProvidersResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListProvidersResponse) GetProviders() []*Provider {
+	if x != nil {
+		return x.Providers
+	}
+	return nil
+}
+
+// An OpenID Connect provider, and the public client that is registered there.
+type Provider struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the issuer in the auth file.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The claim `iss` of its tokens.
+	Issuer string `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// Id of the client.
+	ClientId string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// Not confidential. Empty unless the provider demands a secret from clients in a browser.
+	ClientSecret string `protobuf:"bytes,4,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`
+	// The scopes to request.
+	Scopes []string `protobuf:"bytes,5,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// Servers accept an access token that is a JWT of the issuer with one of these audiences.
+	Audiences []string `protobuf:"bytes,6,rep,name=audiences,proto3" json:"audiences,omitempty"`
+	// Whether servers accept the client's ID tokens.
+	AcceptsIdTokens bool `protobuf:"varint,7,opt,name=accepts_id_tokens,json=acceptsIdTokens,proto3" json:"accepts_id_tokens,omitempty"`
+	// Where people sign in. Empty until the server has fetched the provider's configuration.
+	AuthorizationEndpoint string `protobuf:"bytes,8,opt,name=authorization_endpoint,json=authorizationEndpoint,proto3" json:"authorization_endpoint,omitempty"`
+	// Where the client gets tokens. Empty until the server has fetched the provider's configuration.
+	TokenEndpoint string `protobuf:"bytes,9,opt,name=token_endpoint,json=tokenEndpoint,proto3" json:"token_endpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Provider) Reset() {
+	*x = Provider{}
+	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Provider) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Provider) ProtoMessage() {}
+
+func (x *Provider) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Provider.ProtoReflect.Descriptor instead.
+func (*Provider) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Provider) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Provider) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Provider) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Provider) GetClientSecret() string {
+	if x != nil {
+		return x.ClientSecret
+	}
+	return ""
+}
+
+func (x *Provider) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *Provider) GetAudiences() []string {
+	if x != nil {
+		return x.Audiences
+	}
+	return nil
+}
+
+func (x *Provider) GetAcceptsIdTokens() bool {
+	if x != nil {
+		return x.AcceptsIdTokens
+	}
+	return false
+}
+
+func (x *Provider) GetAuthorizationEndpoint() string {
+	if x != nil {
+		return x.AuthorizationEndpoint
+	}
+	return ""
+}
+
+func (x *Provider) GetTokenEndpoint() string {
+	if x != nil {
+		return x.TokenEndpoint
+	}
+	return ""
+}
+
 // An identity of a caller.
 type Identity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -714,7 +915,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[9]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +927,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[9]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +940,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Identity) GetScheme() string {
@@ -765,7 +966,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[10]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +978,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[10]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +991,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 // See ClusterService.Status.
@@ -833,7 +1034,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1046,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1059,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StatusResponse) GetHeader() *ReplyHeader {
@@ -980,7 +1181,7 @@ type StateSummary struct {
 
 func (x *StateSummary) Reset() {
 	*x = StateSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1193,7 @@ func (x *StateSummary) String() string {
 func (*StateSummary) ProtoMessage() {}
 
 func (x *StateSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1206,7 @@ func (x *StateSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateSummary.ProtoReflect.Descriptor instead.
 func (*StateSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StateSummary) GetZnodes() uint64 {
@@ -1069,7 +1270,7 @@ type StorageSummary struct {
 
 func (x *StorageSummary) Reset() {
 	*x = StorageSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1282,7 @@ func (x *StorageSummary) String() string {
 func (*StorageSummary) ProtoMessage() {}
 
 func (x *StorageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1295,7 @@ func (x *StorageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageSummary.ProtoReflect.Descriptor instead.
 func (*StorageSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StorageSummary) GetLoggedZxid() uint64 {
@@ -1141,7 +1342,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1354,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1367,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 // See ClusterService.Members.
@@ -1193,7 +1394,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1406,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1419,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MembersResponse) GetHeader() *ReplyHeader {
@@ -1302,7 +1503,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1515,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1528,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Member) GetServerId() uint32 {
@@ -1424,7 +1625,7 @@ type MemberAddress struct {
 
 func (x *MemberAddress) Reset() {
 	*x = MemberAddress{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1637,7 @@ func (x *MemberAddress) String() string {
 func (*MemberAddress) ProtoMessage() {}
 
 func (x *MemberAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1650,7 @@ func (x *MemberAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberAddress.ProtoReflect.Descriptor instead.
 func (*MemberAddress) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MemberAddress) GetPeer() string {
@@ -1495,7 +1696,7 @@ type MemberSpec struct {
 
 func (x *MemberSpec) Reset() {
 	*x = MemberSpec{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1708,7 @@ func (x *MemberSpec) String() string {
 func (*MemberSpec) ProtoMessage() {}
 
 func (x *MemberSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1721,7 @@ func (x *MemberSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSpec.ProtoReflect.Descriptor instead.
 func (*MemberSpec) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MemberSpec) GetServerId() uint32 {
@@ -1562,7 +1763,7 @@ type ReconfigureRequest struct {
 
 func (x *ReconfigureRequest) Reset() {
 	*x = ReconfigureRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1775,7 @@ func (x *ReconfigureRequest) String() string {
 func (*ReconfigureRequest) ProtoMessage() {}
 
 func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1788,7 @@ func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureRequest.ProtoReflect.Descriptor instead.
 func (*ReconfigureRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReconfigureRequest) GetChange() isReconfigureRequest_Change {
@@ -1651,7 +1852,7 @@ type MemberList struct {
 
 func (x *MemberList) Reset() {
 	*x = MemberList{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1864,7 @@ func (x *MemberList) String() string {
 func (*MemberList) ProtoMessage() {}
 
 func (x *MemberList) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1877,7 @@ func (x *MemberList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberList.ProtoReflect.Descriptor instead.
 func (*MemberList) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MemberList) GetMembers() []*MemberSpec {
@@ -1699,7 +1900,7 @@ type MemberSteps struct {
 
 func (x *MemberSteps) Reset() {
 	*x = MemberSteps{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1912,7 @@ func (x *MemberSteps) String() string {
 func (*MemberSteps) ProtoMessage() {}
 
 func (x *MemberSteps) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1925,7 @@ func (x *MemberSteps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSteps.ProtoReflect.Descriptor instead.
 func (*MemberSteps) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MemberSteps) GetAdd() []*MemberSpec {
@@ -1756,7 +1957,7 @@ type ReconfigureResponse struct {
 
 func (x *ReconfigureResponse) Reset() {
 	*x = ReconfigureResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1969,7 @@ func (x *ReconfigureResponse) String() string {
 func (*ReconfigureResponse) ProtoMessage() {}
 
 func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1982,7 @@ func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureResponse.ProtoReflect.Descriptor instead.
 func (*ReconfigureResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReconfigureResponse) GetHeader() *ReplyHeader {
@@ -1816,7 +2017,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +2029,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2042,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TransferLeadershipRequest) GetServerId() uint32 {
@@ -1864,7 +2065,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1876,7 +2077,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1889,7 +2090,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TransferLeadershipResponse) GetHeader() *ReplyHeader {
@@ -1915,7 +2116,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2128,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2141,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 // See ClusterService.Digest.
@@ -1958,7 +2159,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2171,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2184,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DigestResponse) GetHeader() *ReplyHeader {
@@ -2051,7 +2252,20 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12-\n" +
 	"\x10token_expires_ms\x18\x05 \x01(\x04H\x00R\x0etokenExpiresMs\x88\x01\x01B\x13\n" +
-	"\x11_token_expires_ms\"2\n" +
+	"\x11_token_expires_ms\"\x16\n" +
+	"\x14ListProvidersRequest\"K\n" +
+	"\x15ListProvidersResponse\x122\n" +
+	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\"\xb8\x02\n" +
+	"\bProvider\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12#\n" +
+	"\rclient_secret\x18\x04 \x01(\tR\fclientSecret\x12\x16\n" +
+	"\x06scopes\x18\x05 \x03(\tR\x06scopes\x12\x1c\n" +
+	"\taudiences\x18\x06 \x03(\tR\taudiences\x12*\n" +
+	"\x11accepts_id_tokens\x18\a \x01(\bR\x0facceptsIdTokens\x125\n" +
+	"\x16authorization_endpoint\x18\b \x01(\tR\x15authorizationEndpoint\x12%\n" +
+	"\x0etoken_endpoint\x18\t \x01(\tR\rtokenEndpoint\"2\n" +
 	"\bIdentity\x12\x16\n" +
 	"\x06scheme\x18\x01 \x01(\tR\x06scheme\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x0f\n" +
@@ -2168,13 +2382,14 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"Membership\x12\x1a\n" +
 	"\x16MEMBERSHIP_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16MEMBERSHIP_PARTICIPANT\x10\x01\x12\x17\n" +
-	"\x13MEMBERSHIP_OBSERVER\x10\x022\xdb\x04\n" +
+	"\x13MEMBERSHIP_OBSERVER\x10\x022\xb1\x05\n" +
 	"\x0eClusterService\x12?\n" +
 	"\x06Status\x12\x19.quorate.v1.StatusRequest\x1a\x1a.quorate.v1.StatusResponse\x12B\n" +
 	"\aMembers\x12\x1a.quorate.v1.MembersRequest\x1a\x1b.quorate.v1.MembersResponse\x12N\n" +
 	"\vReconfigure\x12\x1e.quorate.v1.ReconfigureRequest\x1a\x1f.quorate.v1.ReconfigureResponse\x12c\n" +
 	"\x12TransferLeadership\x12%.quorate.v1.TransferLeadershipRequest\x1a&.quorate.v1.TransferLeadershipResponse\x12?\n" +
-	"\x06WhoAmI\x12\x19.quorate.v1.WhoAmIRequest\x1a\x1a.quorate.v1.WhoAmIResponse\x12?\n" +
+	"\x06WhoAmI\x12\x19.quorate.v1.WhoAmIRequest\x1a\x1a.quorate.v1.WhoAmIResponse\x12T\n" +
+	"\rListProviders\x12 .quorate.v1.ListProvidersRequest\x1a!.quorate.v1.ListProvidersResponse\x12?\n" +
 	"\x06Digest\x12\x19.quorate.v1.DigestRequest\x1a\x1a.quorate.v1.DigestResponse\x12G\n" +
 	"\bSnapshot\x12\x1b.quorate.v1.SnapshotRequest\x1a\x1c.quorate.v1.SnapshotResponse0\x01\x12D\n" +
 	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse(\x01B\x98\x01\n" +
@@ -2195,7 +2410,7 @@ func file_quorate_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_quorate_v1_cluster_proto_goTypes = []any{
 	(Membership)(0),                    // 0: quorate.v1.Membership
 	(*RestoreRequest)(nil),             // 1: quorate.v1.RestoreRequest
@@ -2207,77 +2422,83 @@ var file_quorate_v1_cluster_proto_goTypes = []any{
 	(*SnapshotEnd)(nil),                // 7: quorate.v1.SnapshotEnd
 	(*WhoAmIRequest)(nil),              // 8: quorate.v1.WhoAmIRequest
 	(*WhoAmIResponse)(nil),             // 9: quorate.v1.WhoAmIResponse
-	(*Identity)(nil),                   // 10: quorate.v1.Identity
-	(*StatusRequest)(nil),              // 11: quorate.v1.StatusRequest
-	(*StatusResponse)(nil),             // 12: quorate.v1.StatusResponse
-	(*StateSummary)(nil),               // 13: quorate.v1.StateSummary
-	(*StorageSummary)(nil),             // 14: quorate.v1.StorageSummary
-	(*MembersRequest)(nil),             // 15: quorate.v1.MembersRequest
-	(*MembersResponse)(nil),            // 16: quorate.v1.MembersResponse
-	(*Member)(nil),                     // 17: quorate.v1.Member
-	(*MemberAddress)(nil),              // 18: quorate.v1.MemberAddress
-	(*MemberSpec)(nil),                 // 19: quorate.v1.MemberSpec
-	(*ReconfigureRequest)(nil),         // 20: quorate.v1.ReconfigureRequest
-	(*MemberList)(nil),                 // 21: quorate.v1.MemberList
-	(*MemberSteps)(nil),                // 22: quorate.v1.MemberSteps
-	(*ReconfigureResponse)(nil),        // 23: quorate.v1.ReconfigureResponse
-	(*TransferLeadershipRequest)(nil),  // 24: quorate.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 25: quorate.v1.TransferLeadershipResponse
-	(*DigestRequest)(nil),              // 26: quorate.v1.DigestRequest
-	(*DigestResponse)(nil),             // 27: quorate.v1.DigestResponse
-	(*ReplyHeader)(nil),                // 28: quorate.v1.ReplyHeader
-	(*RequestOptions)(nil),             // 29: quorate.v1.RequestOptions
-	(Role)(0),                          // 30: quorate.v1.Role
+	(*ListProvidersRequest)(nil),       // 10: quorate.v1.ListProvidersRequest
+	(*ListProvidersResponse)(nil),      // 11: quorate.v1.ListProvidersResponse
+	(*Provider)(nil),                   // 12: quorate.v1.Provider
+	(*Identity)(nil),                   // 13: quorate.v1.Identity
+	(*StatusRequest)(nil),              // 14: quorate.v1.StatusRequest
+	(*StatusResponse)(nil),             // 15: quorate.v1.StatusResponse
+	(*StateSummary)(nil),               // 16: quorate.v1.StateSummary
+	(*StorageSummary)(nil),             // 17: quorate.v1.StorageSummary
+	(*MembersRequest)(nil),             // 18: quorate.v1.MembersRequest
+	(*MembersResponse)(nil),            // 19: quorate.v1.MembersResponse
+	(*Member)(nil),                     // 20: quorate.v1.Member
+	(*MemberAddress)(nil),              // 21: quorate.v1.MemberAddress
+	(*MemberSpec)(nil),                 // 22: quorate.v1.MemberSpec
+	(*ReconfigureRequest)(nil),         // 23: quorate.v1.ReconfigureRequest
+	(*MemberList)(nil),                 // 24: quorate.v1.MemberList
+	(*MemberSteps)(nil),                // 25: quorate.v1.MemberSteps
+	(*ReconfigureResponse)(nil),        // 26: quorate.v1.ReconfigureResponse
+	(*TransferLeadershipRequest)(nil),  // 27: quorate.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 28: quorate.v1.TransferLeadershipResponse
+	(*DigestRequest)(nil),              // 29: quorate.v1.DigestRequest
+	(*DigestResponse)(nil),             // 30: quorate.v1.DigestResponse
+	(*ReplyHeader)(nil),                // 31: quorate.v1.ReplyHeader
+	(*RequestOptions)(nil),             // 32: quorate.v1.RequestOptions
+	(Role)(0),                          // 33: quorate.v1.Role
 }
 var file_quorate_v1_cluster_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.RestoreRequest.head:type_name -> quorate.v1.RestoreHead
-	28, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
-	29, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
+	31, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
+	32, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
 	6,  // 3: quorate.v1.SnapshotResponse.head:type_name -> quorate.v1.SnapshotHead
 	7,  // 4: quorate.v1.SnapshotResponse.end:type_name -> quorate.v1.SnapshotEnd
-	28, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
-	28, // 6: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
-	10, // 7: quorate.v1.WhoAmIResponse.identities:type_name -> quorate.v1.Identity
-	28, // 8: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
-	13, // 9: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
-	14, // 10: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
-	17, // 11: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
-	28, // 12: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
-	17, // 13: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
-	30, // 14: quorate.v1.Member.role:type_name -> quorate.v1.Role
-	0,  // 15: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
-	18, // 16: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
-	0,  // 17: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
-	18, // 18: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
-	21, // 19: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
-	22, // 20: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
-	19, // 21: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
-	19, // 22: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
-	28, // 23: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
-	19, // 24: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
-	28, // 25: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
-	28, // 26: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
-	11, // 27: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
-	15, // 28: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
-	20, // 29: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
-	24, // 30: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
-	8,  // 31: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
-	26, // 32: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
-	4,  // 33: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
-	1,  // 34: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
-	12, // 35: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
-	16, // 36: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
-	23, // 37: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
-	25, // 38: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
-	9,  // 39: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
-	27, // 40: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
-	5,  // 41: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
-	3,  // 42: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
-	35, // [35:43] is the sub-list for method output_type
-	27, // [27:35] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	31, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
+	31, // 6: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
+	13, // 7: quorate.v1.WhoAmIResponse.identities:type_name -> quorate.v1.Identity
+	12, // 8: quorate.v1.ListProvidersResponse.providers:type_name -> quorate.v1.Provider
+	31, // 9: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
+	16, // 10: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
+	17, // 11: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
+	20, // 12: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
+	31, // 13: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
+	20, // 14: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
+	33, // 15: quorate.v1.Member.role:type_name -> quorate.v1.Role
+	0,  // 16: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
+	21, // 17: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
+	0,  // 18: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
+	21, // 19: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
+	24, // 20: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
+	25, // 21: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
+	22, // 22: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
+	22, // 23: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
+	31, // 24: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 25: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
+	31, // 26: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
+	31, // 27: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
+	14, // 28: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
+	18, // 29: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
+	23, // 30: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
+	27, // 31: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
+	8,  // 32: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
+	10, // 33: quorate.v1.ClusterService.ListProviders:input_type -> quorate.v1.ListProvidersRequest
+	29, // 34: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
+	4,  // 35: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
+	1,  // 36: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
+	15, // 37: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
+	19, // 38: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
+	26, // 39: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
+	28, // 40: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
+	9,  // 41: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
+	11, // 42: quorate.v1.ClusterService.ListProviders:output_type -> quorate.v1.ListProvidersResponse
+	30, // 43: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
+	5,  // 44: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
+	3,  // 45: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
+	37, // [37:46] is the sub-list for method output_type
+	28, // [28:37] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_cluster_proto_init() }
@@ -2296,21 +2517,21 @@ func file_quorate_v1_cluster_proto_init() {
 		(*SnapshotResponse_End)(nil),
 	}
 	file_quorate_v1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[15].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[19].OneofWrappers = []any{
+	file_quorate_v1_cluster_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[18].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[19].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[22].OneofWrappers = []any{
 		(*ReconfigureRequest_Members)(nil),
 		(*ReconfigureRequest_Steps)(nil),
 	}
-	file_quorate_v1_cluster_proto_msgTypes[23].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_cluster_proto_rawDesc), len(file_quorate_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	ClusterService_Reconfigure_FullMethodName        = "/quorate.v1.ClusterService/Reconfigure"
 	ClusterService_TransferLeadership_FullMethodName = "/quorate.v1.ClusterService/TransferLeadership"
 	ClusterService_WhoAmI_FullMethodName             = "/quorate.v1.ClusterService/WhoAmI"
+	ClusterService_ListProviders_FullMethodName      = "/quorate.v1.ClusterService/ListProviders"
 	ClusterService_Digest_FullMethodName             = "/quorate.v1.ClusterService/Digest"
 	ClusterService_Snapshot_FullMethodName           = "/quorate.v1.ClusterService/Snapshot"
 	ClusterService_Restore_FullMethodName            = "/quorate.v1.ClusterService/Restore"
@@ -58,6 +59,8 @@ type ClusterServiceClient interface {
 	// those in the token; without one, they are those of the connection. So all callers of a gateway that ignores tokens
 	// have the identities of the gateway.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
+	// Lists the OpenID Connect providers at which people can sign in to the web console. Needs no token.
+	ListProviders(ctx context.Context, in *ListProvidersRequest, opts ...grpc.CallOption) (*ListProvidersResponse, error)
 	// Returns a hash of this server's state. The hash is equal on all servers at the same zxid.
 	Digest(ctx context.Context, in *DigestRequest, opts ...grpc.CallOption) (*DigestResponse, error)
 	// Streams a backup: the whole state as of one zxid, as a snapshot file, while writes continue. The state includes all
@@ -147,6 +150,16 @@ func (c *clusterServiceClient) WhoAmI(ctx context.Context, in *WhoAmIRequest, op
 	return out, nil
 }
 
+func (c *clusterServiceClient) ListProviders(ctx context.Context, in *ListProvidersRequest, opts ...grpc.CallOption) (*ListProvidersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListProvidersResponse)
+	err := c.cc.Invoke(ctx, ClusterService_ListProviders_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterServiceClient) Digest(ctx context.Context, in *DigestRequest, opts ...grpc.CallOption) (*DigestResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DigestResponse)
@@ -216,6 +229,8 @@ type ClusterServiceServer interface {
 	// those in the token; without one, they are those of the connection. So all callers of a gateway that ignores tokens
 	// have the identities of the gateway.
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
+	// Lists the OpenID Connect providers at which people can sign in to the web console. Needs no token.
+	ListProviders(context.Context, *ListProvidersRequest) (*ListProvidersResponse, error)
 	// Returns a hash of this server's state. The hash is equal on all servers at the same zxid.
 	Digest(context.Context, *DigestRequest) (*DigestResponse, error)
 	// Streams a backup: the whole state as of one zxid, as a snapshot file, while writes continue. The state includes all
@@ -269,6 +284,9 @@ func (UnimplementedClusterServiceServer) TransferLeadership(context.Context, *Tr
 }
 func (UnimplementedClusterServiceServer) WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WhoAmI not implemented")
+}
+func (UnimplementedClusterServiceServer) ListProviders(context.Context, *ListProvidersRequest) (*ListProvidersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListProviders not implemented")
 }
 func (UnimplementedClusterServiceServer) Digest(context.Context, *DigestRequest) (*DigestResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Digest not implemented")
@@ -390,6 +408,24 @@ func _ClusterService_WhoAmI_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_ListProviders_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListProvidersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ListProviders(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_ListProviders_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ListProviders(ctx, req.(*ListProvidersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ClusterService_Digest_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DigestRequest)
 	if err := dec(in); err != nil {
@@ -452,6 +488,10 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WhoAmI",
 			Handler:    _ClusterService_WhoAmI_Handler,
+		},
+		{
+			MethodName: "ListProviders",
+			Handler:    _ClusterService_ListProviders_Handler,
 		},
 		{
 			MethodName: "Digest",

@@ -414,6 +414,427 @@ func (x *CloseResponse) GetHeader() *ReplyHeader {
 	return nil
 }
 
+// See SessionService.ListSessions.
+type ListSessionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// List the sessions after this id: the last one of the previous page; 0 for the first page.
+	After uint64 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
+	// Maximum number of sessions: at most 1,000; 0 for 100. A page also ends when its paths reach 1 MiB.
+	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// List only this session, if it is open. `after` is ignored.
+	SessionId     *uint64 `protobuf:"fixed64,3,opt,name=session_id,json=sessionId,proto3,oneof" json:"session_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSessionsRequest) Reset() {
+	*x = ListSessionsRequest{}
+	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSessionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSessionsRequest) ProtoMessage() {}
+
+func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
+func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListSessionsRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListSessionsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListSessionsRequest) GetSessionId() uint64 {
+	if x != nil && x.SessionId != nil {
+		return *x.SessionId
+	}
+	return 0
+}
+
+// See SessionService.ListSessions.
+type ListSessionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Ordered by id.
+	Sessions []*ListedSession `protobuf:"bytes,2,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	// Whether there are more sessions after these.
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// Number of all sessions that the caller may list.
+	Total         uint64 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSessionsResponse) Reset() {
+	*x = ListSessionsResponse{}
+	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSessionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSessionsResponse) ProtoMessage() {}
+
+func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
+func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListSessionsResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListSessionsResponse) GetSessions() []*ListedSession {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+func (x *ListSessionsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ListSessionsResponse) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+// An open session.
+type ListedSession struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the session.
+	SessionId uint64 `protobuf:"fixed64,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Granted timeout.
+	TimeoutMs uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Time until the session expires without further requests. Absent without a leader, or with a leader of an earlier
+	// release: then the list has only the clients of the server that replied.
+	RemainingMs *uint64 `protobuf:"varint,3,opt,name=remaining_ms,json=remainingMs,proto3,oneof" json:"remaining_ms,omitempty"`
+	// Time since the session was opened.
+	AgeMs uint64 `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// If false, the session is at least `age_ms` old: it was opened before the leader's process started.
+	AgeExact bool `protobuf:"varint,5,opt,name=age_exact,json=ageExact,proto3" json:"age_exact,omitempty"`
+	// The session's tenant; empty if it has none.
+	Tenant string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Absent until the client has attached the session, kept it alive, or created an ephemeral znode.
+	Client *SessionClient `protobuf:"bytes,7,opt,name=client,proto3,oneof" json:"client,omitempty"`
+	// Number of ephemeral znodes.
+	EphemeralCount uint32 `protobuf:"varint,8,opt,name=ephemeral_count,json=ephemeralCount,proto3" json:"ephemeral_count,omitempty"`
+	// The paths of up to 100 ephemeral znodes, without those in tenants that the caller cannot use.
+	Ephemerals    []string `protobuf:"bytes,9,rep,name=ephemerals,proto3" json:"ephemerals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedSession) Reset() {
+	*x = ListedSession{}
+	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedSession) ProtoMessage() {}
+
+func (x *ListedSession) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedSession.ProtoReflect.Descriptor instead.
+func (*ListedSession) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListedSession) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *ListedSession) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *ListedSession) GetRemainingMs() uint64 {
+	if x != nil && x.RemainingMs != nil {
+		return *x.RemainingMs
+	}
+	return 0
+}
+
+func (x *ListedSession) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *ListedSession) GetAgeExact() bool {
+	if x != nil {
+		return x.AgeExact
+	}
+	return false
+}
+
+func (x *ListedSession) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ListedSession) GetClient() *SessionClient {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *ListedSession) GetEphemeralCount() uint32 {
+	if x != nil {
+		return x.EphemeralCount
+	}
+	return 0
+}
+
+func (x *ListedSession) GetEphemerals() []string {
+	if x != nil {
+		return x.Ephemerals
+	}
+	return nil
+}
+
+// The client that has last kept a session alive.
+type SessionClient struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that the client is connected to.
+	ServerId uint32 `protobuf:"varint,1,opt,name=server_id,json=serverId,proto3" json:"server_id,omitempty"`
+	// The API that it uses: `grpc`, `zookeeper`, or `http` for the server's own HTTP API.
+	Api string `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	// `IP:PORT` of the client, or of a proxy or gateway in between. Empty for `http`.
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// An identity that the client has proven, as `SCHEME:ID`; empty if there is none.
+	Caller        string `protobuf:"bytes,4,opt,name=caller,proto3" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionClient) Reset() {
+	*x = SessionClient{}
+	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionClient) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionClient) ProtoMessage() {}
+
+func (x *SessionClient) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionClient.ProtoReflect.Descriptor instead.
+func (*SessionClient) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SessionClient) GetServerId() uint32 {
+	if x != nil {
+		return x.ServerId
+	}
+	return 0
+}
+
+func (x *SessionClient) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
+func (x *SessionClient) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *SessionClient) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+// See SessionService.EndSession.
+type EndSessionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session to end.
+	SessionId     uint64 `protobuf:"fixed64,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionRequest) Reset() {
+	*x = EndSessionRequest{}
+	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionRequest) ProtoMessage() {}
+
+func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
+func (*EndSessionRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *EndSessionRequest) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+// See SessionService.EndSession.
+type EndSessionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header        *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionResponse) Reset() {
+	*x = EndSessionResponse{}
+	mi := &file_quorate_v1_session_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionResponse) ProtoMessage() {}
+
+func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
+func (*EndSessionResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *EndSessionResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 // See SessionService.Channel.
 type ChannelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -432,7 +853,7 @@ type ChannelRequest struct {
 
 func (x *ChannelRequest) Reset() {
 	*x = ChannelRequest{}
-	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	mi := &file_quorate_v1_session_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -444,7 +865,7 @@ func (x *ChannelRequest) String() string {
 func (*ChannelRequest) ProtoMessage() {}
 
 func (x *ChannelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	mi := &file_quorate_v1_session_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -457,7 +878,7 @@ func (x *ChannelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelRequest.ProtoReflect.Descriptor instead.
 func (*ChannelRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChannelRequest) GetAttach() *SessionCredential {
@@ -518,7 +939,7 @@ type ChannelOperation struct {
 
 func (x *ChannelOperation) Reset() {
 	*x = ChannelOperation{}
-	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	mi := &file_quorate_v1_session_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +951,7 @@ func (x *ChannelOperation) String() string {
 func (*ChannelOperation) ProtoMessage() {}
 
 func (x *ChannelOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	mi := &file_quorate_v1_session_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +964,7 @@ func (x *ChannelOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelOperation.ProtoReflect.Descriptor instead.
 func (*ChannelOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChannelOperation) GetId() uint64 {
@@ -888,7 +1309,7 @@ type ChannelResponse struct {
 
 func (x *ChannelResponse) Reset() {
 	*x = ChannelResponse{}
-	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	mi := &file_quorate_v1_session_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1321,7 @@ func (x *ChannelResponse) String() string {
 func (*ChannelResponse) ProtoMessage() {}
 
 func (x *ChannelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	mi := &file_quorate_v1_session_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1334,7 @@ func (x *ChannelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelResponse.ProtoReflect.Descriptor instead.
 func (*ChannelResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChannelResponse) GetHeader() *ReplyHeader {
@@ -947,7 +1368,7 @@ type ChannelItem struct {
 
 func (x *ChannelItem) Reset() {
 	*x = ChannelItem{}
-	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	mi := &file_quorate_v1_session_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1380,7 @@ func (x *ChannelItem) String() string {
 func (*ChannelItem) ProtoMessage() {}
 
 func (x *ChannelItem) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	mi := &file_quorate_v1_session_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1393,7 @@ func (x *ChannelItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelItem.ProtoReflect.Descriptor instead.
 func (*ChannelItem) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChannelItem) GetItem() isChannelItem_Item {
@@ -1070,7 +1491,7 @@ type ChannelReply struct {
 
 func (x *ChannelReply) Reset() {
 	*x = ChannelReply{}
-	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	mi := &file_quorate_v1_session_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1503,7 @@ func (x *ChannelReply) String() string {
 func (*ChannelReply) ProtoMessage() {}
 
 func (x *ChannelReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	mi := &file_quorate_v1_session_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1516,7 @@ func (x *ChannelReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelReply.ProtoReflect.Descriptor instead.
 func (*ChannelReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChannelReply) GetId() uint64 {
@@ -1443,6 +1864,43 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\n" +
 	"\b_session\"@\n" +
 	"\rCloseResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\"t\n" +
+	"\x13ListSessionsRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\"\n" +
+	"\n" +
+	"session_id\x18\x03 \x01(\x06H\x00R\tsessionId\x88\x01\x01B\r\n" +
+	"\v_session_id\"\xa8\x01\n" +
+	"\x14ListSessionsResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x125\n" +
+	"\bsessions\x18\x02 \x03(\v2\x19.quorate.v1.ListedSessionR\bsessions\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\xde\x02\n" +
+	"\rListedSession\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x01(\x06R\tsessionId\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\x12&\n" +
+	"\fremaining_ms\x18\x03 \x01(\x04H\x00R\vremainingMs\x88\x01\x01\x12\x15\n" +
+	"\x06age_ms\x18\x04 \x01(\x04R\x05ageMs\x12\x1b\n" +
+	"\tage_exact\x18\x05 \x01(\bR\bageExact\x12\x16\n" +
+	"\x06tenant\x18\x06 \x01(\tR\x06tenant\x126\n" +
+	"\x06client\x18\a \x01(\v2\x19.quorate.v1.SessionClientH\x01R\x06client\x88\x01\x01\x12'\n" +
+	"\x0fephemeral_count\x18\b \x01(\rR\x0eephemeralCount\x12\x1e\n" +
+	"\n" +
+	"ephemerals\x18\t \x03(\tR\n" +
+	"ephemeralsB\x0f\n" +
+	"\r_remaining_msB\t\n" +
+	"\a_client\"p\n" +
+	"\rSessionClient\x12\x1b\n" +
+	"\tserver_id\x18\x01 \x01(\rR\bserverId\x12\x10\n" +
+	"\x03api\x18\x02 \x01(\tR\x03api\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06caller\x18\x04 \x01(\tR\x06caller\"2\n" +
+	"\x11EndSessionRequest\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x01(\x06R\tsessionId\"E\n" +
+	"\x12EndSessionResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\"\xba\x01\n" +
 	"\x0eChannelRequest\x12:\n" +
 	"\x06attach\x18\x01 \x01(\v2\x1d.quorate.v1.SessionCredentialH\x00R\x06attach\x88\x01\x01\x12<\n" +
@@ -1517,11 +1975,14 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\x13SESSION_STATE_ALIVE\x10\x01\x12\x19\n" +
 	"\x15SESSION_STATE_EXPIRED\x10\x02\x12\x18\n" +
 	"\x14SESSION_STATE_CLOSED\x10\x03\x12\x17\n" +
-	"\x13SESSION_STATE_MOVED\x10\x042\x9f\x02\n" +
+	"\x13SESSION_STATE_MOVED\x10\x042\xbf\x03\n" +
 	"\x0eSessionService\x129\n" +
 	"\x04Open\x12\x17.quorate.v1.OpenRequest\x1a\x18.quorate.v1.OpenResponse\x12L\n" +
 	"\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse(\x010\x01\x12<\n" +
-	"\x05Close\x12\x18.quorate.v1.CloseRequest\x1a\x19.quorate.v1.CloseResponse\x12F\n" +
+	"\x05Close\x12\x18.quorate.v1.CloseRequest\x1a\x19.quorate.v1.CloseResponse\x12Q\n" +
+	"\fListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\x12K\n" +
+	"\n" +
+	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\x12F\n" +
 	"\aChannel\x12\x1a.quorate.v1.ChannelRequest\x1a\x1b.quorate.v1.ChannelResponse(\x010\x01B\x98\x01\n" +
 	"\x0ecom.quorate.v1B\fSessionProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -1540,7 +2001,7 @@ func file_quorate_v1_session_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_session_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_quorate_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_quorate_v1_session_proto_goTypes = []any{
 	(SessionState)(0),                // 0: quorate.v1.SessionState
 	(*OpenRequest)(nil),              // 1: quorate.v1.OpenRequest
@@ -1549,110 +2010,124 @@ var file_quorate_v1_session_proto_goTypes = []any{
 	(*KeepAliveResponse)(nil),        // 4: quorate.v1.KeepAliveResponse
 	(*CloseRequest)(nil),             // 5: quorate.v1.CloseRequest
 	(*CloseResponse)(nil),            // 6: quorate.v1.CloseResponse
-	(*ChannelRequest)(nil),           // 7: quorate.v1.ChannelRequest
-	(*ChannelOperation)(nil),         // 8: quorate.v1.ChannelOperation
-	(*ChannelResponse)(nil),          // 9: quorate.v1.ChannelResponse
-	(*ChannelItem)(nil),              // 10: quorate.v1.ChannelItem
-	(*ChannelReply)(nil),             // 11: quorate.v1.ChannelReply
-	(*ReplyHeader)(nil),              // 12: quorate.v1.ReplyHeader
-	(*SessionCredential)(nil),        // 13: quorate.v1.SessionCredential
-	(*GetRequest)(nil),               // 14: quorate.v1.GetRequest
-	(*SetDataRequest)(nil),           // 15: quorate.v1.SetDataRequest
-	(*CreateRequest)(nil),            // 16: quorate.v1.CreateRequest
-	(*DeleteRequest)(nil),            // 17: quorate.v1.DeleteRequest
-	(*ExistsRequest)(nil),            // 18: quorate.v1.ExistsRequest
-	(*ListChildrenRequest)(nil),      // 19: quorate.v1.ListChildrenRequest
-	(*GetAclRequest)(nil),            // 20: quorate.v1.GetAclRequest
-	(*SetAclRequest)(nil),            // 21: quorate.v1.SetAclRequest
-	(*MultiRequest)(nil),             // 22: quorate.v1.MultiRequest
-	(*MultiReadRequest)(nil),         // 23: quorate.v1.MultiReadRequest
-	(*SyncRequest)(nil),              // 24: quorate.v1.SyncRequest
-	(*GetEphemeralsRequest)(nil),     // 25: quorate.v1.GetEphemeralsRequest
-	(*CountDescendantsRequest)(nil),  // 26: quorate.v1.CountDescendantsRequest
-	(*CheckAccessRequest)(nil),       // 27: quorate.v1.CheckAccessRequest
-	(*WatchCreate)(nil),              // 28: quorate.v1.WatchCreate
-	(*WatchCancel)(nil),              // 29: quorate.v1.WatchCancel
-	(*WatchItem)(nil),                // 30: quorate.v1.WatchItem
-	(*GetResponse)(nil),              // 31: quorate.v1.GetResponse
-	(*SetDataResponse)(nil),          // 32: quorate.v1.SetDataResponse
-	(*CreateResponse)(nil),           // 33: quorate.v1.CreateResponse
-	(*DeleteResponse)(nil),           // 34: quorate.v1.DeleteResponse
-	(*ExistsResponse)(nil),           // 35: quorate.v1.ExistsResponse
-	(*ListChildrenResponse)(nil),     // 36: quorate.v1.ListChildrenResponse
-	(*GetAclResponse)(nil),           // 37: quorate.v1.GetAclResponse
-	(*SetAclResponse)(nil),           // 38: quorate.v1.SetAclResponse
-	(*MultiResponse)(nil),            // 39: quorate.v1.MultiResponse
-	(*MultiReadResponse)(nil),        // 40: quorate.v1.MultiReadResponse
-	(*SyncResponse)(nil),             // 41: quorate.v1.SyncResponse
-	(*GetEphemeralsResponse)(nil),    // 42: quorate.v1.GetEphemeralsResponse
-	(*CountDescendantsResponse)(nil), // 43: quorate.v1.CountDescendantsResponse
-	(*CheckAccessResponse)(nil),      // 44: quorate.v1.CheckAccessResponse
-	(*Error)(nil),                    // 45: quorate.v1.Error
+	(*ListSessionsRequest)(nil),      // 7: quorate.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil),     // 8: quorate.v1.ListSessionsResponse
+	(*ListedSession)(nil),            // 9: quorate.v1.ListedSession
+	(*SessionClient)(nil),            // 10: quorate.v1.SessionClient
+	(*EndSessionRequest)(nil),        // 11: quorate.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),       // 12: quorate.v1.EndSessionResponse
+	(*ChannelRequest)(nil),           // 13: quorate.v1.ChannelRequest
+	(*ChannelOperation)(nil),         // 14: quorate.v1.ChannelOperation
+	(*ChannelResponse)(nil),          // 15: quorate.v1.ChannelResponse
+	(*ChannelItem)(nil),              // 16: quorate.v1.ChannelItem
+	(*ChannelReply)(nil),             // 17: quorate.v1.ChannelReply
+	(*ReplyHeader)(nil),              // 18: quorate.v1.ReplyHeader
+	(*SessionCredential)(nil),        // 19: quorate.v1.SessionCredential
+	(*GetRequest)(nil),               // 20: quorate.v1.GetRequest
+	(*SetDataRequest)(nil),           // 21: quorate.v1.SetDataRequest
+	(*CreateRequest)(nil),            // 22: quorate.v1.CreateRequest
+	(*DeleteRequest)(nil),            // 23: quorate.v1.DeleteRequest
+	(*ExistsRequest)(nil),            // 24: quorate.v1.ExistsRequest
+	(*ListChildrenRequest)(nil),      // 25: quorate.v1.ListChildrenRequest
+	(*GetAclRequest)(nil),            // 26: quorate.v1.GetAclRequest
+	(*SetAclRequest)(nil),            // 27: quorate.v1.SetAclRequest
+	(*MultiRequest)(nil),             // 28: quorate.v1.MultiRequest
+	(*MultiReadRequest)(nil),         // 29: quorate.v1.MultiReadRequest
+	(*SyncRequest)(nil),              // 30: quorate.v1.SyncRequest
+	(*GetEphemeralsRequest)(nil),     // 31: quorate.v1.GetEphemeralsRequest
+	(*CountDescendantsRequest)(nil),  // 32: quorate.v1.CountDescendantsRequest
+	(*CheckAccessRequest)(nil),       // 33: quorate.v1.CheckAccessRequest
+	(*WatchCreate)(nil),              // 34: quorate.v1.WatchCreate
+	(*WatchCancel)(nil),              // 35: quorate.v1.WatchCancel
+	(*WatchItem)(nil),                // 36: quorate.v1.WatchItem
+	(*GetResponse)(nil),              // 37: quorate.v1.GetResponse
+	(*SetDataResponse)(nil),          // 38: quorate.v1.SetDataResponse
+	(*CreateResponse)(nil),           // 39: quorate.v1.CreateResponse
+	(*DeleteResponse)(nil),           // 40: quorate.v1.DeleteResponse
+	(*ExistsResponse)(nil),           // 41: quorate.v1.ExistsResponse
+	(*ListChildrenResponse)(nil),     // 42: quorate.v1.ListChildrenResponse
+	(*GetAclResponse)(nil),           // 43: quorate.v1.GetAclResponse
+	(*SetAclResponse)(nil),           // 44: quorate.v1.SetAclResponse
+	(*MultiResponse)(nil),            // 45: quorate.v1.MultiResponse
+	(*MultiReadResponse)(nil),        // 46: quorate.v1.MultiReadResponse
+	(*SyncResponse)(nil),             // 47: quorate.v1.SyncResponse
+	(*GetEphemeralsResponse)(nil),    // 48: quorate.v1.GetEphemeralsResponse
+	(*CountDescendantsResponse)(nil), // 49: quorate.v1.CountDescendantsResponse
+	(*CheckAccessResponse)(nil),      // 50: quorate.v1.CheckAccessResponse
+	(*Error)(nil),                    // 51: quorate.v1.Error
 }
 var file_quorate_v1_session_proto_depIdxs = []int32{
-	12, // 0: quorate.v1.OpenResponse.header:type_name -> quorate.v1.ReplyHeader
-	13, // 1: quorate.v1.KeepAliveRequest.session:type_name -> quorate.v1.SessionCredential
-	12, // 2: quorate.v1.KeepAliveResponse.header:type_name -> quorate.v1.ReplyHeader
+	18, // 0: quorate.v1.OpenResponse.header:type_name -> quorate.v1.ReplyHeader
+	19, // 1: quorate.v1.KeepAliveRequest.session:type_name -> quorate.v1.SessionCredential
+	18, // 2: quorate.v1.KeepAliveResponse.header:type_name -> quorate.v1.ReplyHeader
 	0,  // 3: quorate.v1.KeepAliveResponse.state:type_name -> quorate.v1.SessionState
-	13, // 4: quorate.v1.CloseRequest.session:type_name -> quorate.v1.SessionCredential
-	12, // 5: quorate.v1.CloseResponse.header:type_name -> quorate.v1.ReplyHeader
-	13, // 6: quorate.v1.ChannelRequest.attach:type_name -> quorate.v1.SessionCredential
-	8,  // 7: quorate.v1.ChannelRequest.operations:type_name -> quorate.v1.ChannelOperation
-	14, // 8: quorate.v1.ChannelOperation.get:type_name -> quorate.v1.GetRequest
-	15, // 9: quorate.v1.ChannelOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	16, // 10: quorate.v1.ChannelOperation.create:type_name -> quorate.v1.CreateRequest
-	17, // 11: quorate.v1.ChannelOperation.delete:type_name -> quorate.v1.DeleteRequest
-	18, // 12: quorate.v1.ChannelOperation.exists:type_name -> quorate.v1.ExistsRequest
-	19, // 13: quorate.v1.ChannelOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	20, // 14: quorate.v1.ChannelOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	21, // 15: quorate.v1.ChannelOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	22, // 16: quorate.v1.ChannelOperation.multi:type_name -> quorate.v1.MultiRequest
-	23, // 17: quorate.v1.ChannelOperation.multi_read:type_name -> quorate.v1.MultiReadRequest
-	24, // 18: quorate.v1.ChannelOperation.sync:type_name -> quorate.v1.SyncRequest
-	25, // 19: quorate.v1.ChannelOperation.get_ephemerals:type_name -> quorate.v1.GetEphemeralsRequest
-	26, // 20: quorate.v1.ChannelOperation.count_descendants:type_name -> quorate.v1.CountDescendantsRequest
-	27, // 21: quorate.v1.ChannelOperation.check_access:type_name -> quorate.v1.CheckAccessRequest
-	1,  // 22: quorate.v1.ChannelOperation.open:type_name -> quorate.v1.OpenRequest
-	5,  // 23: quorate.v1.ChannelOperation.close:type_name -> quorate.v1.CloseRequest
-	3,  // 24: quorate.v1.ChannelOperation.keep_alive:type_name -> quorate.v1.KeepAliveRequest
-	28, // 25: quorate.v1.ChannelOperation.watch:type_name -> quorate.v1.WatchCreate
-	29, // 26: quorate.v1.ChannelOperation.cancel_watch:type_name -> quorate.v1.WatchCancel
-	12, // 27: quorate.v1.ChannelResponse.header:type_name -> quorate.v1.ReplyHeader
-	10, // 28: quorate.v1.ChannelResponse.items:type_name -> quorate.v1.ChannelItem
-	11, // 29: quorate.v1.ChannelItem.reply:type_name -> quorate.v1.ChannelReply
-	30, // 30: quorate.v1.ChannelItem.watch:type_name -> quorate.v1.WatchItem
-	4,  // 31: quorate.v1.ChannelItem.session:type_name -> quorate.v1.KeepAliveResponse
-	31, // 32: quorate.v1.ChannelReply.get:type_name -> quorate.v1.GetResponse
-	32, // 33: quorate.v1.ChannelReply.set_data:type_name -> quorate.v1.SetDataResponse
-	33, // 34: quorate.v1.ChannelReply.create:type_name -> quorate.v1.CreateResponse
-	34, // 35: quorate.v1.ChannelReply.delete:type_name -> quorate.v1.DeleteResponse
-	35, // 36: quorate.v1.ChannelReply.exists:type_name -> quorate.v1.ExistsResponse
-	36, // 37: quorate.v1.ChannelReply.list_children:type_name -> quorate.v1.ListChildrenResponse
-	37, // 38: quorate.v1.ChannelReply.get_acl:type_name -> quorate.v1.GetAclResponse
-	38, // 39: quorate.v1.ChannelReply.set_acl:type_name -> quorate.v1.SetAclResponse
-	39, // 40: quorate.v1.ChannelReply.multi:type_name -> quorate.v1.MultiResponse
-	40, // 41: quorate.v1.ChannelReply.multi_read:type_name -> quorate.v1.MultiReadResponse
-	41, // 42: quorate.v1.ChannelReply.sync:type_name -> quorate.v1.SyncResponse
-	42, // 43: quorate.v1.ChannelReply.get_ephemerals:type_name -> quorate.v1.GetEphemeralsResponse
-	43, // 44: quorate.v1.ChannelReply.count_descendants:type_name -> quorate.v1.CountDescendantsResponse
-	44, // 45: quorate.v1.ChannelReply.check_access:type_name -> quorate.v1.CheckAccessResponse
-	2,  // 46: quorate.v1.ChannelReply.open:type_name -> quorate.v1.OpenResponse
-	6,  // 47: quorate.v1.ChannelReply.close:type_name -> quorate.v1.CloseResponse
-	4,  // 48: quorate.v1.ChannelReply.keep_alive:type_name -> quorate.v1.KeepAliveResponse
-	45, // 49: quorate.v1.ChannelReply.error:type_name -> quorate.v1.Error
-	1,  // 50: quorate.v1.SessionService.Open:input_type -> quorate.v1.OpenRequest
-	3,  // 51: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
-	5,  // 52: quorate.v1.SessionService.Close:input_type -> quorate.v1.CloseRequest
-	7,  // 53: quorate.v1.SessionService.Channel:input_type -> quorate.v1.ChannelRequest
-	2,  // 54: quorate.v1.SessionService.Open:output_type -> quorate.v1.OpenResponse
-	4,  // 55: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
-	6,  // 56: quorate.v1.SessionService.Close:output_type -> quorate.v1.CloseResponse
-	9,  // 57: quorate.v1.SessionService.Channel:output_type -> quorate.v1.ChannelResponse
-	54, // [54:58] is the sub-list for method output_type
-	50, // [50:54] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	19, // 4: quorate.v1.CloseRequest.session:type_name -> quorate.v1.SessionCredential
+	18, // 5: quorate.v1.CloseResponse.header:type_name -> quorate.v1.ReplyHeader
+	18, // 6: quorate.v1.ListSessionsResponse.header:type_name -> quorate.v1.ReplyHeader
+	9,  // 7: quorate.v1.ListSessionsResponse.sessions:type_name -> quorate.v1.ListedSession
+	10, // 8: quorate.v1.ListedSession.client:type_name -> quorate.v1.SessionClient
+	18, // 9: quorate.v1.EndSessionResponse.header:type_name -> quorate.v1.ReplyHeader
+	19, // 10: quorate.v1.ChannelRequest.attach:type_name -> quorate.v1.SessionCredential
+	14, // 11: quorate.v1.ChannelRequest.operations:type_name -> quorate.v1.ChannelOperation
+	20, // 12: quorate.v1.ChannelOperation.get:type_name -> quorate.v1.GetRequest
+	21, // 13: quorate.v1.ChannelOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	22, // 14: quorate.v1.ChannelOperation.create:type_name -> quorate.v1.CreateRequest
+	23, // 15: quorate.v1.ChannelOperation.delete:type_name -> quorate.v1.DeleteRequest
+	24, // 16: quorate.v1.ChannelOperation.exists:type_name -> quorate.v1.ExistsRequest
+	25, // 17: quorate.v1.ChannelOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	26, // 18: quorate.v1.ChannelOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	27, // 19: quorate.v1.ChannelOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	28, // 20: quorate.v1.ChannelOperation.multi:type_name -> quorate.v1.MultiRequest
+	29, // 21: quorate.v1.ChannelOperation.multi_read:type_name -> quorate.v1.MultiReadRequest
+	30, // 22: quorate.v1.ChannelOperation.sync:type_name -> quorate.v1.SyncRequest
+	31, // 23: quorate.v1.ChannelOperation.get_ephemerals:type_name -> quorate.v1.GetEphemeralsRequest
+	32, // 24: quorate.v1.ChannelOperation.count_descendants:type_name -> quorate.v1.CountDescendantsRequest
+	33, // 25: quorate.v1.ChannelOperation.check_access:type_name -> quorate.v1.CheckAccessRequest
+	1,  // 26: quorate.v1.ChannelOperation.open:type_name -> quorate.v1.OpenRequest
+	5,  // 27: quorate.v1.ChannelOperation.close:type_name -> quorate.v1.CloseRequest
+	3,  // 28: quorate.v1.ChannelOperation.keep_alive:type_name -> quorate.v1.KeepAliveRequest
+	34, // 29: quorate.v1.ChannelOperation.watch:type_name -> quorate.v1.WatchCreate
+	35, // 30: quorate.v1.ChannelOperation.cancel_watch:type_name -> quorate.v1.WatchCancel
+	18, // 31: quorate.v1.ChannelResponse.header:type_name -> quorate.v1.ReplyHeader
+	16, // 32: quorate.v1.ChannelResponse.items:type_name -> quorate.v1.ChannelItem
+	17, // 33: quorate.v1.ChannelItem.reply:type_name -> quorate.v1.ChannelReply
+	36, // 34: quorate.v1.ChannelItem.watch:type_name -> quorate.v1.WatchItem
+	4,  // 35: quorate.v1.ChannelItem.session:type_name -> quorate.v1.KeepAliveResponse
+	37, // 36: quorate.v1.ChannelReply.get:type_name -> quorate.v1.GetResponse
+	38, // 37: quorate.v1.ChannelReply.set_data:type_name -> quorate.v1.SetDataResponse
+	39, // 38: quorate.v1.ChannelReply.create:type_name -> quorate.v1.CreateResponse
+	40, // 39: quorate.v1.ChannelReply.delete:type_name -> quorate.v1.DeleteResponse
+	41, // 40: quorate.v1.ChannelReply.exists:type_name -> quorate.v1.ExistsResponse
+	42, // 41: quorate.v1.ChannelReply.list_children:type_name -> quorate.v1.ListChildrenResponse
+	43, // 42: quorate.v1.ChannelReply.get_acl:type_name -> quorate.v1.GetAclResponse
+	44, // 43: quorate.v1.ChannelReply.set_acl:type_name -> quorate.v1.SetAclResponse
+	45, // 44: quorate.v1.ChannelReply.multi:type_name -> quorate.v1.MultiResponse
+	46, // 45: quorate.v1.ChannelReply.multi_read:type_name -> quorate.v1.MultiReadResponse
+	47, // 46: quorate.v1.ChannelReply.sync:type_name -> quorate.v1.SyncResponse
+	48, // 47: quorate.v1.ChannelReply.get_ephemerals:type_name -> quorate.v1.GetEphemeralsResponse
+	49, // 48: quorate.v1.ChannelReply.count_descendants:type_name -> quorate.v1.CountDescendantsResponse
+	50, // 49: quorate.v1.ChannelReply.check_access:type_name -> quorate.v1.CheckAccessResponse
+	2,  // 50: quorate.v1.ChannelReply.open:type_name -> quorate.v1.OpenResponse
+	6,  // 51: quorate.v1.ChannelReply.close:type_name -> quorate.v1.CloseResponse
+	4,  // 52: quorate.v1.ChannelReply.keep_alive:type_name -> quorate.v1.KeepAliveResponse
+	51, // 53: quorate.v1.ChannelReply.error:type_name -> quorate.v1.Error
+	1,  // 54: quorate.v1.SessionService.Open:input_type -> quorate.v1.OpenRequest
+	3,  // 55: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
+	5,  // 56: quorate.v1.SessionService.Close:input_type -> quorate.v1.CloseRequest
+	7,  // 57: quorate.v1.SessionService.ListSessions:input_type -> quorate.v1.ListSessionsRequest
+	11, // 58: quorate.v1.SessionService.EndSession:input_type -> quorate.v1.EndSessionRequest
+	13, // 59: quorate.v1.SessionService.Channel:input_type -> quorate.v1.ChannelRequest
+	2,  // 60: quorate.v1.SessionService.Open:output_type -> quorate.v1.OpenResponse
+	4,  // 61: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
+	6,  // 62: quorate.v1.SessionService.Close:output_type -> quorate.v1.CloseResponse
+	8,  // 63: quorate.v1.SessionService.ListSessions:output_type -> quorate.v1.ListSessionsResponse
+	12, // 64: quorate.v1.SessionService.EndSession:output_type -> quorate.v1.EndSessionResponse
+	15, // 65: quorate.v1.SessionService.Channel:output_type -> quorate.v1.ChannelResponse
+	60, // [60:66] is the sub-list for method output_type
+	54, // [54:60] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_session_proto_init() }
@@ -1666,7 +2141,9 @@ func file_quorate_v1_session_proto_init() {
 	file_quorate_v1_session_proto_msgTypes[2].OneofWrappers = []any{}
 	file_quorate_v1_session_proto_msgTypes[4].OneofWrappers = []any{}
 	file_quorate_v1_session_proto_msgTypes[6].OneofWrappers = []any{}
-	file_quorate_v1_session_proto_msgTypes[7].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[8].OneofWrappers = []any{}
+	file_quorate_v1_session_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorate_v1_session_proto_msgTypes[13].OneofWrappers = []any{
 		(*ChannelOperation_Get)(nil),
 		(*ChannelOperation_SetData)(nil),
 		(*ChannelOperation_Create)(nil),
@@ -1687,12 +2164,12 @@ func file_quorate_v1_session_proto_init() {
 		(*ChannelOperation_Watch)(nil),
 		(*ChannelOperation_CancelWatch)(nil),
 	}
-	file_quorate_v1_session_proto_msgTypes[9].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[15].OneofWrappers = []any{
 		(*ChannelItem_Reply)(nil),
 		(*ChannelItem_Watch)(nil),
 		(*ChannelItem_Session)(nil),
 	}
-	file_quorate_v1_session_proto_msgTypes[10].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[16].OneofWrappers = []any{
 		(*ChannelReply_Get)(nil),
 		(*ChannelReply_SetData)(nil),
 		(*ChannelReply_Create)(nil),
@@ -1718,7 +2195,7 @@ func file_quorate_v1_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_session_proto_rawDesc), len(file_quorate_v1_session_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,10 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SessionService_Open_FullMethodName      = "/quorate.v1.SessionService/Open"
-	SessionService_KeepAlive_FullMethodName = "/quorate.v1.SessionService/KeepAlive"
-	SessionService_Close_FullMethodName     = "/quorate.v1.SessionService/Close"
-	SessionService_Channel_FullMethodName   = "/quorate.v1.SessionService/Channel"
+	SessionService_Open_FullMethodName         = "/quorate.v1.SessionService/Open"
+	SessionService_KeepAlive_FullMethodName    = "/quorate.v1.SessionService/KeepAlive"
+	SessionService_Close_FullMethodName        = "/quorate.v1.SessionService/Close"
+	SessionService_ListSessions_FullMethodName = "/quorate.v1.SessionService/ListSessions"
+	SessionService_EndSession_FullMethodName   = "/quorate.v1.SessionService/EndSession"
+	SessionService_Channel_FullMethodName      = "/quorate.v1.SessionService/Channel"
 )
 
 // SessionServiceClient is the client API for SessionService service.
@@ -40,6 +42,13 @@ type SessionServiceClient interface {
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(ctx context.Context, in *CloseRequest, opts ...grpc.CallOption) (*CloseResponse, error)
+	// Lists the open sessions of the ensemble, ordered by id. Needs the scope `cluster:read`; a caller in a tenant needs
+	// `tenant:admin`, and gets the sessions of its tenant.
+	ListSessions(ctx context.Context, in *ListSessionsRequest, opts ...grpc.CallOption) (*ListSessionsResponse, error)
+	// Closes any session without its secret, and deletes its ephemeral znodes. Needs the scope `cluster:admin`; a caller
+	// in a tenant needs `tenant:admin`, and can end the sessions of its tenant. Fails with SESSION_EXPIRED if the session
+	// is not open.
+	EndSession(ctx context.Context, in *EndSessionRequest, opts ...grpc.CallOption) (*EndSessionResponse, error)
 	// The fast path: operations on znodes, sessions and watches, many in one message, in one total order, with or without
 	// a session. The server executes and answers the requests of a Channel in the order in which they were sent. A reply
 	// that shows a change never overtakes the event of that change, for a watch that has caught up. A watch that resumes
@@ -88,6 +97,26 @@ func (c *sessionServiceClient) Close(ctx context.Context, in *CloseRequest, opts
 	return out, nil
 }
 
+func (c *sessionServiceClient) ListSessions(ctx context.Context, in *ListSessionsRequest, opts ...grpc.CallOption) (*ListSessionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSessionsResponse)
+	err := c.cc.Invoke(ctx, SessionService_ListSessions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *sessionServiceClient) EndSession(ctx context.Context, in *EndSessionRequest, opts ...grpc.CallOption) (*EndSessionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EndSessionResponse)
+	err := c.cc.Invoke(ctx, SessionService_EndSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *sessionServiceClient) Channel(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ChannelRequest, ChannelResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &SessionService_ServiceDesc.Streams[1], SessionService_Channel_FullMethodName, cOpts...)
@@ -114,6 +143,13 @@ type SessionServiceServer interface {
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(context.Context, *CloseRequest) (*CloseResponse, error)
+	// Lists the open sessions of the ensemble, ordered by id. Needs the scope `cluster:read`; a caller in a tenant needs
+	// `tenant:admin`, and gets the sessions of its tenant.
+	ListSessions(context.Context, *ListSessionsRequest) (*ListSessionsResponse, error)
+	// Closes any session without its secret, and deletes its ephemeral znodes. Needs the scope `cluster:admin`; a caller
+	// in a tenant needs `tenant:admin`, and can end the sessions of its tenant. Fails with SESSION_EXPIRED if the session
+	// is not open.
+	EndSession(context.Context, *EndSessionRequest) (*EndSessionResponse, error)
 	// The fast path: operations on znodes, sessions and watches, many in one message, in one total order, with or without
 	// a session. The server executes and answers the requests of a Channel in the order in which they were sent. A reply
 	// that shows a change never overtakes the event of that change, for a watch that has caught up. A watch that resumes
@@ -137,6 +173,12 @@ func (UnimplementedSessionServiceServer) KeepAlive(grpc.BidiStreamingServer[Keep
 }
 func (UnimplementedSessionServiceServer) Close(context.Context, *CloseRequest) (*CloseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Close not implemented")
+}
+func (UnimplementedSessionServiceServer) ListSessions(context.Context, *ListSessionsRequest) (*ListSessionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSessions not implemented")
+}
+func (UnimplementedSessionServiceServer) EndSession(context.Context, *EndSessionRequest) (*EndSessionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EndSession not implemented")
 }
 func (UnimplementedSessionServiceServer) Channel(grpc.BidiStreamingServer[ChannelRequest, ChannelResponse]) error {
 	return status.Error(codes.Unimplemented, "method Channel not implemented")
@@ -205,6 +247,42 @@ func _SessionService_Close_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SessionService_ListSessions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSessionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionServiceServer).ListSessions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SessionService_ListSessions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionServiceServer).ListSessions(ctx, req.(*ListSessionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SessionService_EndSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndSessionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionServiceServer).EndSession(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SessionService_EndSession_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionServiceServer).EndSession(ctx, req.(*EndSessionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _SessionService_Channel_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(SessionServiceServer).Channel(&grpc.GenericServerStream[ChannelRequest, ChannelResponse]{ServerStream: stream})
 }
@@ -226,6 +304,14 @@ var SessionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Close",
 			Handler:    _SessionService_Close_Handler,
+		},
+		{
+			MethodName: "ListSessions",
+			Handler:    _SessionService_ListSessions_Handler,
+		},
+		{
+			MethodName: "EndSession",
+			Handler:    _SessionService_EndSession_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The parts of a znode that are searched.
+type SearchTarget int32
+
+const (
+	// The name and the data.
+	SearchTarget_SEARCH_TARGET_UNSPECIFIED SearchTarget = 0
+	// Only the name: the part of the path after the last slash.
+	SearchTarget_SEARCH_TARGET_NAMES SearchTarget = 1
+	// Only the data.
+	SearchTarget_SEARCH_TARGET_DATA SearchTarget = 2
+)
+
+// Enum value maps for SearchTarget.
+var (
+	SearchTarget_name = map[int32]string{
+		0: "SEARCH_TARGET_UNSPECIFIED",
+		1: "SEARCH_TARGET_NAMES",
+		2: "SEARCH_TARGET_DATA",
+	}
+	SearchTarget_value = map[string]int32{
+		"SEARCH_TARGET_UNSPECIFIED": 0,
+		"SEARCH_TARGET_NAMES":       1,
+		"SEARCH_TARGET_DATA":        2,
+	}
+)
+
+func (x SearchTarget) Enum() *SearchTarget {
+	p := new(SearchTarget)
+	*p = x
+	return p
+}
+
+func (x SearchTarget) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SearchTarget) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_znode_proto_enumTypes[0].Descriptor()
+}
+
+func (SearchTarget) Type() protoreflect.EnumType {
+	return &file_quorate_v1_znode_proto_enumTypes[0]
+}
+
+func (x SearchTarget) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SearchTarget.Descriptor instead.
+func (SearchTarget) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{0}
+}
+
 // See ZnodeService.Create.
 type CreateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1258,6 +1311,400 @@ func (x *TreeNode) GetTtlMs() uint64 {
 	return 0
 }
 
+// See ZnodeService.Search.
+type SearchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The root of the tree to search. Its data is searched, but not its name.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The text to find: 1 to 1,024 bytes. It is no pattern.
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// Which parts of each znode to search; default: both.
+	Target SearchTarget `protobuf:"varint,3,opt,name=target,proto3,enum=quorate.v1.SearchTarget" json:"target,omitempty"`
+	// Distinguish the letters A to Z from a to z. Other letters always have to match exactly.
+	MatchCase bool `protobuf:"varint,4,opt,name=match_case,json=matchCase,proto3" json:"match_case,omitempty"`
+	// Maximum number of matches; 0 for 1,000.
+	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Default: none.
+	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchRequest) Reset() {
+	*x = SearchRequest{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchRequest) ProtoMessage() {}
+
+func (x *SearchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
+func (*SearchRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *SearchRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SearchRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SearchRequest) GetTarget() SearchTarget {
+	if x != nil {
+		return x.Target
+	}
+	return SearchTarget_SEARCH_TARGET_UNSPECIFIED
+}
+
+func (x *SearchRequest) GetMatchCase() bool {
+	if x != nil {
+		return x.MatchCase
+	}
+	return false
+}
+
+func (x *SearchRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *SearchRequest) GetOptions() *RequestOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// See ZnodeService.Search. The first message comes at once, and may have no matches. An interrupted stream ends with an
+// error.
+type SearchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The state of the server when it sent this message. Its zxid can be later than `zxid`.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The zxid of the state that is searched.
+	Zxid uint64 `protobuf:"varint,2,opt,name=zxid,proto3" json:"zxid,omitempty"`
+	// Znodes that the caller may not read are left out, with their descendants.
+	Matches []*SearchMatch `protobuf:"bytes,3,rep,name=matches,proto3" json:"matches,omitempty"`
+	// Set in the last message if there are more matches than the limit.
+	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchResponse) Reset() {
+	*x = SearchResponse{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchResponse) ProtoMessage() {}
+
+func (x *SearchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
+func (*SearchResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SearchResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetZxid() uint64 {
+	if x != nil {
+		return x.Zxid
+	}
+	return 0
+}
+
+func (x *SearchResponse) GetMatches() []*SearchMatch {
+	if x != nil {
+		return x.Matches
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// A znode that contains the text of a search.
+type SearchMatch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The full path.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Stat as of the search's zxid.
+	Stat *Stat `protobuf:"bytes,2,opt,name=stat,proto3" json:"stat,omitempty"`
+	// Whether the name contains the text.
+	InName bool `protobuf:"varint,3,opt,name=in_name,json=inName,proto3" json:"in_name,omitempty"`
+	// Present if the data contains the text: its first occurrence, with up to 40 bytes before and after it.
+	Excerpt []byte `protobuf:"bytes,4,opt,name=excerpt,proto3,oneof" json:"excerpt,omitempty"`
+	// Offset of the excerpt in the data.
+	ExcerptOffset uint32 `protobuf:"varint,5,opt,name=excerpt_offset,json=excerptOffset,proto3" json:"excerpt_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchMatch) Reset() {
+	*x = SearchMatch{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchMatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchMatch) ProtoMessage() {}
+
+func (x *SearchMatch) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
+func (*SearchMatch) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SearchMatch) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SearchMatch) GetStat() *Stat {
+	if x != nil {
+		return x.Stat
+	}
+	return nil
+}
+
+func (x *SearchMatch) GetInName() bool {
+	if x != nil {
+		return x.InName
+	}
+	return false
+}
+
+func (x *SearchMatch) GetExcerpt() []byte {
+	if x != nil {
+		return x.Excerpt
+	}
+	return nil
+}
+
+func (x *SearchMatch) GetExcerptOffset() uint32 {
+	if x != nil {
+		return x.ExcerptOffset
+	}
+	return 0
+}
+
+// See ZnodeService.ListChanges.
+type ListChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The znode; it need not exist.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// List the changes before this txn: `next_before_zxid` of the previous page. Absent for the first page.
+	BeforeZxid *uint64 `protobuf:"varint,2,opt,name=before_zxid,json=beforeZxid,proto3,oneof" json:"before_zxid,omitempty"`
+	// Number of changes at which the page ends: at most 1,000; 0 for 100. It also ends when its data reaches 1 MiB, but
+	// never within a txn.
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Default: none.
+	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListChangesRequest) Reset() {
+	*x = ListChangesRequest{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChangesRequest) ProtoMessage() {}
+
+func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
+func (*ListChangesRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ListChangesRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ListChangesRequest) GetBeforeZxid() uint64 {
+	if x != nil && x.BeforeZxid != nil {
+		return *x.BeforeZxid
+	}
+	return 0
+}
+
+func (x *ListChangesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListChangesRequest) GetOptions() *RequestOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// See ZnodeService.ListChanges.
+type ListChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Creations, changes of data and deletions, newest first, with their data and, if known, the previous data.
+	Changes []*Event `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
+	// The history has all changes after this txn.
+	SinceZxid uint64 `protobuf:"varint,3,opt,name=since_zxid,json=sinceZxid,proto3" json:"since_zxid,omitempty"`
+	// Present if there may be earlier changes, even if this page has none.
+	NextBeforeZxid *uint64 `protobuf:"varint,4,opt,name=next_before_zxid,json=nextBeforeZxid,proto3,oneof" json:"next_before_zxid,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ListChangesResponse) Reset() {
+	*x = ListChangesResponse{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChangesResponse) ProtoMessage() {}
+
+func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
+func (*ListChangesResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ListChangesResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListChangesResponse) GetChanges() []*Event {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ListChangesResponse) GetSinceZxid() uint64 {
+	if x != nil {
+		return x.SinceZxid
+	}
+	return 0
+}
+
+func (x *ListChangesResponse) GetNextBeforeZxid() uint64 {
+	if x != nil && x.NextBeforeZxid != nil {
+		return *x.NextBeforeZxid
+	}
+	return 0
+}
+
 // See ZnodeService.GetAcl.
 type GetAclRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1271,7 +1718,7 @@ type GetAclRequest struct {
 
 func (x *GetAclRequest) Reset() {
 	*x = GetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1730,7 @@ func (x *GetAclRequest) String() string {
 func (*GetAclRequest) ProtoMessage() {}
 
 func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1743,7 @@ func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclRequest.ProtoReflect.Descriptor instead.
 func (*GetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetAclRequest) GetPath() string {
@@ -1328,7 +1775,7 @@ type GetAclResponse struct {
 
 func (x *GetAclResponse) Reset() {
 	*x = GetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1787,7 @@ func (x *GetAclResponse) String() string {
 func (*GetAclResponse) ProtoMessage() {}
 
 func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1800,7 @@ func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclResponse.ProtoReflect.Descriptor instead.
 func (*GetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetAclResponse) GetHeader() *ReplyHeader {
@@ -1399,7 +1846,7 @@ type SetAclRequest struct {
 
 func (x *SetAclRequest) Reset() {
 	*x = SetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1858,7 @@ func (x *SetAclRequest) String() string {
 func (*SetAclRequest) ProtoMessage() {}
 
 func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1871,7 @@ func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclRequest.ProtoReflect.Descriptor instead.
 func (*SetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetAclRequest) GetPath() string {
@@ -1504,7 +1951,7 @@ type SetAclResponse struct {
 
 func (x *SetAclResponse) Reset() {
 	*x = SetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1963,7 @@ func (x *SetAclResponse) String() string {
 func (*SetAclResponse) ProtoMessage() {}
 
 func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1976,7 @@ func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclResponse.ProtoReflect.Descriptor instead.
 func (*SetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetAclResponse) GetHeader() *ReplyHeader {
@@ -1565,7 +2012,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +2024,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +2037,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CheckRequest) GetPath() string {
@@ -1668,7 +2115,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +2127,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +2140,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
 }
 
 // See ZnodeService.Multi.
@@ -1709,7 +2156,7 @@ type MultiRequest struct {
 
 func (x *MultiRequest) Reset() {
 	*x = MultiRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +2168,7 @@ func (x *MultiRequest) String() string {
 func (*MultiRequest) ProtoMessage() {}
 
 func (x *MultiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +2181,7 @@ func (x *MultiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiRequest.ProtoReflect.Descriptor instead.
 func (*MultiRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MultiRequest) GetOperations() []*MultiOperation {
@@ -1770,7 +2217,7 @@ type MultiOperation struct {
 
 func (x *MultiOperation) Reset() {
 	*x = MultiOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +2229,7 @@ func (x *MultiOperation) String() string {
 func (*MultiOperation) ProtoMessage() {}
 
 func (x *MultiOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +2242,7 @@ func (x *MultiOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiOperation.ProtoReflect.Descriptor instead.
 func (*MultiOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MultiOperation) GetOperation() isMultiOperation_Operation {
@@ -1904,7 +2351,7 @@ type MultiResponse struct {
 
 func (x *MultiResponse) Reset() {
 	*x = MultiResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2363,7 @@ func (x *MultiResponse) String() string {
 func (*MultiResponse) ProtoMessage() {}
 
 func (x *MultiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2376,7 @@ func (x *MultiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResponse.ProtoReflect.Descriptor instead.
 func (*MultiResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MultiResponse) GetHeader() *ReplyHeader {
@@ -1977,7 +2424,7 @@ type MultiResult struct {
 
 func (x *MultiResult) Reset() {
 	*x = MultiResult{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2436,7 @@ func (x *MultiResult) String() string {
 func (*MultiResult) ProtoMessage() {}
 
 func (x *MultiResult) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2449,7 @@ func (x *MultiResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResult.ProtoReflect.Descriptor instead.
 func (*MultiResult) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MultiResult) GetResult() isMultiResult_Result {
@@ -2189,7 +2636,7 @@ type MultiReadRequest struct {
 
 func (x *MultiReadRequest) Reset() {
 	*x = MultiReadRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2648,7 @@ func (x *MultiReadRequest) String() string {
 func (*MultiReadRequest) ProtoMessage() {}
 
 func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2661,7 @@ func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadRequest.ProtoReflect.Descriptor instead.
 func (*MultiReadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MultiReadRequest) GetOperations() []*ReadOperation {
@@ -2249,7 +2696,7 @@ type ReadOperation struct {
 
 func (x *ReadOperation) Reset() {
 	*x = ReadOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2708,7 @@ func (x *ReadOperation) String() string {
 func (*ReadOperation) ProtoMessage() {}
 
 func (x *ReadOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2721,7 @@ func (x *ReadOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOperation.ProtoReflect.Descriptor instead.
 func (*ReadOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadOperation) GetOperation() isReadOperation_Operation {
@@ -2365,7 +2812,7 @@ type MultiReadResponse struct {
 
 func (x *MultiReadResponse) Reset() {
 	*x = MultiReadResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2824,7 @@ func (x *MultiReadResponse) String() string {
 func (*MultiReadResponse) ProtoMessage() {}
 
 func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2837,7 @@ func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadResponse.ProtoReflect.Descriptor instead.
 func (*MultiReadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MultiReadResponse) GetHeader() *ReplyHeader {
@@ -2418,7 +2865,7 @@ type SyncRequest struct {
 
 func (x *SyncRequest) Reset() {
 	*x = SyncRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2877,7 @@ func (x *SyncRequest) String() string {
 func (*SyncRequest) ProtoMessage() {}
 
 func (x *SyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2890,7 @@ func (x *SyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncRequest.ProtoReflect.Descriptor instead.
 func (*SyncRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SyncRequest) GetOptions() *RequestOptions {
@@ -2464,7 +2911,7 @@ type SyncResponse struct {
 
 func (x *SyncResponse) Reset() {
 	*x = SyncResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2476,7 +2923,7 @@ func (x *SyncResponse) String() string {
 func (*SyncResponse) ProtoMessage() {}
 
 func (x *SyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2489,7 +2936,7 @@ func (x *SyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncResponse.ProtoReflect.Descriptor instead.
 func (*SyncResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SyncResponse) GetHeader() *ReplyHeader {
@@ -2513,7 +2960,7 @@ type GetEphemeralsRequest struct {
 
 func (x *GetEphemeralsRequest) Reset() {
 	*x = GetEphemeralsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2972,7 @@ func (x *GetEphemeralsRequest) String() string {
 func (*GetEphemeralsRequest) ProtoMessage() {}
 
 func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2985,7 @@ func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsRequest.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetEphemeralsRequest) GetPrefix() string {
@@ -2568,7 +3015,7 @@ type GetEphemeralsResponse struct {
 
 func (x *GetEphemeralsResponse) Reset() {
 	*x = GetEphemeralsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +3027,7 @@ func (x *GetEphemeralsResponse) String() string {
 func (*GetEphemeralsResponse) ProtoMessage() {}
 
 func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +3040,7 @@ func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsResponse.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetEphemeralsResponse) GetHeader() *ReplyHeader {
@@ -2623,7 +3070,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +3082,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +3095,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CheckAccessRequest) GetPath() string {
@@ -2681,7 +3128,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +3140,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +3153,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckAccessResponse) GetHeader() *ReplyHeader {
@@ -2743,7 +3190,7 @@ type CountDescendantsRequest struct {
 
 func (x *CountDescendantsRequest) Reset() {
 	*x = CountDescendantsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +3202,7 @@ func (x *CountDescendantsRequest) String() string {
 func (*CountDescendantsRequest) ProtoMessage() {}
 
 func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +3215,7 @@ func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsRequest.ProtoReflect.Descriptor instead.
 func (*CountDescendantsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CountDescendantsRequest) GetPath() string {
@@ -2798,7 +3245,7 @@ type CountDescendantsResponse struct {
 
 func (x *CountDescendantsResponse) Reset() {
 	*x = CountDescendantsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +3257,7 @@ func (x *CountDescendantsResponse) String() string {
 func (*CountDescendantsResponse) ProtoMessage() {}
 
 func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +3270,7 @@ func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsResponse.ProtoReflect.Descriptor instead.
 func (*CountDescendantsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CountDescendantsResponse) GetHeader() *ReplyHeader {
@@ -2845,7 +3292,7 @@ var File_quorate_v1_znode_proto protoreflect.FileDescriptor
 const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/znode.proto\x12\n" +
-	"quorate.v1\x1a\x17quorate/v1/common.proto\"\xa6\x02\n" +
+	"quorate.v1\x1a\x17quorate/v1/common.proto\x1a\x16quorate/v1/watch.proto\"\xa6\x02\n" +
 	"\rCreateRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x17\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04data\x88\x01\x01\x12*\n" +
@@ -2954,7 +3401,46 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04mode\x18\x05 \x01(\x0e2\x16.quorate.v1.CreateModeR\x04mode\x12\x15\n" +
 	"\x06ttl_ms\x18\x06 \x01(\x04R\x05ttlMsB\a\n" +
 	"\x05_dataB\x06\n" +
-	"\x04_acl\"j\n" +
+	"\x04_acl\"\xe5\x01\n" +
+	"\rSearchRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x120\n" +
+	"\x06target\x18\x03 \x01(\x0e2\x18.quorate.v1.SearchTargetR\x06target\x12\x1d\n" +
+	"\n" +
+	"match_case\x18\x04 \x01(\bR\tmatchCase\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
+	"\n" +
+	"\b_options\"\xa6\x01\n" +
+	"\x0eSearchResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x12\n" +
+	"\x04zxid\x18\x02 \x01(\x04R\x04zxid\x121\n" +
+	"\amatches\x18\x03 \x03(\v2\x17.quorate.v1.SearchMatchR\amatches\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"\xb2\x01\n" +
+	"\vSearchMatch\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
+	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatR\x04stat\x12\x17\n" +
+	"\ain_name\x18\x03 \x01(\bR\x06inName\x12\x1d\n" +
+	"\aexcerpt\x18\x04 \x01(\fH\x00R\aexcerpt\x88\x01\x01\x12%\n" +
+	"\x0eexcerpt_offset\x18\x05 \x01(\rR\rexcerptOffsetB\n" +
+	"\n" +
+	"\b_excerpt\"\xbb\x01\n" +
+	"\x12ListChangesRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
+	"\vbefore_zxid\x18\x02 \x01(\x04H\x00R\n" +
+	"beforeZxid\x88\x01\x01\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\x0e\n" +
+	"\f_before_zxidB\n" +
+	"\n" +
+	"\b_options\"\xd6\x01\n" +
+	"\x13ListChangesResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12+\n" +
+	"\achanges\x18\x02 \x03(\v2\x11.quorate.v1.EventR\achanges\x12\x1d\n" +
+	"\n" +
+	"since_zxid\x18\x03 \x01(\x04R\tsinceZxid\x12-\n" +
+	"\x10next_before_zxid\x18\x04 \x01(\x04H\x00R\x0enextBeforeZxid\x88\x01\x01B\x13\n" +
+	"\x11_next_before_zxid\"j\n" +
 	"\rGetAclRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
@@ -3060,7 +3546,11 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\b_options\"a\n" +
 	"\x18CountDescendantsResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count2\xb9\b\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count*^\n" +
+	"\fSearchTarget\x12\x1d\n" +
+	"\x19SEARCH_TARGET_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13SEARCH_TARGET_NAMES\x10\x01\x12\x16\n" +
+	"\x12SEARCH_TARGET_DATA\x10\x022\xcc\t\n" +
 	"\fZnodeService\x12?\n" +
 	"\x06Create\x12\x19.quorate.v1.CreateRequest\x1a\x1a.quorate.v1.CreateResponse\x126\n" +
 	"\x03Get\x12\x16.quorate.v1.GetRequest\x1a\x17.quorate.v1.GetResponse\x12?\n" +
@@ -3069,7 +3559,9 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x06Delete\x12\x19.quorate.v1.DeleteRequest\x1a\x1a.quorate.v1.DeleteResponse\x12Q\n" +
 	"\fListChildren\x12\x1f.quorate.v1.ListChildrenRequest\x1a .quorate.v1.ListChildrenResponse\x12M\n" +
 	"\n" +
-	"StreamTree\x12\x1d.quorate.v1.StreamTreeRequest\x1a\x1e.quorate.v1.StreamTreeResponse0\x01\x12?\n" +
+	"StreamTree\x12\x1d.quorate.v1.StreamTreeRequest\x1a\x1e.quorate.v1.StreamTreeResponse0\x01\x12A\n" +
+	"\x06Search\x12\x19.quorate.v1.SearchRequest\x1a\x1a.quorate.v1.SearchResponse0\x01\x12N\n" +
+	"\vListChanges\x12\x1e.quorate.v1.ListChangesRequest\x1a\x1f.quorate.v1.ListChangesResponse\x12?\n" +
 	"\x06GetAcl\x12\x19.quorate.v1.GetAclRequest\x1a\x1a.quorate.v1.GetAclResponse\x12?\n" +
 	"\x06SetAcl\x12\x19.quorate.v1.SetAclRequest\x1a\x1a.quorate.v1.SetAclResponse\x12<\n" +
 	"\x05Multi\x12\x18.quorate.v1.MultiRequest\x1a\x19.quorate.v1.MultiResponse\x12H\n" +
@@ -3095,161 +3587,181 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_znode_proto_rawDescData
 }
 
-var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_quorate_v1_znode_proto_goTypes = []any{
-	(*CreateRequest)(nil),            // 0: quorate.v1.CreateRequest
-	(*CreateResponse)(nil),           // 1: quorate.v1.CreateResponse
-	(*GetRequest)(nil),               // 2: quorate.v1.GetRequest
-	(*GetResponse)(nil),              // 3: quorate.v1.GetResponse
-	(*ExistsRequest)(nil),            // 4: quorate.v1.ExistsRequest
-	(*ExistsResponse)(nil),           // 5: quorate.v1.ExistsResponse
-	(*SetDataRequest)(nil),           // 6: quorate.v1.SetDataRequest
-	(*SetDataResponse)(nil),          // 7: quorate.v1.SetDataResponse
-	(*DeleteRequest)(nil),            // 8: quorate.v1.DeleteRequest
-	(*DeleteResponse)(nil),           // 9: quorate.v1.DeleteResponse
-	(*ListChildrenRequest)(nil),      // 10: quorate.v1.ListChildrenRequest
-	(*ListChildrenResponse)(nil),     // 11: quorate.v1.ListChildrenResponse
-	(*Child)(nil),                    // 12: quorate.v1.Child
-	(*StreamTreeRequest)(nil),        // 13: quorate.v1.StreamTreeRequest
-	(*StreamTreeResponse)(nil),       // 14: quorate.v1.StreamTreeResponse
-	(*TreeNode)(nil),                 // 15: quorate.v1.TreeNode
-	(*GetAclRequest)(nil),            // 16: quorate.v1.GetAclRequest
-	(*GetAclResponse)(nil),           // 17: quorate.v1.GetAclResponse
-	(*SetAclRequest)(nil),            // 18: quorate.v1.SetAclRequest
-	(*SetAclResponse)(nil),           // 19: quorate.v1.SetAclResponse
-	(*CheckRequest)(nil),             // 20: quorate.v1.CheckRequest
-	(*CheckResponse)(nil),            // 21: quorate.v1.CheckResponse
-	(*MultiRequest)(nil),             // 22: quorate.v1.MultiRequest
-	(*MultiOperation)(nil),           // 23: quorate.v1.MultiOperation
-	(*MultiResponse)(nil),            // 24: quorate.v1.MultiResponse
-	(*MultiResult)(nil),              // 25: quorate.v1.MultiResult
-	(*MultiReadRequest)(nil),         // 26: quorate.v1.MultiReadRequest
-	(*ReadOperation)(nil),            // 27: quorate.v1.ReadOperation
-	(*MultiReadResponse)(nil),        // 28: quorate.v1.MultiReadResponse
-	(*SyncRequest)(nil),              // 29: quorate.v1.SyncRequest
-	(*SyncResponse)(nil),             // 30: quorate.v1.SyncResponse
-	(*GetEphemeralsRequest)(nil),     // 31: quorate.v1.GetEphemeralsRequest
-	(*GetEphemeralsResponse)(nil),    // 32: quorate.v1.GetEphemeralsResponse
-	(*CheckAccessRequest)(nil),       // 33: quorate.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 34: quorate.v1.CheckAccessResponse
-	(*CountDescendantsRequest)(nil),  // 35: quorate.v1.CountDescendantsRequest
-	(*CountDescendantsResponse)(nil), // 36: quorate.v1.CountDescendantsResponse
-	(CreateMode)(0),                  // 37: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 38: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 39: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 40: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 41: quorate.v1.Stat
-	(*Error)(nil),                    // 42: quorate.v1.Error
-	(*AclEntry)(nil),                 // 43: quorate.v1.AclEntry
+	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
+	(*CreateRequest)(nil),            // 1: quorate.v1.CreateRequest
+	(*CreateResponse)(nil),           // 2: quorate.v1.CreateResponse
+	(*GetRequest)(nil),               // 3: quorate.v1.GetRequest
+	(*GetResponse)(nil),              // 4: quorate.v1.GetResponse
+	(*ExistsRequest)(nil),            // 5: quorate.v1.ExistsRequest
+	(*ExistsResponse)(nil),           // 6: quorate.v1.ExistsResponse
+	(*SetDataRequest)(nil),           // 7: quorate.v1.SetDataRequest
+	(*SetDataResponse)(nil),          // 8: quorate.v1.SetDataResponse
+	(*DeleteRequest)(nil),            // 9: quorate.v1.DeleteRequest
+	(*DeleteResponse)(nil),           // 10: quorate.v1.DeleteResponse
+	(*ListChildrenRequest)(nil),      // 11: quorate.v1.ListChildrenRequest
+	(*ListChildrenResponse)(nil),     // 12: quorate.v1.ListChildrenResponse
+	(*Child)(nil),                    // 13: quorate.v1.Child
+	(*StreamTreeRequest)(nil),        // 14: quorate.v1.StreamTreeRequest
+	(*StreamTreeResponse)(nil),       // 15: quorate.v1.StreamTreeResponse
+	(*TreeNode)(nil),                 // 16: quorate.v1.TreeNode
+	(*SearchRequest)(nil),            // 17: quorate.v1.SearchRequest
+	(*SearchResponse)(nil),           // 18: quorate.v1.SearchResponse
+	(*SearchMatch)(nil),              // 19: quorate.v1.SearchMatch
+	(*ListChangesRequest)(nil),       // 20: quorate.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),      // 21: quorate.v1.ListChangesResponse
+	(*GetAclRequest)(nil),            // 22: quorate.v1.GetAclRequest
+	(*GetAclResponse)(nil),           // 23: quorate.v1.GetAclResponse
+	(*SetAclRequest)(nil),            // 24: quorate.v1.SetAclRequest
+	(*SetAclResponse)(nil),           // 25: quorate.v1.SetAclResponse
+	(*CheckRequest)(nil),             // 26: quorate.v1.CheckRequest
+	(*CheckResponse)(nil),            // 27: quorate.v1.CheckResponse
+	(*MultiRequest)(nil),             // 28: quorate.v1.MultiRequest
+	(*MultiOperation)(nil),           // 29: quorate.v1.MultiOperation
+	(*MultiResponse)(nil),            // 30: quorate.v1.MultiResponse
+	(*MultiResult)(nil),              // 31: quorate.v1.MultiResult
+	(*MultiReadRequest)(nil),         // 32: quorate.v1.MultiReadRequest
+	(*ReadOperation)(nil),            // 33: quorate.v1.ReadOperation
+	(*MultiReadResponse)(nil),        // 34: quorate.v1.MultiReadResponse
+	(*SyncRequest)(nil),              // 35: quorate.v1.SyncRequest
+	(*SyncResponse)(nil),             // 36: quorate.v1.SyncResponse
+	(*GetEphemeralsRequest)(nil),     // 37: quorate.v1.GetEphemeralsRequest
+	(*GetEphemeralsResponse)(nil),    // 38: quorate.v1.GetEphemeralsResponse
+	(*CheckAccessRequest)(nil),       // 39: quorate.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 40: quorate.v1.CheckAccessResponse
+	(*CountDescendantsRequest)(nil),  // 41: quorate.v1.CountDescendantsRequest
+	(*CountDescendantsResponse)(nil), // 42: quorate.v1.CountDescendantsResponse
+	(CreateMode)(0),                  // 43: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 44: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 45: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 46: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 47: quorate.v1.Stat
+	(*Event)(nil),                    // 48: quorate.v1.Event
+	(*Error)(nil),                    // 49: quorate.v1.Error
+	(*AclEntry)(nil),                 // 50: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	37, // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	38, // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	39, // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	41, // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	39, // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	41, // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	39, // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	41, // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	38, // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	39, // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	41, // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	39, // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	39, // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
-	12, // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	41, // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	41, // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	39, // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
-	15, // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	41, // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	38, // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	37, // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
-	39, // 28: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 29: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	38, // 30: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	41, // 31: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	38, // 32: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	39, // 33: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 34: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	41, // 35: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
-	23, // 36: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	39, // 37: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
-	0,  // 38: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
-	8,  // 39: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
-	6,  // 40: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	18, // 41: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	20, // 42: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	40, // 43: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
-	25, // 44: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
-	1,  // 45: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
-	9,  // 46: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
-	7,  // 47: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
-	19, // 48: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
-	21, // 49: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
-	3,  // 50: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
-	5,  // 51: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
-	11, // 52: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
-	17, // 53: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	42, // 54: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
-	27, // 55: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	39, // 56: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
-	2,  // 57: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
-	4,  // 58: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
-	10, // 59: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	16, // 60: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	40, // 61: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
-	25, // 62: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	39, // 63: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 64: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	39, // 65: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 66: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	39, // 67: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 68: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	43, // 69: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	39, // 70: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	40, // 71: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	0,  // 72: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	2,  // 73: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	4,  // 74: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	6,  // 75: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	8,  // 76: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	10, // 77: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	13, // 78: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	16, // 79: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	18, // 80: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	22, // 81: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	26, // 82: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	29, // 83: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	31, // 84: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	33, // 85: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	35, // 86: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	1,  // 87: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	3,  // 88: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	5,  // 89: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	7,  // 90: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	9,  // 91: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	11, // 92: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	14, // 93: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	17, // 94: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	19, // 95: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	24, // 96: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	28, // 97: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	30, // 98: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	32, // 99: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	34, // 100: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	36, // 101: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	87, // [87:102] is the sub-list for method output_type
-	72, // [72:87] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	43, // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	44, // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	45, // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	47, // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	45, // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	47, // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	45, // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	47, // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	44, // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	45, // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	47, // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	45, // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	45, // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	13, // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
+	47, // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	47, // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	45, // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	16, // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
+	47, // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	44, // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	43, // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	0,  // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
+	45, // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	19, // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
+	47, // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	45, // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	48, // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	45, // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	44, // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	47, // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	44, // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	45, // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	47, // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	29, // 44: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
+	45, // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	1,  // 46: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
+	9,  // 47: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
+	7,  // 48: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	24, // 49: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	26, // 50: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
+	46, // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	31, // 52: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
+	2,  // 53: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
+	10, // 54: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
+	8,  // 55: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
+	25, // 56: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
+	27, // 57: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
+	4,  // 58: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
+	6,  // 59: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
+	12, // 60: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
+	23, // 61: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
+	49, // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	33, // 63: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
+	45, // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	3,  // 65: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
+	5,  // 66: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
+	11, // 67: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	22, // 68: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	46, // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	31, // 70: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
+	45, // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	45, // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	45, // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	50, // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	45, // 78: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	46, // 79: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	1,  // 80: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	3,  // 81: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	5,  // 82: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	7,  // 83: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	9,  // 84: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	11, // 85: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	14, // 86: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	17, // 87: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	20, // 88: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	22, // 89: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	24, // 90: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	28, // 91: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	32, // 92: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	35, // 93: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	37, // 94: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	39, // 95: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	41, // 96: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	2,  // 97: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	4,  // 98: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	6,  // 99: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	8,  // 100: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	10, // 101: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	12, // 102: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	15, // 103: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	18, // 104: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	21, // 105: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	23, // 106: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	25, // 107: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	30, // 108: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	34, // 109: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	36, // 110: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	38, // 111: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	40, // 112: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	42, // 113: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	97, // [97:114] is the sub-list for method output_type
+	80, // [80:97] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -3258,6 +3770,7 @@ func file_quorate_v1_znode_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_watch_proto_init()
 	file_quorate_v1_znode_proto_msgTypes[0].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[2].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[3].OneofWrappers = []any{}
@@ -3276,24 +3789,28 @@ func file_quorate_v1_znode_proto_init() {
 	file_quorate_v1_znode_proto_msgTypes[13].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[15].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[18].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[18].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[19].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[20].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[21].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[23].OneofWrappers = []any{
 		(*SetAclRequest_Aversion)(nil),
 		(*SetAclRequest_Mzxid)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[20].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[25].OneofWrappers = []any{
 		(*CheckRequest_Version)(nil),
 		(*CheckRequest_Mzxid)(nil),
 		(*CheckRequest_NotExists)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[22].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[23].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[27].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[28].OneofWrappers = []any{
 		(*MultiOperation_Create)(nil),
 		(*MultiOperation_Delete)(nil),
 		(*MultiOperation_SetData)(nil),
 		(*MultiOperation_SetAcl)(nil),
 		(*MultiOperation_Check)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[25].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[30].OneofWrappers = []any{
 		(*MultiResult_Create)(nil),
 		(*MultiResult_Delete)(nil),
 		(*MultiResult_SetData)(nil),
@@ -3305,29 +3822,30 @@ func file_quorate_v1_znode_proto_init() {
 		(*MultiResult_GetAcl)(nil),
 		(*MultiResult_Error)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[26].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[27].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[32].OneofWrappers = []any{
 		(*ReadOperation_Get)(nil),
 		(*ReadOperation_Exists)(nil),
 		(*ReadOperation_ListChildren)(nil),
 		(*ReadOperation_GetAcl)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[29].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[33].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[35].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[34].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[36].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[38].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   37,
+			NumEnums:      1,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_quorate_v1_znode_proto_goTypes,
 		DependencyIndexes: file_quorate_v1_znode_proto_depIdxs,
+		EnumInfos:         file_quorate_v1_znode_proto_enumTypes,
 		MessageInfos:      file_quorate_v1_znode_proto_msgTypes,
 	}.Build()
 	File_quorate_v1_znode_proto = out.File

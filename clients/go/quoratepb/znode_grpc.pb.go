@@ -28,6 +28,8 @@ const (
 	ZnodeService_Delete_FullMethodName           = "/quorate.v1.ZnodeService/Delete"
 	ZnodeService_ListChildren_FullMethodName     = "/quorate.v1.ZnodeService/ListChildren"
 	ZnodeService_StreamTree_FullMethodName       = "/quorate.v1.ZnodeService/StreamTree"
+	ZnodeService_Search_FullMethodName           = "/quorate.v1.ZnodeService/Search"
+	ZnodeService_ListChanges_FullMethodName      = "/quorate.v1.ZnodeService/ListChanges"
 	ZnodeService_GetAcl_FullMethodName           = "/quorate.v1.ZnodeService/GetAcl"
 	ZnodeService_SetAcl_FullMethodName           = "/quorate.v1.ZnodeService/SetAcl"
 	ZnodeService_Multi_FullMethodName            = "/quorate.v1.ZnodeService/Multi"
@@ -60,6 +62,12 @@ type ZnodeServiceClient interface {
 	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue. A server streams at most
 	// 64 large trees at a time; further calls wait.
 	StreamTree(ctx context.Context, in *StreamTreeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StreamTreeResponse], error)
+	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
+	// the limits of StreamTree.
+	Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SearchResponse], error)
+	// Lists the changes of a znode that the server's history still has, newest first. The history is the one from which
+	// watches resume. Needs READ on the znode, now and at the time of each change.
+	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
 	// Reads the ACL.
 	GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error)
 	// Replaces the ACL, if the precondition holds.
@@ -166,6 +174,35 @@ func (c *znodeServiceClient) StreamTree(ctx context.Context, in *StreamTreeReque
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ZnodeService_StreamTreeClient = grpc.ServerStreamingClient[StreamTreeResponse]
 
+func (c *znodeServiceClient) Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SearchResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ZnodeService_ServiceDesc.Streams[1], ZnodeService_Search_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SearchRequest, SearchResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ZnodeService_SearchClient = grpc.ServerStreamingClient[SearchResponse]
+
+func (c *znodeServiceClient) ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListChangesResponse)
+	err := c.cc.Invoke(ctx, ZnodeService_ListChanges_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *znodeServiceClient) GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetAclResponse)
@@ -268,6 +305,12 @@ type ZnodeServiceServer interface {
 	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue. A server streams at most
 	// 64 large trees at a time; further calls wait.
 	StreamTree(*StreamTreeRequest, grpc.ServerStreamingServer[StreamTreeResponse]) error
+	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
+	// the limits of StreamTree.
+	Search(*SearchRequest, grpc.ServerStreamingServer[SearchResponse]) error
+	// Lists the changes of a znode that the server's history still has, newest first. The history is the one from which
+	// watches resume. Needs READ on the znode, now and at the time of each change.
+	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
 	// Reads the ACL.
 	GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error)
 	// Replaces the ACL, if the precondition holds.
@@ -315,6 +358,12 @@ func (UnimplementedZnodeServiceServer) ListChildren(context.Context, *ListChildr
 }
 func (UnimplementedZnodeServiceServer) StreamTree(*StreamTreeRequest, grpc.ServerStreamingServer[StreamTreeResponse]) error {
 	return status.Error(codes.Unimplemented, "method StreamTree not implemented")
+}
+func (UnimplementedZnodeServiceServer) Search(*SearchRequest, grpc.ServerStreamingServer[SearchResponse]) error {
+	return status.Error(codes.Unimplemented, "method Search not implemented")
+}
+func (UnimplementedZnodeServiceServer) ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListChanges not implemented")
 }
 func (UnimplementedZnodeServiceServer) GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetAcl not implemented")
@@ -479,6 +528,35 @@ func _ZnodeService_StreamTree_Handler(srv interface{}, stream grpc.ServerStream)
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ZnodeService_StreamTreeServer = grpc.ServerStreamingServer[StreamTreeResponse]
+
+func _ZnodeService_Search_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(SearchRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ZnodeServiceServer).Search(m, &grpc.GenericServerStream[SearchRequest, SearchResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ZnodeService_SearchServer = grpc.ServerStreamingServer[SearchResponse]
+
+func _ZnodeService_ListChanges_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListChangesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ZnodeServiceServer).ListChanges(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ZnodeService_ListChanges_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ZnodeServiceServer).ListChanges(ctx, req.(*ListChangesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _ZnodeService_GetAcl_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetAclRequest)
@@ -656,6 +734,10 @@ var ZnodeService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ZnodeService_ListChildren_Handler,
 		},
 		{
+			MethodName: "ListChanges",
+			Handler:    _ZnodeService_ListChanges_Handler,
+		},
+		{
 			MethodName: "GetAcl",
 			Handler:    _ZnodeService_GetAcl_Handler,
 		},
@@ -692,6 +774,11 @@ var ZnodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "StreamTree",
 			Handler:       _ZnodeService_StreamTree_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Search",
+			Handler:       _ZnodeService_Search_Handler,
 			ServerStreams: true,
 		},
 	},

@@ -72,7 +72,10 @@ pub use self::cluster::tenant::{Tenant, TenantLimits, TenantPage, TenantState, T
 pub use self::cluster::who_am_i::{Caller, Identity, WhoAmI};
 pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};
-pub use self::ops::{Call, Check, ClusterCall, Restored, Snapshot, Status, TenantCall, Tree};
+pub use self::ops::{
+    Call, Check, ClusterCall, History, ListedSession, Match, Matches, Restored, SessionClient, SessionPage, Snapshot,
+    Status, TenantCall, Tree,
+};
 pub use self::options::trace::{Span, TraceContext};
 pub use self::options::{CallOptions, Consistency, RequestId, SessionCredential, ZxidBound};
 pub use self::reply::header::{Header, Role, Timeline};

@@ -2,11 +2,16 @@
 
 mod call;
 mod cluster;
+mod history;
 mod lost_data;
 mod read;
 mod restore;
+mod rpc;
+mod search;
+mod sessions;
 mod snapshot;
 mod status;
+mod streamed;
 mod tenant;
 mod tree;
 mod wire;
@@ -14,14 +19,18 @@ mod write;
 
 pub use self::call::{Call, Operation};
 pub use self::cluster::{
-    ClusterCall, GetCaller, GetDigest, GetIdentities, GetMembers, GetQuotaEnforcement, GetStatus, Reconfigure,
-    StatusDetails, TransferLeadership,
+    ClusterCall, GetCaller, GetDigest, GetIdentities, GetMembers, GetQuotaEnforcement, GetStatus, ListProviders,
+    Reconfigure, StatusDetails, TransferLeadership,
 };
+pub use self::history::{History, ListChanges};
 pub use self::read::{
     CheckAccess, CountDescendants, Exists, Get, GetAcl, GetEphemerals, ListChildren, MultiRead, MultiReadOperation,
     Sync,
 };
 pub use self::restore::{Restore, Restored};
+pub use self::rpc::Rpc;
+pub use self::search::{Match, Matches, Search};
+pub use self::sessions::{EndSession, ListSessions, ListedSession, SessionClient, SessionPage};
 pub use self::snapshot::{Snapshot, TakeSnapshot};
 pub use self::status::Status;
 pub use self::tenant::{CreateTenant, DeleteTenant, GetTenant, ListTenants, RevokeTokens, TenantCall, UpdateTenant};

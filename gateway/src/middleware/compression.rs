@@ -25,13 +25,15 @@ use crate::condition::etag;
 const BODY_BYTES_MIN: u64 = 1024;
 
 /// The media types that the gateway compresses.
-const COMPRESSIBLE_TYPES: [&str; 6] = [
+const COMPRESSIBLE_TYPES: [&str; 8] = [
     "application/json",
     "application/vnd.quorate+json",
     "application/x-ndjson",
     "application/openmetrics-text",
     "application/problem+json",
+    "text/css",
     "text/html",
+    "text/javascript",
 ];
 
 const VARY_ACCEPT_ENCODING: HeaderValue = HeaderValue::from_static("accept-encoding");

@@ -17,6 +17,8 @@ pub(crate) enum Rejection {
     HostRefused,
     /// The request comes from a web page of a forbidden origin.
     OriginRefused,
+    /// The request can change something, and the gateway is read-only.
+    ReadOnly,
 }
 
 /// A kind of problem. Each code has one title and one status, except that a failed condition changes the status to 412.
@@ -46,6 +48,7 @@ impl From<Rejection> for ProblemKind {
             Rejection::OriginRefused => {
                 kind("ORIGIN_REFUSED", 403, "Requests from pages of this origin are not allowed")
             }
+            Rejection::ReadOnly => kind("READ_ONLY", 403, "The HTTP API is read-only"),
         }
     }
 }

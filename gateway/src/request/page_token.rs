@@ -8,6 +8,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::problem::Problem;
+
 /// Version of the token format. Tokens of other versions are rejected.
 const VERSION: u64 = 1;
 const CHECKSUM_BYTES: usize = 8;
@@ -27,6 +29,17 @@ pub(crate) fn decode(parent: &str, token: &str) -> Option<String> {
     let (sum, name) = bytes.split_at_checked(CHECKSUM_BYTES)?;
     let name = std::str::from_utf8(name).ok()?;
     (sum == checksum(parent, name)).then(|| name.to_owned())
+}
+
+/// As [`encode`], for a list that is ordered by a zxid or by another id.
+pub(crate) fn encode_id(list: &str, last: u64) -> String {
+    encode(list, &last.to_string())
+}
+
+/// Returns the id after which the page of `list` begins.
+pub(crate) fn decode_id(list: &str, token: &str) -> Result<u64, Problem> {
+    let id = decode(list, token).and_then(|id| id.parse().ok());
+    id.ok_or_else(|| Problem::bad_arguments("invalid page_token: send the next_page_token of a page of this list"))
 }
 
 fn checksum(parent: &str, name: &str) -> [u8; CHECKSUM_BYTES] {

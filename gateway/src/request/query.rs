@@ -20,3 +20,11 @@ pub(crate) fn parse<T: DeserializeOwned + Default>(uri: &Uri) -> Result<T, Probl
         Err(rejection) => Err(Problem::bad_arguments(format!("invalid query: {}", rejection.body_text()))),
     }
 }
+
+/// Returns the value of the parameter `limit`. The servers check its maximum.
+pub(crate) fn limit(parameter: Option<u32>, default: u32) -> Result<u32, Problem> {
+    match parameter {
+        Some(0) => Err(Problem::bad_arguments("limit must be at least 1")),
+        limit => Ok(limit.unwrap_or(default)),
+    }
+}

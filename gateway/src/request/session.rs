@@ -41,7 +41,7 @@ pub(crate) fn encode_secret(secret: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(secret)
 }
 
-fn parse_id(text: &str) -> Result<u64, Problem> {
+pub(crate) fn parse_id(text: &str) -> Result<u64, Problem> {
     match Hex::parse(text) {
         Some(Hex(id)) if id != 0 => Ok(id),
         _ => Err(Problem::bad_arguments(format!("invalid session id {text:?}: send it as 0x.. in hexadecimal"))),

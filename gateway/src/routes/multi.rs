@@ -93,6 +93,7 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
             Err(Problem::bad_arguments("consistency is only for reads"))
         }
         MultiCall::Changes(call) => {
+            gateway.check_writable()?;
             let call = call.options(options::parse_write(&gateway.config, &parts.headers)?);
             send_changes(&gateway, call, &requested, Preference::of(&parts.headers)).await
         }

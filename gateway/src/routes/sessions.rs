@@ -1,4 +1,4 @@
-//! `/v1/sessions`: opens, keeps alive and closes sessions, which own ephemeral znodes.
+//! `/v1/sessions`: lists, opens, keeps alive and closes sessions, which own ephemeral znodes.
 //!
 //! A gateway never keeps a session alive by itself: a session expires if its owner sends no requests.
 
@@ -8,14 +8,49 @@ use axum::extract::Request;
 use axum::response::Response;
 use http::header::{HeaderMap, HeaderValue, LOCATION};
 use http::{StatusCode, Uri};
-use quorate_json::Hex;
+use quorate_json::{Hex, SessionDocument};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::ResponseBuilder;
 use crate::gateway::{ForCaller, Gateway};
+use crate::header;
 use crate::problem::{Problem, ProblemDocument};
-use crate::request::{body, session};
+use crate::request::{body, page_token, query, session};
+
+const LIST: &str = "/v1/sessions";
+
+/// Default number of sessions in a page.
+const LIMIT: u32 = 100;
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ListParameters {
+    /// List only this session, if it is open.
+    #[param(pattern = "^0x[0-9a-fA-F]{1,16}$", example = "0x1f00000001")]
+    id: Option<String>,
+    /// Maximum number of sessions. Default: 100.
+    #[param(minimum = 1, maximum = 1_000, example = 100)]
+    limit: Option<u32>,
+    /// Start of the page: the `next_page_token` of the previous page.
+    #[param(min_length = 1)]
+    page_token: Option<String>,
+}
+
+/// A page of the open sessions.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Sessions)]
+pub(crate) struct SessionsPage<'a> {
+    /// Ordered by id.
+    sessions: Vec<SessionDocument<'a>>,
+    /// Number of all sessions that the caller may list.
+    #[schema(example = 1)]
+    total: u64,
+    /// Start of the next page; null for the last page.
+    #[schema(required, example = json!(null))]
+    next_page_token: Option<String>,
+}
 
 /// Options of a new session.
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -52,6 +87,35 @@ pub(crate) struct LiveSession {
     /// Minimum lifetime of the session from now on.
     #[schema(example = 30_000)]
     timeout_ms: u32,
+}
+
+/// List the open sessions.
+///
+/// Needs the scope `cluster:read`. A caller in a tenant needs `tenant:admin`, and gets the sessions of its tenant.
+#[utoipa::path(
+    get, path = "/v1/sessions", tag = "sessions", operation_id = "listSessions", params(ListParameters),
+    responses(
+        (status = 200, description = "A page of sessions", body = SessionsPage<'_>),
+        (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
+    ),
+)]
+pub(crate) async fn list(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Response, Problem> {
+    let parameters: ListParameters = query::parse(&uri)?;
+    let limit = query::limit(parameters.limit, LIMIT)?;
+    let mut call = gateway.client.sessions().timeout(gateway.config.request_timeout).limit(limit);
+    if let Some(token) = &parameters.page_token {
+        call = call.after(page_token::decode_id(LIST, token)?);
+    }
+    if let Some(id) = &parameters.id {
+        call = call.only(session::parse_id(id)?);
+    }
+    let page = call.send().await?;
+    let document = SessionsPage {
+        sessions: page.sessions.iter().map(SessionDocument::from).collect(),
+        total: page.total,
+        next_page_token: page.sessions.last().filter(|_| page.more).map(|last| page_token::encode_id(LIST, last.id)),
+    };
+    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
 }
 
 /// Open a session.
@@ -130,12 +194,13 @@ pub(crate) async fn keep_alive(
 
 /// Close a session.
 ///
-/// Its ephemeral znodes are deleted in the same txn.
+/// Its ephemeral znodes are deleted in the same txn. Without the secret, this ends the session of another client, which
+/// needs the scope `cluster:admin`; in a tenant, `tenant:admin`.
 #[utoipa::path(
     delete, path = "/v1/sessions/{id}", tag = "sessions", operation_id = "closeSession",
     params(
         ("id" = String, Path, description = "The session", pattern = "^0x[0-9a-fA-F]{1,16}$", example = "0x1f00000001"),
-        ("Quorate-Session-Secret" = String, Header, description = "Proves ownership of the session", pattern = "^[0-9A-Za-z_-]{22}$", example = "AAECAwQFBgcICQoLDA0ODw"),
+        ("Quorate-Session-Secret" = Option<String>, Header, description = "Proves ownership of the session", pattern = "^[0-9A-Za-z_-]{22}$", example = "AAECAwQFBgcICQoLDA0ODw"),
     ),
     responses(
         (status = 204, description = "Closed"),
@@ -143,6 +208,11 @@ pub(crate) async fn keep_alive(
     ),
 )]
 pub(crate) async fn close(ForCaller(gateway): ForCaller, uri: Uri, headers: HeaderMap) -> Result<Response, Problem> {
+    if !headers.contains_key(header::SESSION_SECRET) && !headers.contains_key(header::SESSION) {
+        let id = session::parse_id(session_id_in(&uri))?;
+        gateway.client.end_session(id).timeout(gateway.config.request_timeout).send().await?;
+        return Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::NO_CONTENT).finish());
+    }
     let zxid = gateway.client.close_raw(&session::read_credential_for(session_id_in(&uri), &headers)?).await?;
     Ok(ResponseBuilder::new(&gateway, StatusCode::NO_CONTENT, zxid).finish())
 }

@@ -1,22 +1,20 @@
 //! `/v1/tree/{path}`: a znode with its descendants, as of one state.
 
-mod tree_stream;
+use std::borrow::Cow;
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use http::StatusCode;
-use http::header::VARY;
-use quorate_client::Reason;
-use serde::Deserialize;
-use tokio::time;
-use utoipa::IntoParams;
+use bytes::BytesMut;
+use quorate_client::TreeNode;
+use quorate_json::acl::{self, AclEntryDocument};
+use quorate_json::{Encoding, Hex, Mode, StatDocument};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
-use self::tree_stream::{LineDocument, TreeDocument, TreeFormat, TreeSelection, TreeStream};
-use super::{ACCEPT, ResponseBuilder};
+use super::znode_stream::{self, Encoder, EndDocument, Format};
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality};
+use crate::representation::{data_text, write_json};
 use crate::request::options::{self, Consistency};
 use crate::request::{path, query};
 
@@ -38,6 +36,100 @@ pub(crate) struct TreeParameters {
     /// Required freshness of the state. Default: `session`.
     #[param(inline)]
     consistency: Option<Consistency>,
+}
+
+/// The parts of each znode to send.
+#[derive(Clone, Copy, Debug)]
+struct TreeSelection {
+    with_data: bool,
+    with_acl: bool,
+}
+
+impl TreeSelection {
+    /// Parses the comma-separated list `with`.
+    fn parse(with: Option<&str>) -> Result<TreeSelection, Problem> {
+        let only_stat = TreeSelection { with_data: false, with_acl: false };
+        let Some(words) = with else { return Ok(only_stat) };
+        words.split(',').try_fold(only_stat, |selection, word| match word {
+            "data" => Ok(TreeSelection { with_data: true, ..selection }),
+            "acl" => Ok(TreeSelection { with_acl: true, ..selection }),
+            _ => Err(Problem::bad_arguments(format!("unknown word {word:?} in with: send data, acl, or data,acl"))),
+        })
+    }
+}
+
+/// A subtree.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tree)]
+pub(crate) struct TreeDocument<'a> {
+    /// The root of the subtree.
+    #[schema(example = "/app")]
+    path: &'a str,
+    /// The zxid of the state that the whole document shows.
+    #[schema(value_type = String, example = "0x10000000a", pattern = "^0x[0-9a-f]{1,16}$")]
+    zxid: Hex,
+    /// Parents before their children, siblings ordered by the bytes of their names.
+    znodes: Vec<NodeDocument<'a>>,
+    /// The subtree has more znodes than `limit`.
+    #[schema(example = false)]
+    truncated: bool,
+}
+
+/// A znode of a subtree.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TreeNode)]
+pub(crate) struct NodeDocument<'a> {
+    /// The full path.
+    #[schema(example = "/app/config")]
+    path: &'a str,
+    /// The metadata.
+    stat: StatDocument,
+    /// Kind of znode; never a sequential mode.
+    mode: Mode,
+    /// For TTL znodes: time without children and changes after which the znode is deleted, in milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = 60_000)]
+    ttl_ms: Option<u64>,
+    /// The data, in the given `encoding`; null for null data. Missing unless requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, required = false, example = "hello")]
+    data: Option<Option<Cow<'a, str>>>,
+    /// Encoding of `data`. Missing if `data` is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    encoding: Option<Encoding>,
+    /// The ACL. Missing unless requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    acl: Option<Vec<AclEntryDocument>>,
+}
+
+/// A line of the response in JSON lines.
+#[derive(Serialize, ToSchema)]
+#[serde(tag = "type", rename_all = "lowercase")]
+#[schema(as = TreeLine)]
+pub(crate) enum LineDocument<'a> {
+    /// A znode.
+    Znode(NodeDocument<'a>),
+    /// The last line.
+    #[expect(dead_code, reason = "only for the OpenAPI document: the encoder writes this line")]
+    End(EndDocument),
+}
+
+impl<'a> NodeDocument<'a> {
+    fn new(node: &'a TreeNode, selection: TreeSelection) -> NodeDocument<'a> {
+        let (text, encoding) = selection.with_data.then(|| data_text(node.data.as_ref())).unzip();
+        let (mode, ttl_ms) = Mode::split(node.mode);
+        NodeDocument {
+            path: &node.path,
+            stat: StatDocument::from(&node.stat),
+            mode,
+            ttl_ms,
+            data: text,
+            encoding,
+            acl: node.acl.as_ref().map(acl::to_documents),
+        }
+    }
 }
 
 /// Get a subtree.
@@ -64,7 +156,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     if parameters.limit == Some(0) {
         return Err(Problem::bad_arguments("limit must be at least 1"));
     }
-    let selection = TreeSelection::parse(parameters.with.as_deref(), parameters.limit)?;
+    let selection = TreeSelection::parse(parameters.with.as_deref())?;
     let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
     let permit = gateway.acquire_stream_permit()?;
     let mut call = gateway.client.stream_tree(&*path).options(options);
@@ -73,21 +165,12 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     }
     let call = if selection.with_data { call.with_data() } else { call };
     let call = if selection.with_acl { call.with_acl() } else { call };
-    let Ok(started) = time::timeout(gateway.config.request_timeout, call.send()).await else {
-        let time_limit = gateway.config.request_timeout.as_secs_f32();
-        let detail = format!("no server started the tree stream within {time_limit} s; retry later");
-        return Err(Problem::new(Reason::DeadlineExceeded, detail));
+    let tree = znode_stream::start(&gateway, &path, call.send()).await?;
+    let write = move |out: &mut BytesMut, node: &TreeNode, format| match format {
+        Format::Document => write_json(out, &NodeDocument::new(node, selection)),
+        Format::Lines => write_json(out, &LineDocument::Znode(NodeDocument::new(node, selection))),
     };
-    let tree = started.map_err(|error| Problem::from(error).with_path(&path))?;
-    let lines_quality = named_quality(&parts.headers, NDJSON);
-    let prefers_lines = lines_quality > 0 && lines_quality >= named_quality(&parts.headers, "application/json");
-    let (format, content_type) =
-        if prefers_lines { (TreeFormat::Lines, NDJSON_TYPE) } else { (TreeFormat::Document, JSON_TYPE) };
-    let zxid = tree.zxid();
-    let body = TreeStream::new(&gateway, tree, &path, selection, format, permit);
-    Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
-        .body(content_type, Body::new(body))
-        .no_store()
-        .field((VARY, ACCEPT))
-        .finish())
+    let (zxid, limit) = (tree.zxid(), parameters.limit.unwrap_or(u64::MAX));
+    let empty = TreeDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false };
+    Ok(Encoder::new(Format::accepted(&parts.headers), &empty, zxid, limit, write).respond(&gateway, tree, permit))
 }

@@ -221,10 +221,26 @@ fn header() -> Option<v1::ReplyHeader> {
     })
 }
 
+/// The response to calls whose routes are tested with real servers.
+fn with_real_servers<T>() -> Result<Response<T>, Status> {
+    Err(Status::unimplemented("not in this fake"))
+}
+
 #[tonic::async_trait]
 impl SessionService for FakeServer {
     type KeepAliveStream = ResponseStream<v1::KeepAliveResponse>;
     type ChannelStream = ResponseStream<v1::ChannelResponse>;
+
+    async fn list_sessions(
+        &self,
+        _: Request<v1::ListSessionsRequest>,
+    ) -> Result<Response<v1::ListSessionsResponse>, Status> {
+        with_real_servers()
+    }
+
+    async fn end_session(&self, _: Request<v1::EndSessionRequest>) -> Result<Response<v1::EndSessionResponse>, Status> {
+        with_real_servers()
+    }
 
     async fn open(&self, _: Request<v1::OpenRequest>) -> Result<Response<v1::OpenResponse>, Status> {
         Err(Status::unimplemented("the gateway uses the Channel"))
@@ -297,6 +313,13 @@ impl WatchService for FakeServer {
 
 #[tonic::async_trait]
 impl ClusterService for FakeServer {
+    async fn list_providers(
+        &self,
+        _: Request<v1::ListProvidersRequest>,
+    ) -> Result<Response<v1::ListProvidersResponse>, Status> {
+        with_real_servers()
+    }
+
     async fn status(&self, request: Request<v1::StatusRequest>) -> Result<Response<v1::StatusResponse>, Status> {
         self.require_operator(&request)?;
         Ok(Response::new(v1::StatusResponse {

@@ -86,13 +86,30 @@ async fn additional_routes_pass_the_middleware() {
 }
 
 #[tokio::test]
-async fn root_leads_browsers_to_docs() {
-    let gateway = gateway(&znode_server());
-    let page = send(&gateway, request("GET", "/").header("accept", "text/html,*/*;q=0.8"), "").await;
-    assert_eq!((page.status, page.header("location")), (StatusCode::FOUND, "docs"));
-    let program = get(&gateway, "/").await;
+async fn root_leads_browsers_to_the_console_or_the_docs() {
+    for (has_console, target, status) in [(true, "console/", 200), (false, "docs", 404)] {
+        let gateway = router(znode_server().client(), Config { has_console, ..Config::default() });
+        let page = send(&gateway, request("GET", "/").header("accept", "text/html,*/*;q=0.8"), "").await;
+        assert_eq!((page.status, page.header("location")), (StatusCode::FOUND, target));
+        assert_eq!(get(&gateway, "/console/main.js").await.status, status);
+    }
+    let program = get(&gateway(&znode_server()), "/").await;
     assert_eq!(program.status_and_code(), (404, "NO_ROUTE".to_owned()));
     assert!(program.json()["detail"].as_str().unwrap().contains("/docs"));
+}
+
+#[tokio::test]
+async fn console_has_a_policy_and_its_files_are_revalidated() {
+    let gateway = gateway(&znode_server());
+    let page = get(&gateway, "/console/").await;
+    assert!(page.header("content-security-policy").starts_with("default-src 'none'; script-src 'self';"));
+    let script = get(&gateway, "/console/main.js").await;
+    assert_eq!(script.header("content-type"), "text/javascript; charset=utf-8");
+    let again = request("GET", "/console/main.js").header("if-none-match", script.header("etag"));
+    assert_eq!(send(&gateway, again, "").await.status, StatusCode::NOT_MODIFIED);
+    for missing in ["/console/tsconfig.json", "/console/../Cargo.toml"] {
+        assert_eq!(get(&gateway, missing).await.status_and_code(), (404, "NO_ROUTE".to_owned()));
+    }
 }
 
 #[tokio::test]

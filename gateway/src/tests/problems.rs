@@ -35,7 +35,7 @@ async fn invalid_request_is_a_problem() {
         ("OPTIONS", "/v1/znodes/", none, "", 405, "METHOD_NOT_ALLOWED"),
         ("POST", "/v1/children/a", none, "", 405, "METHOD_NOT_ALLOWED"),
         ("DELETE", "/v1/stats/", none, "", 405, "METHOD_NOT_ALLOWED"),
-        ("GET", "/v1/sessions", none, "", 405, "METHOD_NOT_ALLOWED"),
+        ("PUT", "/v1/sessions", none, "", 405, "METHOD_NOT_ALLOWED"),
         ("POST", "/livez", none, "", 405, "METHOD_NOT_ALLOWED"),
         ("GET", "/v1/znodes/a/../b", none, "", 400, "INVALID_PATH"),
         ("GET", "/v1/znodes/%2e%2e/b", none, "", 400, "INVALID_PATH"),

@@ -8,6 +8,7 @@
 //! | [`issuer`], [`claims`], [`token`] | the checks of a token |
 //! | [`key_set`], [`public_key`] | public keys in PEM and JSON |
 //! | [`remote_keys`], [`fetch_schedule`], [`key_client`], [`key_url`], [`key_server_tls`] | keys at URLs |
+//! | [`provider`] | issuers at which people sign in to the web console |
 //! | [`kept_keys`] | the last keys at URLs, on disk |
 //! | [`tenant`] | the tenant of a caller, and revoked tokens |
 //! | [`claim_reports`] | what tokens lack, for the log |
@@ -44,6 +45,7 @@ mod key_set;
 mod key_url;
 mod logins;
 mod mint;
+mod provider;
 mod public_key;
 mod remote_keys;
 mod rule_changes;
@@ -72,6 +74,7 @@ pub(crate) use self::held_token::HeldToken;
 use self::issuer::Refusal;
 pub use self::logins::Logins;
 pub use self::mint::{KeyFiles, TokenContent, TokenRequest, generate_key, inspect, mint};
+pub(crate) use self::provider::{ConsoleClient, Endpoints, Provider};
 use self::rule_changes::RuleChanges;
 pub(crate) use self::rule_changes::RuleListener;
 use self::rules::Rules;
@@ -269,6 +272,11 @@ impl Authenticator {
                 claims::TENANT_CLAIM
             )
         })
+    }
+
+    /// Returns the issuers at which people can sign in to the web console.
+    pub(crate) fn providers(&self) -> Vec<Provider> {
+        self.rules().map(|rules| rules.providers()).unwrap_or_default()
     }
 
     /// Returns the users of SASL from the file that the auth file names; `None` if it names none.

@@ -103,6 +103,10 @@ pub struct Config {
     pub cors_origins: Vec<String>,
     /// Host names, besides localhost, by which unauthenticated clients may call the HTTP API.
     pub http_hosts: Vec<String>,
+    /// Whether the HTTP API refuses all changes.
+    pub http_read_only: bool,
+    /// Whether the HTTP API serves the web console.
+    pub console: bool,
     /// Attempts to bind an address in use; 0: no limit.
     pub bind_retries: u32,
     pub print_addresses: PrintAddresses,
@@ -273,6 +277,8 @@ impl Settings {
             slow_request: slow_request(self.slow_request_ms.unwrap_or(SLOW_REQUEST_MS)),
             cors_origins: cors_origins(self.cors_origins)?,
             http_hosts: http_hosts(self.http_hosts)?,
+            http_read_only: self.http_read_only.unwrap_or(false),
+            console: self.console.unwrap_or(true),
             bind_retries: self.bind_retries.unwrap_or(BIND_RETRIES),
             print_addresses: self.print_addresses.unwrap_or_default(),
             log: self.log.unwrap_or_else(|| "info".to_owned()),

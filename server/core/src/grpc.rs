@@ -39,6 +39,7 @@ mod reflection;
 mod request_body;
 mod restore;
 mod route;
+mod search;
 mod session;
 mod snapshot;
 mod stream_credentials;

@@ -19,6 +19,7 @@
 //! | `inbox/tenant_traffic` | the limits of streams and rates, with a `token_bucket` for each rate |
 //! | `poll_sender` | the requests of a stream that wait because of a rate |
 
+pub(crate) mod client_origin;
 pub(crate) mod clock;
 pub(crate) mod delivery_queue;
 pub mod disk;

@@ -6,14 +6,14 @@
 use alloc::format;
 
 use quorate_tree::{Pending, Prepared, Tree};
-use quorate_types::{Code, Error, Now, OutboxId, Proposal, Request, Response, Tag, Zxid};
+use quorate_types::{Code, Error, LeaderOp, Now, OutboxId, Proposal, Request, Response, Tag, Zxid};
 
 use crate::Map;
 use crate::agreement::{Agreement, Serving};
 use crate::config::Config;
 use crate::effect::Effects;
 use crate::membership::no_leader::no_leader;
-use crate::messages::ToLearner;
+use crate::messages::{ToLearner, encode_request};
 use crate::pipeline::Pipeline;
 use crate::unanswered::{Awaits, HeldWrite, Requester, Unanswered, Waiting};
 
@@ -85,6 +85,14 @@ impl Context {
                 self.agreement.send_to_learner(connection, &ToLearner::Answer { outbox, tag, barrier: zxid, response });
             }
         }
+    }
+
+    /// Forwards a local client's request to the leader. Returns `false` if this server follows none.
+    pub(crate) fn ask_leader(&mut self, outbox: OutboxId, tag: Tag, request: &Request<LeaderOp>) -> bool {
+        // The leader checks neither the deadline nor the session of these requests.
+        let (remaining_ms, owns_session) = (u64::MAX, false);
+        let message = encode_request(outbox, tag, remaining_ms, owns_session, request);
+        self.agreement.is_following() && self.agreement.forward(message).is_ok()
     }
 
     /// On a leader: answers a write that results in no txn. The answer may depend on pending txns, so it is valid only

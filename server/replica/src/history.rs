@@ -14,6 +14,7 @@ use quorate_types::{Change, Resume, Zxid};
 
 mod changes;
 mod segment;
+mod znode_changes;
 
 pub(crate) use changes::{ChangeRef, Changes};
 use segment::Segment;

@@ -29,7 +29,7 @@ use self::change::{apply_change, apply_request, in_progress};
 use self::member_lists::MemberLists;
 use self::transfers::Transfers;
 use crate::context::Context;
-use crate::messages::{ToLeader, encode_request};
+use crate::messages::ToLeader;
 use crate::unanswered::Requester;
 use crate::{limits, writes};
 
@@ -53,33 +53,37 @@ pub(crate) struct Membership {
 impl Membership {
     // ---- Member queries and transfers of leadership ----------------------------------------------------------------
 
-    /// Forwards a request of a local client to the leader, or answers it if this server does not follow one. The
-    /// pipeline already waits for the reply.
-    pub(crate) fn request(&mut self, outbox: OutboxId, tag: Tag, request: &Request<LeaderOp>, cx: &mut Context) {
-        let requester = Requester::Local(outbox, tag);
-        // The leader checks neither the deadline nor the session of these requests.
-        let (remaining_ms, owns_session) = (u64::MAX, false);
-        let message = encode_request(outbox, tag, remaining_ms, owns_session, request);
-        if !cx.agreement.is_following() || cx.agreement.forward(message).is_err() {
-            return self.decide(requester, request.op, cx);
-        }
-        match request.op {
-            LeaderOp::TransferLeadership { target } => {
-                self.transfers.add(requester, target, cx.agreement.leader(), cx);
-            }
-            LeaderOp::Members => {
-                self.member_queries.insert((outbox, tag), cx.now_ms() + limits::MEMBERS_WAIT_MS);
-            }
+    /// Forwards a local client's request for the members to the leader, or answers it if this server does not follow one.
+    /// The pipeline already waits for the reply.
+    pub(crate) fn request_list(&mut self, outbox: OutboxId, tag: Tag, request: Request<()>, cx: &mut Context) {
+        match cx.ask_leader(outbox, tag, &request.with(LeaderOp::Members)) {
+            true => drop(self.member_queries.insert((outbox, tag), cx.now_ms() + limits::MEMBERS_WAIT_MS)),
+            false => Membership::list(Requester::Local(outbox, tag), cx),
         }
     }
 
-    /// Answers a request at the leader, or at any server if there is no leader.
-    pub(crate) fn decide(&mut self, requester: Requester, op: LeaderOp, cx: &mut Context) {
-        match op {
-            LeaderOp::TransferLeadership { target } => self.transfers.begin(requester, target, cx),
-            // The answer depends on no applied state, so it is valid immediately.
-            LeaderOp::Members => cx.answer_requester(requester, Zxid::ZERO, ensemble(cx)),
+    pub(crate) fn list(requester: Requester, cx: &mut Context) {
+        // The answer depends on no applied state, so it is valid immediately.
+        cx.answer_requester(requester, Zxid::ZERO, ensemble(cx));
+    }
+
+    /// As [`Membership::request_list`], for a transfer of leadership to the server in the request.
+    pub(crate) fn request_transfer(
+        &mut self,
+        outbox: OutboxId,
+        tag: Tag,
+        request: Request<Option<ServerId>>,
+        cx: &mut Context,
+    ) {
+        let (requester, target) = (Requester::Local(outbox, tag), request.op);
+        match cx.ask_leader(outbox, tag, &request.with(LeaderOp::TransferLeadership { target })) {
+            true => self.transfers.add(requester, target, cx.agreement.leader(), cx),
+            false => self.transfer(requester, target, cx),
         }
+    }
+
+    pub(crate) fn transfer(&mut self, requester: Requester, target: Option<ServerId>, cx: &mut Context) {
+        self.transfers.begin(requester, target, cx);
     }
 
     /// Removes a forwarded request that the leader has answered. Returns `false` if there is no such request.

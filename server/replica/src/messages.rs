@@ -9,9 +9,11 @@ use alloc::vec::Vec;
 use bytes::{BufMut, Bytes};
 use quorate_types::codec::request::{Encode, Forwarded, put_request, read_request};
 use quorate_types::codec::response::{put_response, read_response};
+use quorate_types::codec::session_list::{put_client, read_client};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
 use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, SessionId, Tag, Zxid};
 
+use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
 
 /// From a learner to its leader.
@@ -36,6 +38,8 @@ pub(crate) enum ToLeader {
     Claim { outbox: OutboxId, tag: Tag, session: SessionId },
     /// The sessions that outboxes of the learner own, with the grant of each from this leader or an earlier one.
     Owns(Vec<(SessionId, SessionOwner)>),
+    /// The clients of sessions at the learner. Only for leaders with [`quorate_types::Features::SESSION_LISTS`].
+    Clients(Vec<ClientReport>),
     /// Whether the learner's disk is full.
     DiskFull(bool),
     /// The changed member list of the learner's configuration file. Only for leaders with
@@ -82,6 +86,7 @@ const DISK_FULL: u8 = 8;
 const MEMBER_LIST: u8 = 9;
 const CHECK_ADDRESS: u8 = 10;
 const ADDRESS_CHECKED: u8 = 11;
+const CLIENTS: u8 = 12;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
 pub(crate) fn encode_request<O: Encode + HeapBytes>(
@@ -129,6 +134,15 @@ impl ToLeader {
                 }
                 Bytes::from(out)
             }
+            ToLeader::Clients(reports) => {
+                let mut out = start_list(CLIENTS, reports.len(), CLIENT_BYTES_MIN);
+                for ClientReport { session, idle_ms, client } in reports {
+                    out.put_u64_le(session.0);
+                    out.put_u64_le(*idle_ms);
+                    put_client(&mut out, client);
+                }
+                Bytes::from(out)
+            }
             ToLeader::DiskFull(is_full) => Bytes::copy_from_slice(&[DISK_FULL, u8::from(*is_full)]),
             ToLeader::MemberList(list) => {
                 let mut out = alloc::vec![MEMBER_LIST];
@@ -170,6 +184,10 @@ impl ToLeader {
                     sessions.push((session, SessionOwner { outbox, grant: read_grant(&mut reader)? }));
                 }
                 ToLeader::Owns(sessions)
+            }
+            CLIENTS => {
+                let count = reader.count(CLIENT_BYTES_MIN)?;
+                ToLeader::Clients((0..count).map(|_| read_report(&mut reader)).collect::<Result<_, _>>()?)
             }
             DISK_FULL => ToLeader::DiskFull(read_flag(&mut reader)?),
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
@@ -245,6 +263,9 @@ const SESSION_ID_BYTES: usize = 8;
 /// Encoded length of one entry of [`ToLeader::Owns`]: a session id, an outbox id and a grant.
 const OWNS_BYTES: usize = SESSION_ID_BYTES + 8 + (4 + 8);
 
+/// Minimum length of one entry of [`ToLeader::Clients`]: a session id, a time, a server id and three texts.
+const CLIENT_BYTES_MIN: usize = SESSION_ID_BYTES + 8 + 1 + 3 * 4;
+
 fn start_list(kind: u8, count: usize, bytes_each: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(1 + 4 + count * bytes_each);
     out.put_u8(kind);
@@ -259,6 +280,10 @@ fn put_grant(out: &mut Vec<u8>, grant: Grant) {
 
 fn read_grant(reader: &mut Reader) -> Result<Grant, DecodeError> {
     Ok(Grant { epoch: Epoch(reader.u32()?), number: reader.u64()? })
+}
+
+fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {
+    Ok(ClientReport { session: SessionId(reader.u64()?), idle_ms: reader.u64()?, client: read_client(reader)? })
 }
 
 fn read_flag(reader: &mut Reader) -> Result<bool, DecodeError> {
@@ -285,7 +310,7 @@ mod tests {
 
     use std::borrow::ToOwned;
 
-    use quorate_types::{Caller, Code, Error, Proposal, Reply, ServerId, Update};
+    use quorate_types::{Caller, Code, Error, Proposal, Reply, ServerId, SessionClient, Update};
 
     use super::*;
 
@@ -296,7 +321,10 @@ mod tests {
         let request = Request::new(Update::CloseSession, Arc::new(Caller::server()));
         let request = request.with(Forwarded::Propose(Proposal::Update(Update::CloseSession)));
         let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
+        let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
+        let client = SessionClient { server: ServerId(2), api, address, caller };
         let to_leader = [
+            ToLeader::Clients(vec![ClientReport { session: SessionId(8), idle_ms: 5, client }]),
             ToLeader::Request { outbox, tag, remaining_ms: u64::MAX, owns_session: true, request },
             ToLeader::Touched(vec![SessionId(1), SessionId(u64::MAX)]),
             ToLeader::Claim { outbox, tag, session: SessionId(8) },

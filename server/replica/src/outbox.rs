@@ -536,6 +536,10 @@ pub fn response_bytes(response: &Response) -> usize {
         Ok(Reply::Multi(responses) | Reply::MultiRead(responses)) => {
             responses.iter().map(|response| ELEMENT_BYTES + response_bytes(response)).sum()
         }
+        Ok(Reply::History(page)) => page.changes.iter().map(event_bytes).sum(),
+        Ok(Reply::SessionPage(page)) => {
+            page.sessions.iter().map(|session| 2 * ELEMENT_BYTES + path_list_bytes(&session.ephemerals)).sum()
+        }
         Ok(Reply::Status(_)) => ELEMENT_BYTES,
         Ok(Reply::Sessions(sessions)) => {
             sessions.iter().map(|session| ELEMENT_BYTES + path_list_bytes(&session.ephemerals)).sum()

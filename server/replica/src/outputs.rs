@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::codec::request::Forwarded;
 use quorate_types::{
-    Code, Error, Features, Frame, FrameKind, LogPosition, OutboxId, ServerId, SessionId, Tag, Txn, TxnBody, Zxid,
+    Code, Error, Features, Frame, FrameKind, LeaderOp, LogPosition, OutboxId, ServerId, SessionId, Tag, Txn, TxnBody,
+    Zxid,
 };
 use quorate_zab::{ConnectionId, Output, PeerOutput};
 
@@ -14,6 +15,7 @@ use crate::agreement::Serving;
 use crate::context::ConfirmedReadIndex;
 use crate::effect::{AddressCheck, DiskOp, Halted, SnapshotOp};
 use crate::errors::{outcome_unknown, session_moved};
+use crate::membership::Membership;
 use crate::messages::{ToLeader, ToLearner};
 use crate::replica::Replica;
 use crate::unanswered::{Awaits, Requester, Waiting};
@@ -125,7 +127,7 @@ impl Replica {
         }
         match txn.body {
             TxnBody::Restore(_) | TxnBody::RestoreTenant(_) => self.restores.on_step(self.cx.now_ms()),
-            TxnBody::OpenSession { id, timeout_ms, .. } => self.sessions.start_timeout(id, timeout_ms),
+            TxnBody::OpenSession { id, timeout_ms, .. } => self.sessions.on_opened(id, timeout_ms, txn.time_ms),
             TxnBody::BindSession { id, .. } => self.sessions.on_bound(id),
             _ => {}
         }
@@ -196,7 +198,7 @@ impl Replica {
         self.cx.pending.clear();
         self.snapshots.on_snapshot_installed(position.zxid);
         self.cx.effects.snapshot.push(SnapshotOp::Adopt { zxid: position.zxid });
-        self.sessions.on_snapshot_installed(&self.cx.tree);
+        self.sessions.on_state_loaded(&self.cx);
         self.counts.on_state_replaced();
         // Unordered outboxes stay open. Their watches end, because they have missed changes.
         self.watches.on_state_replaced(&self.cx.tree, position.zxid, &mut self.cx.effects);
@@ -329,10 +331,17 @@ impl Replica {
                 let (op, request) = request.split();
                 match op {
                     Forwarded::Propose(op) => self.decide(requester, request.with(op)),
-                    Forwarded::Leader(op) => self.membership.decide(requester, op, &mut self.cx),
+                    Forwarded::Leader(LeaderOp::Members) => Membership::list(requester, &mut self.cx),
+                    Forwarded::Leader(LeaderOp::TransferLeadership { target }) => {
+                        self.membership.transfer(requester, target, &mut self.cx);
+                    }
+                    Forwarded::Leader(LeaderOp::Sessions(query)) => {
+                        self.sessions.list(requester, query, &request.caller, &mut self.cx);
+                    }
                 }
             }
             ToLeader::Touched(sessions) => self.sessions.touch_all(sessions),
+            ToLeader::Clients(reports) => self.sessions.on_clients_reported(reports, &self.cx),
             ToLeader::Claim { outbox, tag, session } => {
                 let requester = Requester::Remote { connection, server, outbox, tag };
                 self.sessions.grant_after_read_index(requester, session, &mut self.cx);

@@ -102,7 +102,7 @@ impl Replica {
     pub(crate) fn start(&mut self, replayed_records: u64, replayed_bytes: u64, now: Now) {
         self.run(now, |replica| {
             replica.in_flight.add_replayed(replayed_records, replayed_bytes);
-            replica.sessions.restart_timeouts(&replica.cx.tree);
+            replica.sessions.on_state_loaded(&replica.cx);
             replica.disk_space.limit_lead(&mut replica.cx);
             replica.cx.agreement.start(now.monotonic_ms);
         });
@@ -424,6 +424,12 @@ impl Replica {
         self.cx.unanswered.is_idle() && self.cx.pipeline.load.is_idle() && self.cx.forwarded.is_empty()
     }
 
+    /// Whether this server keeps anything about a session that has ended.
+    #[must_use]
+    pub fn has_ended_sessions(&self) -> bool {
+        self.sessions.has_ended_sessions(&self.cx.tree)
+    }
+
     /// When agreement needs the next [`Input::Tick`], on the monotonic clock. That may be earlier than the regular
     /// tick.
     #[must_use]
@@ -453,7 +459,7 @@ impl Replica {
             committed: self.cx.agreement.zab.commit(),
             applied: self.cx.tree.applied(),
             snapshot: self.snapshots.newest(),
-            history: self.watches.history_start(),
+            history: self.watches.history().start(),
             disk_full: self.disk_space.is_full(),
             sync_ms: self.cx.agreement.zab.disk_ms(),
             awaits: self.cx.agreement.zab.awaited_founders().unwrap_or_default(),

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use quorate_tree::{Prepared, check_scope};
 use quorate_types::{
-    Code, Consistency, Error, LocalOp, Op, OutboxId, Proposal, ReadOp, Reconfigure, Reply, Request, Response,
+    Code, Consistency, Error, LeaderOp, LocalOp, Op, OutboxId, Proposal, ReadOp, Reconfigure, Reply, Request, Response,
     SessionId, StreamWatch, Tag, TimelineClaim, Update, WatchOp, Zxid,
 };
 
@@ -19,7 +19,7 @@ use crate::messages::encode_request;
 use crate::reads::counts::CountRequest;
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
-use crate::sessions::SessionUse;
+use crate::sessions::{SessionUse, secret_for_operator};
 use crate::unanswered::{Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::{limits, reads, tenants, timeline, writes};
 
@@ -58,9 +58,29 @@ impl Replica {
                 lane.add_write(tag, load.add_write(&request));
                 self.handle_write(outbox, tag, request);
             }
+            Op::EndSession(id) => match secret_for_operator(id, &request.caller, &self.cx.tree) {
+                Ok(secret) => {
+                    // Without an origin, because the operator is not the client of the session.
+                    let request = Request { session: Some((id, secret)), origin: None, request_id: None, ..request };
+                    let request = request.with(Proposal::Update(Update::CloseSession));
+                    lane.add_write(tag, load.add_write(&request));
+                    self.handle_write(outbox, tag, request);
+                }
+                Err(error) => {
+                    lane.add_request(tag);
+                    self.cx.answer(outbox, tag, Err(error));
+                }
+            },
             Op::Leader(op) => {
                 lane.add_request(tag);
-                self.membership.request(outbox, tag, &request.with(op), &mut self.cx);
+                let cx = &mut self.cx;
+                match op {
+                    LeaderOp::Members => self.membership.request_list(outbox, tag, request, cx),
+                    LeaderOp::TransferLeadership { target } => {
+                        self.membership.request_transfer(outbox, tag, request.with(target), cx);
+                    }
+                    LeaderOp::Sessions(query) => self.sessions.request_list(outbox, tag, request.with(query), cx),
+                }
             }
             // Later requests do not wait for a streamed tree, whose reply follows its last znode.
             Op::Local(op @ LocalOp::StreamTree(_)) => {
@@ -442,6 +462,15 @@ impl Replica {
                     Err(error) => Err(error),
                 }
             }
+            LocalOp::History(query) => {
+                let found = self.watches.history().changes_of(&query, &request.caller, &cx.tree);
+                let response = found.map(|(page, compared)| {
+                    cx.pipeline.budget.charge_changes(compared);
+                    Reply::History(Box::new(page))
+                });
+                cx.pipeline.budget.charge_response(&response);
+                response
+            }
             LocalOp::Snapshot => match cx.tree.check_full_access(&request.caller) {
                 Ok(()) => self.snapshots.request(outbox, tag, cx)?,
                 Err(error) => Err(error),
@@ -468,7 +497,9 @@ fn use_of_write(op: &Proposal) -> SessionUse {
 /// A session may still send reads while its end is proposed and not applied.
 fn use_of_local(op: &LocalOp) -> SessionUse {
     match op {
-        LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::Sync | LocalOp::Watch(_) => SessionUse::Read,
+        LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::Sync | LocalOp::Watch(_) | LocalOp::History(_) => {
+            SessionUse::Read
+        }
         _ => SessionUse::Write,
     }
 }

@@ -7,18 +7,22 @@
 //! the greatest grant of a session counts. An outbox with a lesser grant belongs to a connection that the client has
 //! left (`org.apache.zookeeper.server.quorum.LearnerHandler` revalidates sessions for the same reason).
 
+pub(crate) mod directory;
 pub(crate) mod table;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 use foldhash::fast::FixedState;
 use quorate_tree::{Session, Tree};
 use quorate_types::{
-    Caller, Code, Error, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, SessionSecret, Tag, Update,
-    Zxid,
+    Caller, Code, Error, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, SessionQuery,
+    SessionSecret, Tag, Update, Zxid,
 };
 use quorate_zab::ConnectionId;
 
+use self::directory::{ClientReport, Directory, follows_leader_with_lists};
 use self::table::{CloseReason, Grant, SessionOwner, SessionTable};
 use crate::Map;
 use crate::agreement::Serving;
@@ -52,6 +56,7 @@ pub(crate) enum SessionUse {
 #[derive(Debug)]
 pub(crate) struct Sessions {
     table: SessionTable,
+    directory: Directory,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
     /// On a leader: the owners at all servers.
@@ -66,6 +71,7 @@ impl Sessions {
     pub(crate) fn new(hash_seed: u64) -> Sessions {
         Sessions {
             table: SessionTable::new(hash_seed),
+            directory: Directory::new(hash_seed),
             touched: BTreeSet::new(),
             owners: Map::with_hasher(FixedState::with_seed(hash_seed)),
             binding: BTreeSet::new(),
@@ -87,8 +93,10 @@ impl Sessions {
         }
     }
 
-    pub(crate) fn start_timeout(&mut self, id: SessionId, timeout_ms: u32) {
+    /// Handles the txn that opens a session at `time_ms`.
+    pub(crate) fn on_opened(&mut self, id: SessionId, timeout_ms: u32, time_ms: i64) {
         self.table.start_timeout(id, timeout_ms);
+        self.directory.on_opened(id, time_ms);
     }
 
     pub(crate) fn mark_closing(&mut self, id: SessionId) {
@@ -130,6 +138,7 @@ impl Sessions {
     /// Notifies the attached outboxes of a session that has ended.
     pub(crate) fn on_ended(&mut self, id: SessionId, cx: &mut Context) {
         self.owners.remove(&id);
+        self.directory.on_ended(id);
         let (reason, attached) = self.table.remove(id);
         let end = match reason {
             CloseReason::Expired => SessionEnd::Expired,
@@ -152,9 +161,11 @@ impl Sessions {
         self.clear_leader_state();
     }
 
-    pub(crate) fn on_snapshot_installed(&mut self, tree: &Tree) {
+    /// The state was read from the disk, or replaced by a snapshot from the leader.
+    pub(crate) fn on_state_loaded(&mut self, cx: &Context) {
         self.table.clear();
-        self.restart_timeouts(tree);
+        self.restart_timeouts(&cx.tree);
+        self.directory.on_state_loaded(cx);
     }
 
     // ---- Heartbeats ------------------------------------------------------------------------------------------------
@@ -172,7 +183,7 @@ impl Sessions {
             // A caller in another tenant gets the same text, even with the right secret.
             return Err(Error::new(Code::AuthFailed, "wrong secret for this session; send the one it was opened with"));
         }
-        let is_ending = !self.touch(*id, cx);
+        let is_ending = !self.touch(*id, request, cx);
         if is_ending && cx.agreement.is_established_leader() && session_use != SessionUse::Read {
             return Err(session_expired());
         }
@@ -186,24 +197,28 @@ impl Sessions {
             && let Some(session) = cx.tree.session(id)
             && may_use(&session, &secret, &request.caller, session_use, &cx.tree)
         {
-            self.touch(id, cx);
+            self.touch(id, request, cx);
         }
     }
 
     /// Extends the session's deadline, on a learner also at the leader. Returns `false` if the session is ending.
-    fn touch(&mut self, id: SessionId, cx: &Context) -> bool {
+    fn touch<O>(&mut self, id: SessionId, request: &Request<O>, cx: &Context) -> bool {
+        if let Some(origin) = &request.origin {
+            self.directory.on_request(id, origin, &request.caller, cx);
+        }
         if cx.agreement.is_following() {
             self.touched.insert(id);
         }
         self.table.touch(id).is_some()
     }
 
-    /// On a learner: reports to the leader which sessions are alive.
+    /// On a learner: reports to the leader which sessions are alive, and their clients.
     pub(crate) fn report_touched(&mut self, cx: &mut Context) {
         if cx.agreement.is_following() && !self.touched.is_empty() {
             let touched = core::mem::take(&mut self.touched).into_iter().collect();
             cx.agreement.send_to_leader(&ToLeader::Touched(touched));
         }
+        self.directory.report(cx);
     }
 
     /// On a leader: extends the deadlines of sessions that a learner has reported.
@@ -211,6 +226,36 @@ impl Sessions {
         for session in sessions {
             let _ = self.table.touch(session);
         }
+    }
+
+    // ---- Operators -------------------------------------------------------------------------------------------------
+
+    /// Forwards a local client's request for the list of sessions to the leader. Without a leader that can answer it,
+    /// answers with what this server knows.
+    pub(crate) fn request_list(&self, outbox: OutboxId, tag: Tag, request: Request<SessionQuery>, cx: &mut Context) {
+        let (query, request) = request.split();
+        let request = request.with(LeaderOp::Sessions(query));
+        if follows_leader_with_lists(cx) && cx.ask_leader(outbox, tag, &request) {
+            cx.forwarded.insert((outbox, tag), ());
+        } else {
+            self.list(Requester::Local(outbox, tag), query, &request.caller, cx);
+        }
+    }
+
+    pub(crate) fn list(&self, requester: Requester, query: SessionQuery, caller: &Caller, cx: &mut Context) {
+        let response = Ok(Reply::SessionPage(Box::new(self.directory.list(query, caller, &self.table, cx))));
+        cx.pipeline.budget.charge_response(&response);
+        cx.answer_requester(requester, cx.tree.applied(), response);
+    }
+
+    /// On a leader: notes the clients that a learner has reported.
+    pub(crate) fn on_clients_reported(&mut self, reports: Vec<ClientReport>, cx: &Context) {
+        self.directory.on_reports(reports, cx);
+    }
+
+    /// Whether this server keeps anything about a session that has ended.
+    pub(crate) fn has_ended_sessions(&self, tree: &Tree) -> bool {
+        self.directory.has_ended_sessions(tree)
     }
 
     // ---- Attachment and ownership ----------------------------------------------------------------------------------
@@ -370,6 +415,7 @@ impl Sessions {
     pub(crate) fn begin_to_follow(&mut self, cx: &mut Context) {
         // If this server led before, the proposed ends of sessions may be lost: see `SessionTable::start_timeout`.
         self.restart_timeouts(&cx.tree);
+        self.directory.begin_to_follow();
         let owned = self.table.owned();
         if !owned.is_empty() {
             cx.agreement.send_to_leader(&ToLeader::Owns(owned));
@@ -387,6 +433,19 @@ impl Sessions {
         self.owners.clear();
         self.binding.clear();
         self.touched.clear();
+    }
+}
+
+/// Returns the secret with which an operator's request closes a session. For a session that this server does not know,
+/// any secret serves: the leader decides whether the session has ended.
+///
+/// # Errors
+/// To a caller in a tenant, the sessions of others do not exist.
+pub(crate) fn secret_for_operator(id: SessionId, caller: &Caller, tree: &Tree) -> Result<SessionSecret, Error> {
+    match tree.session(id) {
+        None => Ok(SessionSecret::default()),
+        Some(session) if may_use(&session, &session.secret, caller, SessionUse::Write, tree) => Ok(session.secret),
+        Some(_) => Err(session_expired()),
     }
 }
 

@@ -307,8 +307,8 @@ impl Watches {
     }
 
     /// The oldest zxid from which a watch can resume.
-    pub(crate) fn history_start(&self) -> Zxid {
-        self.history.start()
+    pub(crate) fn history(&self) -> &ChangeHistory {
+        &self.history
     }
 }
 

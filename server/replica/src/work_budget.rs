@@ -17,6 +17,9 @@ const OPERATION_BYTES: usize = 256;
 /// a session, takes some 20 ms and spends the budget of a turn.
 const ZNODE_BYTES: usize = 64;
 
+/// Charge of a change in the history whose path was compared. The changes of a full history spend the budget of a turn.
+const CHANGE_BYTES: usize = 16;
+
 /// The work that was done in the current turn.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WorkBudget {
@@ -30,6 +33,10 @@ impl WorkBudget {
 
     pub(crate) fn charge_znodes(&mut self, znodes: usize) {
         self.spent_bytes += znodes * ZNODE_BYTES;
+    }
+
+    pub(crate) fn charge_changes(&mut self, changes: usize) {
+        self.spent_bytes += changes * CHANGE_BYTES;
     }
 
     /// Charges the work that another budget was charged.

@@ -49,6 +49,9 @@ pub(super) fn print_addresses(config: &Config, addresses: &Addresses, out: &mut 
             let [curl_ca, ca] = if config.tls.is_some() { ["--cacert CA.pem ", "--ca CA.pem "] } else { [""; 2] };
             writeln!(out, "  HTTP  {scheme}://{http}    try: curl {curl_ca}-X PUT -d hello {url}/v1/znodes/greeting")?;
             writeln!(out, "  gRPC  {encrypted}{grpc}           try: quorate {ca}--server {server} get /greeting")?;
+            if config.console {
+                writeln!(out, "  console {url}/console/")?;
+            }
             if let Some(address) = zookeeper {
                 let (ip, port) = (address.ip(), address.port());
                 let host = if ip.is_unspecified() { "localhost".to_owned() } else { ip.to_string() };

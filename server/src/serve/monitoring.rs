@@ -94,6 +94,7 @@ impl Listeners {
             // The host name in the probes of a kubelet is the address of the pod.
             origins: Origins::Any,
             cors_origins: Vec::new(),
+            has_console: false,
             connections_max: CONNECTIONS_MAX,
             connections_per_address_max: Some(CONNECTIONS_PER_ADDRESS_MAX),
             header_timeout: HEADER_TIMEOUT,

@@ -18,6 +18,8 @@ pub fn check_scope(op: &Op, caller: &Caller) -> Result<(), Error> {
         {
             Scopes::TENANT_ADMIN
         }
+        // They may also list and end its sessions.
+        Op::Leader(LeaderOp::Sessions(_)) | Op::EndSession(_) if caller.tenant.is_some() => Scopes::TENANT_ADMIN,
         _ => required_scope(op),
     };
     if scopes_of(caller).contains(required) || is_super(caller) {
@@ -50,8 +52,8 @@ pub fn required_scope(op: &Op) -> Scopes {
         Op::Update(Update::Write(_) | Update::Multi(_) | Update::DeleteTree { .. }) => Scopes::ZNODE_WRITE,
         Op::Update(Update::OpenSession { .. } | Update::BindSession | Update::CloseSession) => Scopes::ZNODE_READ,
         Op::Update(Update::Restore(_) | Update::Tenant(_)) | Op::Reconfigure(_) => Scopes::CLUSTER_ADMIN,
-        Op::Leader(LeaderOp::Members) => Scopes::CLUSTER_READ,
-        Op::Leader(LeaderOp::TransferLeadership { .. }) => Scopes::CLUSTER_ADMIN,
+        Op::Leader(LeaderOp::Members | LeaderOp::Sessions(_)) => Scopes::CLUSTER_READ,
+        Op::Leader(LeaderOp::TransferLeadership { .. }) | Op::EndSession(_) => Scopes::CLUSTER_ADMIN,
         Op::Local(
             LocalOp::Read { .. }
             | LocalOp::MultiRead(_)
@@ -60,6 +62,7 @@ pub fn required_scope(op: &Op) -> Scopes {
             | LocalOp::Touch
             | LocalOp::Watch(_)
             | LocalOp::StreamTree(_)
+            | LocalOp::History(_)
             | LocalOp::Tenants(TenantQuery::Own),
         ) => Scopes::ZNODE_READ,
         Op::Local(LocalOp::Snapshot) => Scopes::CLUSTER_ADMIN,

@@ -2,6 +2,7 @@
 //! an expired session by a txn.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::ops::Bound;
 
 use quorate_types::{SessionId, SessionSecret, TenantId};
 use xxhash_rust::xxh3::xxh3_128;
@@ -82,6 +83,10 @@ impl Sessions {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Session> {
         self.by_id.iter().map(|(id, state)| session_of(*id, state))
+    }
+
+    pub(crate) fn iter_after(&self, after: SessionId) -> impl Iterator<Item = Session> {
+        self.by_id.range((Bound::Excluded(after), Bound::Unbounded)).map(|(id, state)| session_of(*id, state))
     }
 
     pub(crate) fn len(&self) -> usize {

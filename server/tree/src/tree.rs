@@ -336,10 +336,26 @@ impl Tree {
         self.sessions.iter()
     }
 
+    /// The sessions with a greater id than `after`, in the order of their ids.
+    pub fn sessions_after(&self, after: SessionId) -> impl Iterator<Item = Session> + '_ {
+        self.sessions.iter_after(after)
+    }
+
+    #[must_use]
+    pub fn session_count_of(&self, tenant: quorate_types::TenantId) -> u64 {
+        self.sessions.count_of(tenant)
+    }
+
     /// The paths of the session's ephemerals, sorted by their bytes.
     #[must_use]
     pub fn ephemerals(&self, session: SessionId) -> Vec<String> {
-        let mut paths: Vec<_> = self.sessions.ephemerals(session).map(|id| self.path_of(id)).collect();
+        self.some_ephemerals(session, usize::MAX)
+    }
+
+    /// The paths of any `max` ephemerals of the session, sorted by their bytes.
+    #[must_use]
+    pub fn some_ephemerals(&self, session: SessionId, max: usize) -> Vec<String> {
+        let mut paths: Vec<_> = self.sessions.ephemerals(session).take(max).map(|id| self.path_of(id)).collect();
         paths.sort_unstable();
         paths
     }

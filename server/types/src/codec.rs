@@ -7,6 +7,7 @@
 pub(crate) mod members;
 pub mod request;
 pub mod response;
+pub mod session_list;
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -37,6 +37,9 @@ impl Features {
     /// Records may exceed the limits of the first release, see [`crate::limits`].
     pub const HIGHER_LIMITS: Features = Features(1 << 6);
 
+    /// A leader accepts reports of the clients of sessions, and requests for the list of sessions.
+    pub const SESSION_LISTS: Features = Features(1 << 8);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -44,7 +47,8 @@ impl Features {
             | Features::CONFIG_VERSIONS.0
             | Features::TIMELINES.0
             | Features::TENANTS.0
-            | Features::HIGHER_LIMITS.0,
+            | Features::HIGHER_LIMITS.0
+            | Features::SESSION_LISTS.0,
     );
 
     /// The server, as a leader, rejects writes that exceed hard limits of quotas. Not in [`Features::ALL`], because it

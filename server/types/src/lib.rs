@@ -32,6 +32,8 @@ pub mod reply;
 pub mod request;
 pub mod restore;
 pub mod scopes;
+pub mod search;
+pub mod session_list;
 pub mod stat;
 pub mod tenant;
 mod tenant_paths;
@@ -53,14 +55,16 @@ pub use memory::HeapBytes;
 pub use mode::{CreateMode, NodeKind};
 pub use names::Names;
 pub use path::Path;
-pub use reply::{Child, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary};
+pub use reply::{Child, HistoryPage, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary};
 pub use request::{
-    ChangeFilter, Consistency, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition, PreviousWatches,
-    Proposal, ReadOp, Reconfigure, Request, RequestId, Resume, StreamTree, StreamWatch, Update, WatchClass, WatchOp,
-    WatchScope, WriteOp,
+    ChangeFilter, Consistency, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition,
+    PreviousWatches, Proposal, ReadOp, Reconfigure, Request, RequestId, Resume, StreamTree, StreamWatch, Update,
+    WatchClass, WatchOp, WatchScope, WriteOp,
 };
 pub use restore::{Restore, RestoreTarget, TenantRestore};
 pub use scopes::Scopes;
+pub use search::{Search, SearchTarget};
+pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
 pub use stat::Stat;
 pub use tenant::{Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantQuery, TenantState, TenantUsage};
 pub use time::Now;

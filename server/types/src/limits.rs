@@ -97,6 +97,18 @@ pub const TENANTS_MAX: usize = 10_000;
 /// Maximum number of tenants in one page of a listing.
 pub const TENANTS_PAGE_MAX: u32 = 1_000;
 
+/// Maximum number of sessions in a page of their list.
+pub const SESSIONS_PAGE_MAX: u32 = 1_000;
+
+/// Maximum number of ephemerals that the list of sessions names for each session. Most sessions have a few.
+pub const LISTED_EPHEMERALS_MAX: usize = 100;
+
+/// Maximum number of changes of a znode that can be requested in one page.
+pub const HISTORY_PAGE_MAX: u32 = 1_000;
+
+/// Maximum length of the text of a search, in bytes: longer than what people type or paste.
+pub const SEARCH_TEXT_BYTES_MAX: usize = 1_024;
+
 /// Maximum bytes of the addresses of one server: a few host names with ports. Bounds every record that lists all
 /// servers.
 pub const ADDRESS_BYTES_MAX: usize = 4_096;

@@ -25,6 +25,7 @@ impl HeapBytes for Op {
         match self {
             Op::Update(op) => op.heap_bytes(),
             Op::Reconfigure(op) => op.heap_bytes(),
+            Op::EndSession(_) => 0,
             Op::Leader(op) => op.heap_bytes(),
             Op::Local(op) => op.heap_bytes(),
         }
@@ -79,7 +80,10 @@ impl HeapBytes for LocalOp {
         match self {
             LocalOp::Read { op, .. } => read_op_bytes(op),
             LocalOp::MultiRead(read) => read.ops.iter().map(|op| size_of::<ReadOp>() + read_op_bytes(op)).sum(),
-            LocalOp::StreamTree(tree) => tree.path.as_str().len(),
+            LocalOp::StreamTree(tree) => {
+                tree.path.as_str().len() + tree.search.as_ref().map_or(0, |search| search.text_bytes())
+            }
+            LocalOp::History(query) => query.path.as_str().len(),
             LocalOp::Watch(op) => watch_op_bytes(op),
             LocalOp::Tenants(TenantQuery::All { after, .. }) => after.len(),
             LocalOp::Sync

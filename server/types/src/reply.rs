@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use crate::{
-    Acl, AclEntry, Ensemble, Epoch, Error, Members, Names, NodeKind, Perms, ServerId, SessionId, Stat, Tenant, Zxid,
+    Acl, AclEntry, Ensemble, Epoch, Error, Event, Members, Names, NodeKind, Perms, ServerId, SessionId, SessionPage,
+    Stat, Tenant, Zxid,
 };
 
 pub type Response = Result<Reply, Error>;
@@ -97,6 +98,8 @@ pub enum Reply {
         /// Zxid of the step's txn. The zxid of [`crate::Restore::Begin`] is the id of the restore.
         zxid: Zxid,
     },
+    History(Box<HistoryPage>),
+    SessionPage(Box<SessionPage>),
     Status(Box<Status>),
     /// Sorted by session id.
     Sessions(Vec<SessionSummary>),
@@ -115,7 +118,18 @@ pub enum Reply {
     },
 }
 
-/// A session, as shown to operators.
+/// Changes of one znode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryPage {
+    /// Newest first, with the data after and before each change.
+    pub changes: Vec<Event>,
+    /// The history has all changes after this txn.
+    pub since: Zxid,
+    /// Where the next page begins; `None` for the last one.
+    pub next_before: Option<Zxid>,
+}
+
+/// A session, as ZooKeeper's commands show it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionSummary {
     pub id: SessionId,

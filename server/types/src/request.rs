@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use crate::limits::PAGE_BYTES_MAX;
 use crate::{
-    AclEntry, Caller, CreateMode, MembersChange, Path, Restore, ServerId, SessionId, SessionSecret, TenantChange,
-    TenantQuery, TimelineClaim, WatchId, Zxid,
+    AclEntry, Caller, CreateMode, MembersChange, Path, Restore, Search, ServerId, SessionId, SessionQuery,
+    SessionSecret, TenantChange, TenantQuery, TimelineClaim, WatchId, Zxid,
 };
 
 /// A request as an API submits it to the replica. `O` is the type of the operation: [`Op`] in the API, and a more
@@ -33,7 +33,8 @@ pub struct Request<O = Op> {
     pub request_id: Option<RequestId>,
     /// The time at which the client stops waiting, by [`crate::Now::monotonic_ms`]; `u64::MAX` for none.
     pub deadline_ms: u64,
-    /// For the audit log; `None` on a server without one, and in forwarded requests.
+    /// For the audit log and the list of sessions. Without an audit log, it is set only if [`Op::shows_client`]. `None`
+    /// in forwarded requests.
     pub origin: Option<Arc<Origin>>,
 }
 
@@ -116,10 +117,29 @@ pub enum Op {
     Update(Update),
     /// Changes the members of the ensemble. Decided by the leader, and logged.
     Reconfigure(Reconfigure),
+    /// Ends a session without its secret, for operators. Becomes [`Update::CloseSession`] at the server that receives it.
+    EndSession(SessionId),
     /// Executed by the leader, and not logged.
     Leader(LeaderOp),
     /// Executed by the server that the client is connected to.
     Local(LocalOp),
+}
+
+impl Op {
+    /// Whether the list of sessions shows the sender of this operation as the client of its session. These operations
+    /// are rare, but each client that holds an ephemeral has sent one.
+    #[must_use]
+    pub fn shows_client(&self) -> bool {
+        let is_ephemeral = |write: &WriteOp| matches!(write, WriteOp::Create { mode, .. } if mode.is_ephemeral());
+        match self {
+            Op::Update(Update::Write(write)) => is_ephemeral(write),
+            Op::Update(Update::Multi(writes)) => writes.iter().any(is_ephemeral),
+            Op::Local(op) => {
+                matches!(op, LocalOp::AttachSession { .. } | LocalOp::Touch | LocalOp::Watch(WatchOp::UpdateCaller))
+            }
+            Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) | Op::Leader(_) => false,
+        }
+    }
 }
 
 /// An operation that the leader proposes as a record of the log.
@@ -177,6 +197,8 @@ pub enum LeaderOp {
         /// The next leader; `None` for the most up-to-date voter.
         target: Option<ServerId>,
     },
+    /// Lists sessions, as the leader knows them; without a leader, as the server that received the request knows them.
+    Sessions(SessionQuery),
 }
 
 /// Several reads of the same state. Each read succeeds or fails independently.
@@ -216,6 +238,8 @@ pub enum LocalOp {
     Watch(WatchOp),
     /// Streams a znode and its descendants as of one zxid, parents first. The reply comes last.
     StreamTree(StreamTree),
+    /// The changes of a znode that this server's history still has.
+    History(HistoryQuery),
     /// Waits until a snapshot on this server's disk includes every txn that this server had applied when the request
     /// arrived.
     Snapshot,
@@ -492,6 +516,20 @@ pub struct StreamTree {
     pub with_data: bool,
     /// Maximum number of levels below `path`; `u32::MAX` for no limit.
     pub depth_max: u32,
+    /// Streams only the znodes that contain a text. They have data only if the text is in the data. The name of `path`
+    /// itself is not searched.
+    pub search: Option<Box<Search>>,
+}
+
+/// A request for a page of the changes of a znode, newest first.
+#[derive(Clone, Debug, PartialEq)]
+pub struct HistoryQuery {
+    /// The znode need not exist.
+    pub path: Path,
+    /// The page begins before this txn.
+    pub before: Zxid,
+    /// The page ends with the txn in which it reaches this number of changes.
+    pub limit: u32,
 }
 
 /// The position in the history after which a resumed watch continues.

@@ -6,8 +6,8 @@ use alloc::string::String;
 
 use crate::path::PathError;
 use crate::{
-    Error, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, StreamTree, StreamWatch, TenantName, Update,
-    WatchOp, WriteOp,
+    Error, HistoryQuery, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, StreamTree, StreamWatch,
+    TenantName, Update, WatchOp, WriteOp,
 };
 
 impl TenantName {
@@ -21,6 +21,7 @@ impl TenantName {
             Op::Update(Update::Multi(writes)) => writes.iter_mut().try_for_each(|write| self.enter_write(write)),
             Op::Update(Update::DeleteTree { path, .. })
             | Op::Local(LocalOp::Watch(WatchOp::Create(StreamWatch { path, .. })))
+            | Op::Local(LocalOp::History(HistoryQuery { path, .. }))
             | Op::Local(LocalOp::StreamTree(StreamTree { path, .. })) => self.enter_path(path),
             Op::Local(LocalOp::Read { op, .. }) => self.enter_read(op),
             Op::Local(LocalOp::MultiRead(read)) => read.ops.iter_mut().try_for_each(|op| self.enter_read(op)),
@@ -40,6 +41,7 @@ impl TenantName {
                 | Update::Tenant(_),
             )
             | Op::Reconfigure(_)
+            | Op::EndSession(_)
             | Op::Leader(_)
             | Op::Local(
                 LocalOp::Sync
@@ -112,6 +114,11 @@ impl TenantName {
         match &mut reply {
             Reply::Created { path, .. } => self.leave_path(path),
             Reply::Ephemerals(paths) => paths.iter_mut().for_each(|path| self.leave_path(path)),
+            Reply::History(page) => page.changes.iter_mut().for_each(|change| self.leave_path(&mut change.path)),
+            Reply::SessionPage(page) => {
+                let paths = page.sessions.iter_mut().flat_map(|session| &mut session.ephemerals);
+                paths.for_each(|path| self.leave_path(path));
+            }
             Reply::Multi(responses) | Reply::MultiRead(responses) => {
                 for response in responses {
                     let translated = core::mem::replace(response, Ok(Reply::Checked));

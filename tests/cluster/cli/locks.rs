@@ -76,6 +76,39 @@ fn command_gets_a_fencing_token_and_its_lock_is_released() {
 }
 
 #[test]
+fn waiting_client_names_the_holder_whose_session_an_operator_can_end() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let mut holder = cli.start(&["lock", "/locks/a", "--data", "host-7"]);
+    holder.next_line();
+    let session = cli.json(&["sessions"]);
+    let id = session["session_id"].as_str().unwrap();
+    let named = format!("waiting for the lock /locks/a: held by \"host-7\", session {id}, requested at 20");
+    check_exit(cli.start(&["lock", "/locks/a", "--wait", "4s"]), 7, &named);
+
+    assert!(cli.run_ok(&["sessions", id]).contains("\n/locks/a/_c_"));
+    check_exit(cli.start(&["sessions", id, "--end"]), 2, "and deleting /locks/a/_c_");
+    cli.run_ok(&["sessions", id, "--end", "--yes"]);
+    check_exit(holder, 8, "lost the lock");
+    assert_eq!(contenders(&cli, "/locks/a"), [""; 0]);
+    check_exit(cli.start(&["sessions", id]), 1, "is not open");
+}
+
+#[test]
+fn repeating_candidate_returns_after_an_operator_has_ended_its_session() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let mut leader = cli.start(&["elect", "/leaders/a"]);
+    leader.next_line();
+    let _candidate = cli.start(&["elect", "/leaders/a", "--repeat", "--exec", "--", "true"]);
+    wait_for("the candidate", || contenders(&cli, "/leaders/a").len() == 2);
+    let before = contenders(&cli, "/leaders/a");
+    let sessions = cli.json_lines(&["sessions"]);
+    cli.run_ok(&["sessions", sessions[1]["session_id"].as_str().unwrap(), "--end", "--yes"]);
+    wait_for("its return", || contenders(&cli, "/leaders/a").iter().any(|name| !before.contains(name)));
+}
+
+#[test]
 fn exclusive_lock_has_one_holder_and_shared_lock_has_several() {
     let server = Server::start();
     let cli = Cli::of(&server);

@@ -97,6 +97,11 @@ fn failure_transcript_is_current() {
 }
 
 #[test]
+fn search_transcript_is_current() {
+    check_transcript("searches.md");
+}
+
+#[test]
 fn multi_transcript_is_current() {
     check_transcript("multi.md");
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_client::{Client, Consistency, CreateMode, Session, SessionState};
+use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{Ensemble, EnsembleOptions};
 
 use super::client;
@@ -51,6 +52,41 @@ async fn session_and_its_ephemerals_survive_the_leader() {
     session.close().await.unwrap();
     assert!(!exists(&reader, "/ephemeral").await && !exists(&reader, "/second").await);
     ensemble.wait_until_converged().await;
+}
+
+#[tokio::test]
+async fn operators_see_the_clients_of_all_servers_and_end_their_sessions() {
+    let mut ensemble = Ensemble::start();
+    let leader = ensemble.leader().await;
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let [first, second] = ensemble.others(leader)[..] else { panic!("three servers") };
+    let session = client(&ensemble, &[first]).open_session(5 * TIMEOUT).await.unwrap();
+    session.create("/lock", "").mode(CreateMode::Ephemeral).await.unwrap();
+    let operator = client(&ensemble, &[second]);
+    ensemble.kill(leader);
+    ensemble.leader_among(&[first, second]).await;
+    ensemble.wait_until_serving(&[first, second]).await;
+    let address = ensemble.server(first).address("zookeeper").parse().unwrap();
+    let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(40_000)).await.unwrap();
+
+    let all_known = async || {
+        let listed = operator.sessions().await.ok()?.sessions;
+        (listed.iter().filter(|session| session.client.is_some()).count() == 2).then_some(listed)
+    };
+    let mut listed = ensemble.wait_for("the new leader knows both clients", all_known).await;
+    listed.sort_by_key(|listed| listed.id != session.id());
+    for (listed, (api, ephemerals)) in listed.iter().zip([("grpc", &["/lock"][..]), ("zookeeper", &[])]) {
+        let client = listed.client.as_ref().unwrap();
+        assert_eq!((client.api.as_str(), client.server_id), (api, first.into()));
+        assert!(client.address.as_ref().unwrap().starts_with("127."), "{client:?}");
+        assert!(listed.is_age_exact && listed.remaining.unwrap() <= listed.timeout, "{listed:?}");
+        assert_eq!(listed.ephemerals, ephemerals);
+        operator.end_session(listed.id).await.unwrap();
+    }
+    assert!(!exists(&operator, "/lock").await);
+    assert_eq!(operator.sessions().await.unwrap().total, 0);
+    while let Ok(Some(_)) = zookeeper.message().await {}
+    ensemble.wait_for("the owner learns it", async || (session.state() == SessionState::Closed).then_some(())).await;
 }
 
 #[tokio::test]

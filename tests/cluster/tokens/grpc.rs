@@ -89,6 +89,7 @@ fn rows(path: &str) -> Vec<Row> {
     // Requests for one znode begin with its path, so one encoding is valid for all of them.
     let znode = v1::GetRequest { path: path.into(), options: None }.encode_to_vec();
     let acl = v1::SetAclRequest { path: path.into(), acl: Some(v1::Acl::default()), ..Default::default() };
+    let search = v1::SearchRequest { path: path.into(), text: "x".into(), ..Default::default() };
     let session = Some(v1::SessionCredential { session_id: 1, secret: vec![0; 16].into() });
     let session = v1::CloseRequest { session }.encode_to_vec();
     let watch = v1::WatchCreate { path: path.into(), ..Default::default() };
@@ -105,6 +106,8 @@ fn rows(path: &str) -> Vec<Row> {
         ("ZnodeService/Delete", ZNODE_WRITE, znode.clone()),
         ("ZnodeService/ListChildren", ZNODE_READ, znode.clone()),
         ("ZnodeService/StreamTree", ZNODE_READ, znode.clone()),
+        ("ZnodeService/Search", ZNODE_READ, search.encode_to_vec()),
+        ("ZnodeService/ListChanges", ZNODE_READ, znode.clone()),
         ("ZnodeService/GetAcl", ZNODE_READ, znode.clone()),
         ("ZnodeService/SetAcl", ZNODE_WRITE, acl.encode_to_vec()),
         ("ZnodeService/Multi", ZNODE_WRITE, vec![]),
@@ -116,6 +119,8 @@ fn rows(path: &str) -> Vec<Row> {
         ("SessionService/Open", ZNODE_READ, vec![]),
         ("SessionService/KeepAlive", ZNODE_READ, session.clone()),
         ("SessionService/Close", ZNODE_READ, session),
+        ("SessionService/ListSessions", CLUSTER_READ, vec![]),
+        ("SessionService/EndSession", CLUSTER_ADMIN, v1::EndSessionRequest { session_id: 1 }.encode_to_vec()),
         // Each operation needs its own scope.
         (CHANNEL, Access::Token, vec![]),
         // With one watch, the requests of both methods have the same encoding.
@@ -126,6 +131,7 @@ fn rows(path: &str) -> Vec<Row> {
         ("ClusterService/Reconfigure", CLUSTER_ADMIN, members.encode_to_vec()),
         ("ClusterService/TransferLeadership", CLUSTER_ADMIN, vec![]),
         ("ClusterService/WhoAmI", Access::Token, vec![]),
+        ("ClusterService/ListProviders", Access::Open, vec![]),
         ("ClusterService/Digest", CLUSTER_READ, vec![]),
         ("ClusterService/Snapshot", CLUSTER_ADMIN, vec![]),
         ("ClusterService/Restore", CLUSTER_ADMIN, vec![]),

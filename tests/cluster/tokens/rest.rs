@@ -6,7 +6,7 @@ use http::{Method, StatusCode};
 use quorate_tests::harness::{HttpResponse, RestClient, Server};
 
 use super::access::{Access, Answer, CLUSTER_ADMIN, CLUSTER_READ, Caller, Callers, Outcome, ZNODE_READ, ZNODE_WRITE};
-use super::issuer::Issuer;
+use super::issuer::{Issuer, SCOPES};
 use super::tenant_access::{SHOP, TenantCallers};
 use super::{get, request_metrics};
 
@@ -17,6 +17,7 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /readyz", Access::Open, "/readyz", ""),
     ("GET /docs", Access::Open, "/docs", ""),
     ("GET /openapi.json", Access::Open, "/openapi.json", ""),
+    ("GET /v1/gateway", Access::Open, "/v1/gateway", ""),
     ("GET /metrics", CLUSTER_READ, "/metrics", ""),
     ("GET /v1/znodes/{path}", ZNODE_READ, "/v1/znodes~/a", ""),
     ("HEAD /v1/znodes/{path}", ZNODE_READ, "/v1/znodes~/a", ""),
@@ -26,6 +27,8 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /v1/children/{path}", ZNODE_READ, "/v1/children~/a", ""),
     ("GET /v1/stats/{path}", ZNODE_READ, "/v1/stats~/a", ""),
     ("GET /v1/tree/{path}", ZNODE_READ, "/v1/tree~/a", ""),
+    ("GET /v1/search/{path}", ZNODE_READ, "/v1/search~/a?text=x", ""),
+    ("GET /v1/history/{path}", ZNODE_READ, "/v1/history~/a", ""),
     ("GET /v1/acls/{path}", ZNODE_READ, "/v1/acls~/a", ""),
     ("PUT /v1/acls/{path}", ZNODE_WRITE, "/v1/acls~/c", r#"{"acl":[]}"#),
     ("POST /v1/access-checks", ZNODE_READ, "/v1/access-checks", r#"{"path":"~/a","perms":"r"}"#),
@@ -37,6 +40,9 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /v1/sessions/{id}", ZNODE_READ, "/v1/sessions/0x1", ""),
     ("DELETE /v1/sessions/{id}", ZNODE_READ, "/v1/sessions/0x1", ""),
     ("POST /v1/sessions/{id}/keepalive", ZNODE_READ, "/v1/sessions/0x1/keepalive", ""),
+    ("GET /v1/sessions", CLUSTER_READ, "/v1/sessions", ""),
+    // Without the secret.
+    ("DELETE /v1/sessions/{id}", CLUSTER_ADMIN, "/v1/sessions/0x2", ""),
     ("GET /v1/whoami", Access::Token, "/v1/whoami", ""),
     ("GET /v1/cluster", CLUSTER_READ, "/v1/cluster", ""),
     ("GET /v1/cluster/members", CLUSTER_READ, "/v1/cluster/members", ""),
@@ -68,7 +74,7 @@ async fn send(rest: &RestClient, operation: &str, [target, body]: &[String; 2], 
     if body.starts_with('{') {
         headers.push(("content-type", "application/json"));
     }
-    if target.starts_with("/v1/sessions/") {
+    if target.starts_with("/v1/sessions/0x1") {
         headers.push(("quorate-session-secret", "AAECAwQFBgcICQoLDA0ODw"));
     }
     rest.send(method, target, &headers, body.clone()).await.unwrap()
@@ -135,6 +141,20 @@ async fn each_operation_needs_its_scope() {
     assert_eq!(operations, ROWS.iter().map(|(operation, ..)| (*operation).to_owned()).collect());
     check(&callers, &server).await;
     request_metrics(&server, &callers.issuer).await;
+}
+
+/// All operations that need a scope for changes are refused, and no others but those of sessions.
+#[tokio::test]
+async fn read_only_gateway_refuses_each_change() {
+    let issuer = Issuer::new(&[]);
+    let server = issuer.start_server(&["--http-read-only"]);
+    let caller = Caller { token: Some(issuer.token(&SCOPES)), tenant: None };
+    for &(operation, access, target, body) in ROWS {
+        let response = send(&server.rest(), operation, &below("", target, body), &caller).await;
+        let is_write = [ZNODE_WRITE, CLUSTER_ADMIN].contains(&access) || operation.contains(" /v1/sessions");
+        let is_refused = response.status == StatusCode::FORBIDDEN && response.reason() == "READ_ONLY";
+        assert_eq!(is_refused, is_write && !operation.starts_with("GET"), "{operation}: {response:?}");
+    }
 }
 
 /// A caller who may do something without a token is told that a token could allow more.

@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use http::StatusCode;
-use quorate_client::{Client, Error, Watch, WatchEvent};
+use quorate_client::{Client, CreateMode, Error, Watch, WatchEvent};
 use quorate_jute::{ConnectRequest, Create, OpCode, Request};
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions};
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -96,6 +97,39 @@ async fn teams_see_only_their_own_znodes() {
     for command in ["quorate get /tenants/shop/config", "quorate --tenant shop get /config"] {
         assert_eq!(root.run(command), "blue", "{command}");
     }
+}
+
+#[tokio::test]
+async fn sessions_searches_and_histories_stay_in_their_tenant() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let user = |options: &str| User::new(&files, &server, options);
+    let [operator, alice, bob] = [OPERATOR, ALICE, BOB].map(user);
+    let [shop_admin, bank_admin] = [CAROL, BOB].map(|name| user(&format!("{name} --scope znode:read,tenant:admin")));
+    operator.run("quorate tenant create shop\nquorate tenant create bank");
+    alice.run("quorate create /key needle");
+    let client = Client::builder().addresses([server.address("grpc")]).token(alice.token.clone()).build();
+    let session = client.open_session(Duration::from_secs(60)).await.unwrap();
+    session.create("/lock", "").mode(CreateMode::Ephemeral).await.unwrap();
+
+    assert_eq!(alice.run("quorate search needle"), "/key \"needle\"\n");
+    assert_eq!(bob.run("quorate search needle\nquorate history /key") + &operator.run("quorate search needle"), "");
+    operator.fail("quorate history /tenants/shop/key", 5, "this znode belongs to a tenant");
+
+    let list = "quorate sessions --output json";
+    alice.fail(list, 5, "tenant:admin");
+    assert_eq!(bank_admin.run(list), "");
+    let [own, operators] = [&shop_admin, &operator].map(|user| serde_json::from_str::<Value>(&user.run(list)).unwrap());
+    assert_eq!((&own["client"]["caller"], &own["ephemerals"]), (&json!("jwt:local/alice"), &json!(["/lock"])));
+    let seen = ["tenant", "ephemeral_count", "ephemerals"].map(|field| operators[field].clone());
+    assert_eq!(seen, [json!("shop"), json!(1), json!([])], "paths in a tenant are not for operators");
+
+    let end = format!("quorate sessions {:#x} --end --yes", session.id());
+    alice.fail(&end, 5, "tenant:admin");
+    bank_admin.output_of(&end);
+    assert_eq!(alice.run("quorate ls /"), "key\nlock\n");
+    shop_admin.run(&end);
+    assert_eq!(alice.run("quorate ls /"), "key\n");
 }
 
 #[tokio::test]

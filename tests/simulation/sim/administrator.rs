@@ -1,5 +1,5 @@
-//! `Administrator`: a client that changes the members and transfers leadership. It sends one request at a time to any
-//! server, and sometimes repeats a request.
+//! `Administrator`: a client that changes the members, transfers leadership and lists sessions. It sends one request at
+//! a time to any server, and sometimes repeats a request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,8 @@ use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{ClientInput, Delivery, Input, Order};
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Caller, LeaderOp, MemberRole, MembersChange, NewMember, Op, OutboxId, Reconfigure, Reply, Request, Response, Tag,
+    Caller, LeaderOp, MemberRole, MembersChange, NewMember, Op, OutboxId, Reconfigure, Reply, Request, Response,
+    SessionId, SessionQuery, Tag,
 };
 
 use super::clients::Connection;
@@ -96,6 +97,9 @@ impl World {
             return op;
         }
         match rng.below(10) {
+            1..4 if self.swarm.has_operators => {
+                LeaderOp::Sessions(SessionQuery::Page { after: SessionId::NONE, limit: 100 }).into()
+            }
             0 => Op::Leader(LeaderOp::Members),
             _ if rng.chance(self.swarm.administration.transfers) => {
                 let to = rng.below(self.servers.len() as u64 + 1) as usize;
@@ -222,6 +226,15 @@ impl World {
         let checker = &mut self.checker;
         let outcome =
             checker.administration.check_response(&pending, server.server_id(), outbox, &response, &checker.history);
+        if let Ok(Reply::SessionPage(page)) = &response {
+            for listed in &page.sessions {
+                self.checker.sessions.check_listed(listed);
+                self.clients.iter().for_each(|client| client.check_listed(listed));
+                if listed.client.as_ref().is_some_and(|client| client.server != server.server_id()) {
+                    self.count("listed clients of other servers");
+                }
+            }
+        }
         if outcome == AdminOutcome::Unknown {
             self.administrator.unresolved.insert(tag);
         }

@@ -9,8 +9,9 @@ use quorate_replica::{Delivery, SessionEnd};
 use quorate_simulation::linearizability::Action;
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Acl, Caller, Code, Consistency, CreateMode, LocalOp, Op, OutboxId, Path, Precondition, ReadOp, Reply, Request,
-    RequestId, Response, SessionId, SessionSecret, Tag, TenantChange, TenantLimits, TenantName, Update, WriteOp, Zxid,
+    Acl, Caller, Code, Consistency, CreateMode, ListedSession, LocalOp, Op, Origin, OutboxId, Path, Precondition,
+    ReadOp, Reply, Request, RequestId, Response, SessionId, SessionSecret, Tag, TenantChange, TenantLimits, TenantName,
+    Update, WriteOp, Zxid,
 };
 
 use super::client_links::ClientLink;
@@ -64,6 +65,8 @@ pub(crate) struct Connection {
 pub(crate) struct Client {
     id: u64,
     tenant: Option<TenantName>,
+    /// Only in runs with operators.
+    origin: Option<Arc<Origin>>,
     /// The client still has to create its tenant.
     lacks_tenant: bool,
     pub(crate) rng: Rng,
@@ -107,7 +110,8 @@ pub(crate) struct ClientContext<'a> {
 }
 
 impl Client {
-    pub(crate) fn new(id: u64, rng: Rng, attaches: bool, tenant: Option<TenantName>) -> Client {
+    pub(crate) fn new(id: u64, rng: Rng, attaches: bool, tenant: Option<TenantName>, has_origin: bool) -> Client {
+        let address = Some(([10, 0, 0, 1], id as u16).into());
         let watched = match (id.is_multiple_of(2), &tenant) {
             (true, None) => "/".to_owned(),
             (true, Some(tenant)) => tenant.root().to_owned(),
@@ -115,6 +119,7 @@ impl Client {
         };
         Client {
             id,
+            origin: has_origin.then(|| Arc::new(Origin { api: "grpc", address, trace: None })),
             lacks_tenant: tenant.is_some(),
             tenant,
             rng,
@@ -321,7 +326,10 @@ impl Client {
                 )
             }
             74..78 => (RequestKind::Other, Op::Local(LocalOp::Touch), None),
-            78..80 => (RequestKind::CloseSession, Op::Update(Update::CloseSession), None),
+            78..80 => match self.session.filter(|_| self.origin.is_some()) {
+                Some((id, _)) => (RequestKind::CloseSession, Op::EndSession(id), None),
+                None => (RequestKind::CloseSession, Op::Update(Update::CloseSession), None),
+            },
             80..84 => (RequestKind::Other, self.multi(SHARED[self.id as usize % SHARED.len()]), None),
             84 => (RequestKind::Other, self.change_quota(), None),
             85 => {
@@ -639,6 +647,13 @@ impl Client {
         (tag, self.request(op))
     }
 
+    /// SessionTruth: the list of sessions names no other client for the session of this one.
+    pub(crate) fn check_listed(&self, listed: &ListedSession) {
+        if let Some(client) = listed.client.as_ref().filter(|_| self.session.is_some_and(|(id, _)| id == listed.id)) {
+            assert_eq!(client.address, format!("10.0.0.1:{}", self.id), "SessionTruth: the client of {}", listed.id);
+        }
+    }
+
     pub(crate) fn has_tenant(&self) -> bool {
         self.tenant.is_some()
     }
@@ -678,7 +693,7 @@ impl Client {
         };
         // A server refuses the clients of a tenant until it has applied the creation of the tenant.
         let min_zxid = if self.has_tenant() { self.seen } else { Zxid::ZERO };
-        Request { min_zxid, ..Request::new(op, Arc::new(caller)) }
+        Request { min_zxid, origin: self.origin.clone(), ..Request::new(op, Arc::new(caller)) }
     }
 }
 

@@ -383,6 +383,7 @@ impl World {
             tenants::check_usage(tree);
             self.checker.sessions.check(tree);
             assert_eq!(tree.session_count(), 0, "Liveness: sessions without requests have not expired");
+            assert!(!process.replica.has_ended_sessions(), "SessionTable: {id} keeps details of ended sessions");
         }
         assert!(last > Zxid::ZERO && self.checker.history.last_acknowledged() <= last);
         self.checker.order.check();

@@ -53,6 +53,9 @@ pub(crate) struct Swarm {
     pub(crate) restores: RestoreSwarm,
     /// Some clients belong to tenants.
     pub(crate) has_tenants: bool,
+    /// Clients have addresses, which learners report; the administrator lists sessions; and sessions are closed as by
+    /// an operator.
+    pub(crate) has_operators: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -196,6 +199,7 @@ impl Swarm {
             slow_servers: 0,
             restores: RestoreSwarm::draw(latest),
             has_tenants: false,
+            has_operators: false,
         }
     }
 
@@ -220,6 +224,11 @@ impl Swarm {
     pub(crate) fn with_tenants(mut self, rng: &mut Rng) -> Swarm {
         self.has_tenants = rng.below(8) == 0 && self.restores.every_ms == 0;
         self
+    }
+
+    /// The reports of clients change the course of a run, so this is for a remainder that no regression seed has.
+    pub(crate) fn with_operators(self, seed: u64) -> Swarm {
+        Swarm { has_operators: seed % 8 == 2, ..self }
     }
 
     /// In some seeds, lets the syncs of some servers be slow for minutes. `rng` is a generator of its own.

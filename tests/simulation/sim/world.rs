@@ -143,7 +143,7 @@ impl World {
         let mut latest = Rng::new(seed.rotate_left(56));
         let swarm = Swarm::draw(&mut rng, &mut later, &mut latest);
         let swarm = swarm.with_scarce_space(&mut Rng::new(seed.rotate_left(24)));
-        let swarm = swarm.with_tenants(&mut Rng::new(seed.rotate_left(4)));
+        let swarm = swarm.with_tenants(&mut Rng::new(seed.rotate_left(4))).with_operators(seed);
         let swarm = change(swarm.with_slow_syncs(&mut Rng::new(seed.rotate_left(40))));
         let mut new_rng = || Rng::new(rng.next_u64());
         let rngs = Rngs { network: new_rng(), disk: new_rng(), process: new_rng(), faults: new_rng() };
@@ -155,8 +155,8 @@ impl World {
             (0..swarm.servers()).map(|id| make_server(Id(id), completeness, &swarm, &mut new_rng())).collect();
         let mut attaches = || !later.chance(swarm.client_links.unattached);
         let tenant_of = |id| tenants::tenant_of(id).filter(|_| swarm.has_tenants);
-        let clients =
-            (0..swarm.clients.count as u64).map(|id| Client::new(id, new_rng(), attaches(), tenant_of(id))).collect();
+        let new_client = |id| Client::new(id, new_rng(), attaches(), tenant_of(id), swarm.has_operators);
+        let clients = (0..swarm.clients.count as u64).map(new_client).collect();
         let slow_disk = Id(later.below(swarm.servers() as u64) as usize);
         let mut world = World {
             is_printed: false,

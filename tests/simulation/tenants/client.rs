@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use quorate_replica::{Delivery, Order, WatchItem};
 use quorate_types::{
-    Caller, Code, Error, Event, Identity, Op, OutboxId, Path, Reply, Request, Response, Resume, Scopes, SessionId,
-    SessionSecret, Tag, TenantName, TreeNode, Update, Zxid,
+    Caller, Code, Error, Event, Identity, LeaderOp, Op, OutboxId, Path, Reply, Request, Response, Resume, Scopes,
+    SessionId, SessionQuery, SessionSecret, Tag, TenantName, TreeNode, Update, Zxid,
 };
 
 use super::requests::Draft;
@@ -96,7 +96,13 @@ impl Client {
         }
         self.last_tag += 1;
         let tag = Tag(self.last_tag);
-        view.add(format!("client {} sends {}: {:?}", self.index, tag.0, draft.op));
+        match &draft.op {
+            // The id of the foreign session differs between the runs.
+            Op::EndSession(_) | Op::Leader(LeaderOp::Sessions(SessionQuery::One(_))) => {
+                view.add(format!("client {} asks about a foreign session in {}", self.index, tag.0));
+            }
+            op => view.add(format!("client {} sends {}: {op:?}", self.index, tag.0)),
+        }
         if draft.is_intrusion {
             self.intrusions.insert(tag);
         }

@@ -4,9 +4,9 @@
 use bytes::Bytes;
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Acl, AclEntry, ChangeFilter, CreateMode, Inspection, LeaderOp, LocalOp, Op, Path, Perms, Precondition,
-    PreviousWatches, ReadOp, RequestId, SessionId, StreamTree, StreamWatch, TenantChange, TenantQuery, Update,
-    WatchClass, WatchId, WatchOp, WatchScope, WriteOp,
+    Acl, AclEntry, ChangeFilter, CreateMode, HistoryQuery, Inspection, LeaderOp, LocalOp, Op, Path, Perms,
+    Precondition, PreviousWatches, ReadOp, RequestId, Search, SearchTarget, SessionId, SessionQuery, StreamTree,
+    StreamWatch, TenantChange, TenantQuery, Update, WatchClass, WatchId, WatchOp, WatchScope, WriteOp, Zxid,
 };
 
 use super::client::{Client, Naming, SECRET};
@@ -76,8 +76,12 @@ impl Client {
             return Draft::new(Update::BindSession, self.session);
         }
         if rng.below(20) == 0 {
-            let session = Some(foreign.unwrap_or(NO_SESSION));
-            return Draft { is_intrusion: true, ..Draft::new(draw_session_op(rng), session) };
+            let session = foreign.unwrap_or(NO_SESSION);
+            return match rng.below(6) {
+                0 => Draft::new(LeaderOp::Sessions(SessionQuery::One(session)), None),
+                1 => Draft { is_intrusion: true, ..Draft::new(Op::EndSession(session), None) },
+                _ => Draft { is_intrusion: true, ..Draft::new(draw_session_op(rng), Some(session)) },
+            };
         }
         if rng.below(20) == 0
             && let Some(repeatable) = &self.repeatable
@@ -110,10 +114,16 @@ impl Client {
             67..84 => LocalOp::Watch(self.draw_watch(rng)).into(),
             84..88 => {
                 let (path, with_data, depth_max) = (self.draw_path(rng), rng.coin(), pick(&[1, u32::MAX], rng));
-                LocalOp::StreamTree(StreamTree { path, with_data, depth_max }).into()
+                let text = pick(&[None, None, Some("a"), Some("shop")], rng);
+                let search = text.map(|text| Box::new(Search::new(text, SearchTarget::Both, false)));
+                LocalOp::StreamTree(StreamTree { path, with_data, depth_max, search }).into()
             }
             88..92 => draw_session_op(rng),
-            92..95 => LocalOp::Tenants(TenantQuery::Own).into(),
+            92 => LocalOp::Tenants(TenantQuery::Own).into(),
+            93..96 => {
+                LocalOp::History(HistoryQuery { path: self.draw_path(rng), before: Zxid(u64::MAX), limit: 1 }).into()
+            }
+            96 => LeaderOp::Sessions(SessionQuery::Page { after: SessionId::NONE, limit: 100 }).into(),
             _ => draw_operator_op(rng),
         }
     }

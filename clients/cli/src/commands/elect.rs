@@ -77,7 +77,8 @@ impl Elect {
         let session = client.open_session(self.guarded_command.session_timeout).await?;
         // Leadership is a lock here, as in Curator's `LeaderSelector`.
         let candidate = Lock::new(&session, &self.path).data(self.guarded_command.data());
-        let outcome = match self.guarded_command.acquire(what, candidate.acquire(), signals).await {
+        let outcome = match self.guarded_command.acquire(what, &session, &self.path, candidate.acquire(), signals).await
+        {
             Ok(guard) => self.guarded_command.run_while_held(what, guard, client, signals, printer).await,
             Err(failure) => Err(failure),
         };
@@ -87,7 +88,7 @@ impl Elect {
 }
 
 /// Whether this program can become a candidate again after an election failed. While it waits for leadership, its
-/// session can expire, or another client can delete its znode.
+/// session can expire, an operator can end it, or another client can delete its znode.
 fn allows_next_election(error: &Error) -> bool {
-    matches!(error.reason(), Reason::SessionExpired | Reason::NoNode) || error.is_retryable()
+    matches!(error.reason(), Reason::SessionExpired | Reason::Closed | Reason::NoNode) || error.is_retryable()
 }

@@ -47,7 +47,7 @@ impl Lock {
                 ExclusiveLock::new(&session, &path).data(data).acquire().await
             }
         };
-        let outcome = match command.acquire(&what, acquire, &mut signals).await {
+        let outcome = match command.acquire(&what, &session, &path, acquire, &mut signals).await {
             Ok(guard) => command.run_while_held(&what, guard, client, &mut signals, printer).await,
             Err(failure) => Err(failure),
         };

@@ -11,7 +11,7 @@ use super::members;
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::printer::Printer;
-use crate::text::count_of;
+use crate::text::{count_of, format_duration};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -128,7 +128,7 @@ fn table(status: &StatusDocument<'_>) -> Table {
         ("server", format!("{} ({}), version {}", status.server_id, status.role, status.version)),
         ("serving", serving),
         ("leader", leader),
-        ("up", format_uptime(status.uptime_ms)),
+        ("up", format_duration(status.uptime_ms)),
         ("cluster", status.cluster_id.clone()),
         ("epoch", status.epoch.to_string()),
         ("zxid", status.zxid.clone()),
@@ -145,17 +145,6 @@ fn table(status: &StatusDocument<'_>) -> Table {
         table.add_row([name.to_owned(), value]);
     }
     table
-}
-
-/// Formats a time with its two largest units.
-fn format_uptime(milliseconds: u128) -> String {
-    let seconds = milliseconds / 1000;
-    match (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60, seconds % 60) {
-        (0, 0, 0, seconds) => format!("{seconds} s"),
-        (0, 0, minutes, seconds) => format!("{minutes} min {seconds} s"),
-        (0, hours, minutes, _) => format!("{hours} h {minutes} min"),
-        (days, hours, _, _) => format!("{days} d {hours} h"),
-    }
 }
 
 /// Formats a size with its unit.
@@ -175,7 +164,7 @@ mod tests {
     fn times_and_sizes_are_short() {
         let times = [(5_000, "5 s"), (65_000, "1 min 5 s"), (3_700_000, "1 h 1 min"), (90_000_000, "1 d 1 h")];
         for (milliseconds, text) in times {
-            assert_eq!(format_uptime(milliseconds), text);
+            assert_eq!(format_duration(milliseconds), text);
         }
         for (size, text) in [(0, "0 bytes"), (9_999, "9999 bytes"), (12_345, "12 kB"), (12_345_678, "12 MB")] {
             assert_eq!(format_size(size), text);

@@ -20,12 +20,15 @@ pub(crate) struct Line {
 /// Client commands that are not available in `quorate shell`.
 const UNAVAILABLE: [&str; 4] = ["lock", "elect", "bench", "shell"];
 
+/// Without a path, this is zkCli's command, which lists the lines of the shell.
+const HISTORY: &str = "history";
+const HISTORY_ABOUT: &str = "List the past changes of a znode; without a path, the lines of this shell";
+
 impl Line {
     /// Returns the definition of all commands, for help and completion.
     pub(crate) fn definition() -> clap::Command {
-        UNAVAILABLE
-            .into_iter()
-            .fold(Line::command(), |line, name| line.mut_subcommand(name, |command| command.hide(true)))
+        let line = Line::command().mut_subcommand(HISTORY, |history| history.about(HISTORY_ABOUT));
+        UNAVAILABLE.into_iter().fold(line, |line, name| line.mut_subcommand(name, |command| command.hide(true)))
     }
 
     /// Parses the words of a line.
@@ -33,6 +36,9 @@ impl Line {
     /// # Errors
     /// Invalid arguments, or a request for help.
     pub(crate) fn from_words(words: Vec<String>) -> Result<Line, clap::Error> {
+        if words == [HISTORY] {
+            return Ok(Line { command: ShellCommand::History, output: None });
+        }
         Line::from_arg_matches(&Line::definition().try_get_matches_from(words)?)
     }
 }
@@ -46,7 +52,8 @@ pub(crate) enum ShellCommand {
     Addauth { scheme: AuthScheme, credentials: String },
     /// Turn the output of watches on or off, or print the setting
     Printwatches { state: Option<Switch> },
-    /// List the lines that were entered since the start of this shell
+    /// `history` without a path.
+    #[command(skip)]
     History,
     /// Repeat the line with this number in `history`
     Redo { number: usize },
@@ -97,6 +104,8 @@ mod tests {
         assert!(matches!(parse("printwatches off"), Ok(ShellCommand::Printwatches { state: Some(Switch::Off) })));
         let is_digest = |command| matches!(command, Ok(ShellCommand::Addauth { scheme: AuthScheme::Digest, .. }));
         assert!(is_digest(parse("addauth digest me:secret")));
+        assert!(matches!(parse("history"), Ok(ShellCommand::History)));
+        assert!(matches!(parse("history /a"), Ok(ShellCommand::Command(_))));
         assert!(matches!(parse("redo 3"), Ok(ShellCommand::Redo { number: 3 })));
         assert!(matches!(parse("exit"), Ok(ShellCommand::Quit)));
         assert!(parse("frobnicate").is_err());

@@ -1,25 +1,31 @@
-//! The JSON of znodes, ACLs, members and tenants: the same in the output of the command line and in the HTTP API.
+//! The JSON of znodes, ACLs, sessions, members and tenants: the same in the output of the command line and in the HTTP API.
 //!
 //! Documents that only one of the two has are in its own crate. The comments are descriptions in the OpenAPI document.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod acl;
+mod change;
 mod data;
 mod hex;
 mod members;
 mod mode;
+mod search;
+mod session;
 mod stat;
 mod tenant;
 mod time;
 mod who_am_i;
 
+pub use self::change::ChangeDocument;
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;
 pub use self::members::{
     AddressesDocument, ConfigurationDocument, ConfiguredMemberDocument, LeaderDocument, MemberDocument, MembersDocument,
 };
 pub use self::mode::Mode;
+pub use self::search::MatchDocument;
+pub use self::session::SessionDocument;
 pub use self::stat::StatDocument;
 pub use self::tenant::{LimitsDocument, TenantDocument, UsageDocument};
 pub use self::time::{Timestamp, parse_rfc3339};

@@ -106,6 +106,17 @@ impl SessionService for FakeServer {
     type ChannelStream = ResponseStream<v1::ChannelResponse>;
     type KeepAliveStream = ResponseStream<v1::KeepAliveResponse>;
 
+    async fn list_sessions(
+        &self,
+        _: Request<v1::ListSessionsRequest>,
+    ) -> Result<Response<v1::ListSessionsResponse>, Status> {
+        unimplemented()
+    }
+
+    async fn end_session(&self, _: Request<v1::EndSessionRequest>) -> Result<Response<v1::EndSessionResponse>, Status> {
+        unimplemented()
+    }
+
     async fn channel(
         &self,
         request: Request<Streaming<v1::ChannelRequest>>,
@@ -348,6 +359,18 @@ impl WatchService for FakeServer {
 #[tonic::async_trait]
 impl ZnodeService for FakeServer {
     type StreamTreeStream = ResponseStream<v1::StreamTreeResponse>;
+    type SearchStream = ResponseStream<v1::SearchResponse>;
+
+    async fn search(&self, _: Request<v1::SearchRequest>) -> Result<Response<Self::SearchStream>, Status> {
+        unimplemented()
+    }
+
+    async fn list_changes(
+        &self,
+        _: Request<v1::ListChangesRequest>,
+    ) -> Result<Response<v1::ListChangesResponse>, Status> {
+        unimplemented()
+    }
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {
         match self.unary(Operation::Get(request.into_inner())).await? {

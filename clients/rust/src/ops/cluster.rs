@@ -55,6 +55,11 @@ impl Client {
         ClusterCall::new(self, TransferLeadership::default())
     }
 
+    /// Lists the OpenID Connect providers at which people can sign in to the web console. Needs no token.
+    pub fn providers(&self) -> ClusterCall<ListProviders> {
+        ClusterCall::new(self, ListProviders)
+    }
+
     /// Reads this client's identities, as known to the connected server.
     pub fn who_am_i(&self) -> ClusterCall<GetIdentities> {
         ClusterCall::new(self, GetIdentities)
@@ -205,6 +210,10 @@ pub struct GetStatus;
 /// See [`Client::enforces_quotas`].
 #[derive(Clone, Debug)]
 pub struct GetQuotaEnforcement;
+
+/// See [`Client::providers`].
+#[derive(Clone, Debug)]
+pub struct ListProviders;
 
 /// See [`Client::members`].
 #[derive(Clone, Debug)]
@@ -402,6 +411,33 @@ impl wire::ClusterOperation for TransferLeadership {
 
     fn output(response: v1::TransferLeadershipResponse) -> u32 {
         response.leader_id
+    }
+}
+
+impl wire::ClusterOperation for ListProviders {
+    type Request = v1::ListProvidersRequest;
+    type Response = v1::ListProvidersResponse;
+    type Output = Vec<v1::Provider>;
+
+    const WRITES: bool = false;
+
+    fn into_request(self) -> v1::ListProvidersRequest {
+        v1::ListProvidersRequest {}
+    }
+
+    async fn call(
+        client: &mut Service,
+        request: Request<v1::ListProvidersRequest>,
+    ) -> Result<Response<v1::ListProvidersResponse>, tonic::Status> {
+        client.list_providers(request).await
+    }
+
+    fn header(_: &v1::ListProvidersResponse) -> Option<&v1::ReplyHeader> {
+        None
+    }
+
+    fn output(response: v1::ListProvidersResponse) -> Vec<v1::Provider> {
+        response.providers
     }
 }
 

@@ -4,21 +4,15 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_proto::v1;
-use tokio::time::{Instant, sleep};
-use tonic::Status;
 
 use self::wire::TenantOperation;
+use super::rpc::{self, Reply};
 use crate::connection::MESSAGE_BYTES_MAX;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::core::Core;
-use crate::core::execute::wait_before_retry;
 use crate::transport::unary::request;
-use crate::{Client, Error, Reason, Tenant, TenantLimits, TenantPage};
+use crate::{Client, Error, Tenant, TenantLimits, TenantPage};
 
 type Service = v1::tenant_service_client::TenantServiceClient<AuthorizedChannel>;
-
-/// The header and the content of a reply.
-type Reply<T> = Result<(Option<v1::ReplyHeader>, T), Status>;
 
 impl Client {
     /// Creates a tenant with an empty root.
@@ -168,36 +162,11 @@ impl<O: TenantOperation> TenantCall<O> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let core = &self.client.core;
-        let deadline = core.deadline(self.timeout);
-        let mut failures = 0;
-        loop {
-            let error = match attempt(core, &self.operation, deadline).await {
-                Ok(output) => return Ok(output),
-                Err(error) => error,
-            };
-            failures += 1;
-            let is_transient =
-                matches!(error.reason(), Reason::Throttled | Reason::Unavailable | Reason::ConnectionLost);
-            let can_retry = is_transient && !error.maybe_applied();
-            let wait = wait_before_retry(core, &error, failures, O::WRITES, deadline).filter(|_| can_retry);
-            let Some(wait) = wait else { return Err(error.without_unsafe_retry_delay()) };
-            sleep(wait).await;
-        }
+        let call = |channel, remaining| {
+            self.operation.clone().call(Service::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX), remaining)
+        };
+        rpc::send(&self.client.core, self.timeout, O::WRITES, call).await
     }
-}
-
-async fn attempt<O: TenantOperation>(core: &Core, operation: &O, deadline: Instant) -> Result<O::Output, Error> {
-    let connection = core.connection(deadline).await?;
-    let call = |channel| {
-        let service = Service::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let remaining = deadline.saturating_duration_since(Instant::now());
-        core.await_reply(deadline, &connection, operation.clone().call(service, remaining))
-    };
-    let reply = core.call_with_token(deadline, &connection, call).await;
-    let (header, output) = reply.map_err(|error| if O::WRITES { error.of_sent_write() } else { error })?;
-    core.call_connections().record_header(&connection, header.as_ref());
-    Ok(output)
 }
 
 impl<O: TenantOperation> IntoFuture for TenantCall<O> {

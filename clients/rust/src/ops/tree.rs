@@ -1,21 +1,16 @@
 //! `StreamTree`: streams a znode and its descendants, as of one zxid.
 
-use std::collections::VecDeque;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use quorate_proto::v1;
 
-use crate::connection::Connection;
-use crate::core::Core;
+use super::streamed::{Batch, Streamed};
 use crate::reply::{self, TreeNode};
-use crate::transport::operation::raise_min_zxid;
 use crate::transport::unary::znode_service;
-use crate::{CallOptions, Client, Error, Reason};
+use crate::{CallOptions, Client, Error};
 
 impl Client {
     /// Streams a znode and its descendants, parents first, as of one zxid. Writes continue meanwhile.
@@ -68,13 +63,12 @@ impl StreamTree {
     /// # Errors
     /// See [`Error`].
     pub async fn send(mut self) -> Result<Tree, Error> {
-        self.request.options = self.options.to_wire();
         self.request.path = self.client.root.to_server(self.request.path);
-        let opened = open(&self.client.core, self.request, self.options.timeout).await;
-        let (connection, first, stream) = opened.map_err(|error| self.client.root.remove_from_error(error))?;
-        self.client.core.call_connections().record_header(&connection, first.header.as_ref());
-        let (zxid, nodes) = (first.zxid, first.nodes.into());
-        Ok(Tree { client: self.client, connection, zxid, stream, nodes, has_ended: false })
+        let call = |channel, options| {
+            let request = v1::StreamTreeRequest { options, ..self.request.clone() };
+            async move { znode_service(channel).stream_tree(request).await }
+        };
+        Streamed::open(self.client, &self.options, call).await.map(Tree)
     }
 }
 
@@ -87,49 +81,18 @@ impl IntoFuture for StreamTree {
     }
 }
 
-/// Starts the stream. Returns the first message and the rest of the stream.
-async fn open(
-    core: &Core,
-    mut request: v1::StreamTreeRequest,
-    timeout: Option<Duration>,
-) -> Result<(Arc<Connection>, v1::StreamTreeResponse, tonic::Streaming<v1::StreamTreeResponse>), Error> {
-    let deadline = core.deadline(timeout);
-    let connection = core.connection(deadline).await?;
-    raise_min_zxid(&mut request.options, core.observed.min_zxid());
-    let start = |channel| {
-        let request = request.clone();
-        let start = async move {
-            let mut stream = znode_service(channel).stream_tree(request).await?.into_inner();
-            Ok((stream.message().await?, stream))
-        };
-        core.await_reply(deadline, &connection, start)
-    };
-    match core.call_with_token(deadline, &connection, start).await? {
-        (Some(first), stream) => Ok((connection, first, stream)),
-        (None, _) => Err(Error::new(Reason::Protocol, "the server ended the stream before its first znode")),
-    }
-}
-
 /// Stream of a znode and its descendants: parents first, siblings sorted by the bytes of their names.
 ///
 /// All items belong to one state. Znodes that the caller may not read are left out, with their descendants. If the
 /// connection breaks, the stream ends with an error, and cannot be resumed.
 #[derive(Debug)]
-pub struct Tree {
-    client: Client,
-    connection: Arc<Connection>,
-    zxid: u64,
-    stream: tonic::Streaming<v1::StreamTreeResponse>,
-    /// Received znodes that were not returned yet.
-    nodes: VecDeque<v1::TreeNode>,
-    has_ended: bool,
-}
+pub struct Tree(Streamed<v1::StreamTreeResponse>);
 
 impl Tree {
     /// Zxid of the state that the stream shows.
     #[must_use]
     pub fn zxid(&self) -> u64 {
-        self.zxid
+        self.0.last.zxid
     }
 }
 
@@ -137,25 +100,19 @@ impl Stream for Tree {
     type Item = Result<TreeNode, Error>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        loop {
-            if let Some(node) = self.nodes.pop_front() {
-                let path = self.client.root.to_client(node.path);
-                return Poll::Ready(Some(Ok(reply::tree_node(v1::TreeNode { path, ..node }))));
-            }
-            if self.has_ended {
-                return Poll::Ready(None);
-            }
-            match std::task::ready!(Pin::new(&mut self.stream).poll_next(context)) {
-                Some(Ok(message)) => {
-                    self.client.core.call_connections().record_header(&self.connection, message.header.as_ref());
-                    self.nodes = message.nodes.into();
-                }
-                Some(Err(status)) => {
-                    self.has_ended = true;
-                    return Poll::Ready(Some(Err(self.client.root.remove_from_error(status.into()))));
-                }
-                None => self.has_ended = true,
-            }
-        }
+        let polled = self.0.poll_next(context);
+        polled.map_ok(|node| reply::tree_node(v1::TreeNode { path: self.0.client.root.to_client(node.path), ..node }))
+    }
+}
+
+impl Batch for v1::StreamTreeResponse {
+    type Item = v1::TreeNode;
+
+    fn header(&self) -> Option<&v1::ReplyHeader> {
+        self.header.as_ref()
+    }
+
+    fn take_items(&mut self) -> Vec<v1::TreeNode> {
+        std::mem::take(&mut self.nodes)
     }
 }

@@ -14,7 +14,7 @@ pub enum SessionState {
     /// The session has expired: the ensemble received no request from it for its timeout, and deleted its ephemeral
     /// znodes. Final.
     Expired,
-    /// The session was closed. Final.
+    /// The session was closed, by a client with its secret or by an operator. Final.
     Closed,
     /// Another connection took over the session. Final.
     Moved,

@@ -18,7 +18,7 @@ pub(crate) fn znode_service(channel: AuthorizedChannel) -> ZnodeServiceClient<Au
     ZnodeServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-fn session_service(channel: AuthorizedChannel) -> SessionServiceClient<AuthorizedChannel> {
+pub(crate) fn session_service(channel: AuthorizedChannel) -> SessionServiceClient<AuthorizedChannel> {
     SessionServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 

@@ -24,6 +24,18 @@ fn by_channel<T>() -> Result<Response<T>, Status> {
 #[tonic::async_trait]
 impl ZnodeService for FakeServer {
     type StreamTreeStream = ResponseStream<v1::StreamTreeResponse>;
+    type SearchStream = ResponseStream<v1::SearchResponse>;
+
+    async fn search(&self, _: Request<v1::SearchRequest>) -> Result<Response<Self::SearchStream>, Status> {
+        super::with_real_servers()
+    }
+
+    async fn list_changes(
+        &self,
+        _: Request<v1::ListChangesRequest>,
+    ) -> Result<Response<v1::ListChangesResponse>, Status> {
+        super::with_real_servers()
+    }
 
     /// Streams three znodes in two messages: the root without data, `a` with text and `b` with binary data. `/none`
     /// does not exist, `/broken` fails after its first message, and `/endless` never ends.

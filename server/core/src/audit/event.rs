@@ -23,7 +23,7 @@ pub(super) struct Event {
     pub(super) action: &'static str,
     /// Path of the znode. For a change of a tenant, the root of the tenant.
     pub(super) path: Option<String>,
-    /// Whose tokens were revoked.
+    /// Whose tokens were revoked, or the session that was ended.
     pub(super) subject: Option<String>,
     /// [`OK`], the reason of an error, or `UNKNOWN` without a reply.
     pub(super) result: Option<&'static str>,

@@ -71,6 +71,7 @@ impl RequestTracker {
             path: if has_scope { None } else { path() },
             subject: match op {
                 Op::Update(Update::Tenant(TenantChange::Revoke { subject, .. })) => subject.clone(),
+                Op::EndSession(id) => Some(id.to_string()),
                 _ => None,
             },
             covered: match op {

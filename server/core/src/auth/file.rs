@@ -13,6 +13,7 @@ use super::duration::parse_duration;
 use super::grants::{Grant, Grants};
 use super::key_client::KeyLocation;
 use super::key_url::KeyUrl;
+use super::provider::{ConsoleClient, ConsoleToken};
 use super::verified_tokens::Fingerprint;
 use crate::config::nearest::{find_nearest, suggestion};
 
@@ -43,6 +44,10 @@ const ISSUER_SETTINGS: &[&str] = &[
     "scope_claim",
     "scopes",
     "lifetime_max",
+    "console_client_id",
+    "console_client_secret",
+    "console_scopes",
+    "console_token",
 ];
 
 const GRANT_SETTINGS: &[&str] = &["to", "scopes", "tenant"];
@@ -84,6 +89,8 @@ pub(super) struct IssuerSettings {
     pub(super) scopes: Scopes,
     /// Maximum time from `iat` to `exp`.
     pub(super) lifetime_max: Duration,
+    /// `None` unless people can sign in to the web console at this issuer.
+    pub(super) console: Option<ConsoleClient>,
 }
 
 #[derive(Debug)]
@@ -117,6 +124,10 @@ struct RawIssuer {
     scope_claim: Option<String>,
     scopes: Option<Vec<String>>,
     lifetime_max: Option<String>,
+    console_client_id: Option<String>,
+    console_client_secret: Option<String>,
+    console_scopes: Option<Vec<String>>,
+    console_token: Option<ConsoleToken>,
 }
 
 #[derive(Deserialize)]
@@ -198,10 +209,13 @@ impl RawIssuer {
         let in_issuer = |reason: String| format!("issuer.{name}: {reason}");
         let issuer = self.issuer.clone().unwrap_or_else(|| name.clone());
         let keys = self.key_source(&issuer, dir).map_err(in_issuer)?;
-        let audience = self.audience.unwrap_or_else(|| vec![AUDIENCE.to_owned()]);
+        let mut audience = self.audience.clone().unwrap_or_else(|| vec![AUDIENCE.to_owned()]);
         if audience.is_empty() {
             return Err(in_issuer("audience: name at least one".to_owned()));
         }
+        let console = self.console_client(&audience).map_err(in_issuer)?;
+        // The audience of an ID token is its client.
+        audience.extend(console.iter().filter(|client| client.accepts_id_tokens).map(|client| client.id.clone()));
         let pointer = |key: &str, value: Option<String>, default: &str| {
             let value = value.unwrap_or_else(|| default.to_owned());
             let reason = || in_issuer(format!("{key}: write a JSON pointer, such as {default:?}, not {value:?}"));
@@ -237,7 +251,21 @@ impl RawIssuer {
             scope_claim,
             scopes,
             lifetime_max,
+            console,
         })
+    }
+
+    fn console_client(&self, audiences: &[String]) -> Result<Option<ConsoleClient>, String> {
+        let (secret, scopes, token) =
+            (self.console_client_secret.clone(), self.console_scopes.clone(), self.console_token);
+        match self.console_client_id.clone() {
+            None if secret.is_none() && scopes.is_none() && token.is_none() => Ok(None),
+            None => Err("console_client_id is missing, which the other settings for the console need".to_owned()),
+            Some(_) if self.keys.is_some() => {
+                Err("console_client_id: the console needs OpenID Connect Discovery, so remove `keys`".to_owned())
+            }
+            Some(id) => ConsoleClient::new(id, secret, scopes, token.unwrap_or_default(), audiences).map(Some),
+        }
     }
 
     fn key_source(&self, issuer: &str, dir: &Path) -> Result<KeySource, String> {

@@ -15,7 +15,7 @@ use super::remote_keys::RemoteKeys;
 use super::tenant::{IgnoredTenants, TENANT_SCOPES};
 use super::token::{UnverifiedToken, quote};
 use super::verified_tokens::Fingerprint;
-use super::{AuthFileError, LEEWAY, TokenError, VerifiedToken};
+use super::{AuthFileError, LEEWAY, Provider, TokenError, VerifiedToken};
 use crate::tls::rotating::FileList;
 
 pub(super) struct Issuer {
@@ -93,6 +93,16 @@ impl Issuer {
             }
         };
         Ok(Issuer { settings, keys })
+    }
+
+    /// `None` unless people can sign in to the web console at this issuer.
+    pub(super) fn provider(&self) -> Option<Provider> {
+        let IssuerSettings { name, issuer, console, .. } = &self.settings;
+        let endpoints = match &self.keys {
+            Keys::File(_) => None,
+            Keys::Remote(keys) => keys.endpoints(),
+        };
+        Some(Provider { name: name.clone(), issuer: issuer.clone(), client: console.clone()?, endpoints })
     }
 
     pub(super) fn settings(&self) -> &IssuerSettings {

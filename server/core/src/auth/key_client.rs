@@ -16,6 +16,7 @@ use hyper::client::conn::http1;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use rustls::CertificateError;
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
@@ -28,6 +29,7 @@ use super::AuthFileError;
 use super::key_server_tls;
 use super::key_set::KeySet;
 use super::key_url::KeyUrl;
+use super::provider::Endpoints;
 use crate::config::proxies::proxy_for;
 use crate::tls::io::Io;
 use crate::tls::refusal;
@@ -58,6 +60,8 @@ const PROGRAM: &str = concat!("quorate/", env!("CARGO_PKG_VERSION"));
 
 pub(super) struct KeyClient {
     pub(super) location: KeyLocation,
+    /// From the OpenID configuration that was fetched last.
+    pub(super) endpoints: Mutex<Option<Endpoints>>,
 }
 
 /// The part of an OpenID configuration that this client needs.
@@ -74,7 +78,7 @@ impl KeyClient {
         if let Some(file) = &location.token_file {
             read_token(file).map_err(|error| AuthFileError::new(file, error))?;
         }
-        Ok(KeyClient { location })
+        Ok(KeyClient { location, endpoints: Mutex::default() })
     }
 
     /// Fetches the current keys, and returns them with the document that has them. The error says what failed, for the
@@ -84,7 +88,9 @@ impl KeyClient {
         let (url, document) = match openid_issuer {
             None => (url.clone(), self.get(url).await?),
             Some(issuer) => {
-                let keys = find_keys(issuer, url, &self.get(url).await?)?;
+                let configuration = self.get(url).await?;
+                let keys = find_keys(issuer, url, &configuration)?;
+                *self.endpoints.lock() = Endpoints::find(&configuration);
                 let document = self.get(&keys).await?;
                 (keys, document)
             }

@@ -15,6 +15,7 @@ use super::fetch_schedule::{FetchSchedule, Fetched, INTERVAL, RETRY_INTERVAL};
 use super::kept_keys::KeptKeys;
 use super::key_client::{KeyClient, KeyLocation};
 use super::key_set::KeySet;
+use super::provider::Endpoints;
 use super::verified_tokens::Fingerprint;
 
 /// Maximum number of unknown keys that are remembered. Callers with others are told to retry.
@@ -67,6 +68,10 @@ impl RemoteKeys {
 
     pub(super) fn location(&self) -> &KeyLocation {
         &self.client.location
+    }
+
+    pub(super) fn endpoints(&self) -> Option<Endpoints> {
+        self.client.endpoints.lock().clone()
     }
 
     pub(super) fn current(&self) -> Option<Arc<KeySet>> {

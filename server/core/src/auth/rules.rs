@@ -15,7 +15,9 @@ use super::rule_changes::RuleChanges;
 use super::tenant::{IgnoredTenants, TENANT_SCOPES};
 use super::token::{UnverifiedToken, quote};
 use super::verified_tokens::{Entry, Fingerprint, VerifiedTokens};
-use super::{AuthFileError, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken, claims, tenant};
+use super::{
+    AuthFileError, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken, claims, tenant,
+};
 use crate::tls::rotating::FileList;
 
 pub(super) struct Rules {
@@ -73,6 +75,10 @@ impl Rules {
     /// Whether a caller can be in this tenant.
     pub(super) fn has_callers_in(&self, tenant: &TenantName) -> bool {
         self.issuers.iter().any(|issuer| issuer.settings().tenant_claim.is_some()) || self.grants.name(tenant)
+    }
+
+    pub(super) fn providers(&self) -> Vec<Provider> {
+        self.issuers.iter().filter_map(Issuer::provider).collect()
     }
 
     fn remote_keys(&self) -> impl Iterator<Item = &Arc<RemoteKeys>> {

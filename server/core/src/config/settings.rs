@@ -168,6 +168,14 @@ pub struct Settings {
     #[serde(deserialize_with = "text_list::read")]
     pub http_hosts: Option<Vec<String>>,
 
+    /// Refuse all changes through the HTTP API and the web console
+    #[arg(long, env = "QUORATE_HTTP_READ_ONLY", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    pub http_read_only: Option<bool>,
+
+    /// Serve the web console at /console/ of the HTTP API [default: true]
+    #[arg(long, env = "QUORATE_CONSOLE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    pub console: Option<bool>,
+
     /// Format in which the bound addresses are printed once the server serves [default: text]
     #[arg(long, env = "QUORATE_PRINT_ADDRESSES", value_name = "FORMAT")]
     pub print_addresses: Option<PrintAddresses>,
@@ -299,6 +307,8 @@ impl Settings {
             insecure: self.insecure.or(other.insecure),
             cors_origins: self.cors_origins.or(other.cors_origins),
             http_hosts: self.http_hosts.or(other.http_hosts),
+            http_read_only: self.http_read_only.or(other.http_read_only),
+            console: self.console.or(other.console),
             print_addresses: self.print_addresses.or(other.print_addresses),
             log: self.log.or(other.log),
             log_format: self.log_format.or(other.log_format),

@@ -15,6 +15,7 @@ use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::error;
 use super::options::Call;
 use super::route::{self, IncomingCall};
+use crate::auth::{ConsoleClient, Endpoints, Provider};
 use crate::runtime::inbox::Inbox;
 
 /// Returns `None` for an unknown method.
@@ -25,6 +26,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         "Reconfigure" => Some(call.request(convert::reconfigure, convert::reconfigure_response).await),
         "TransferLeadership" => Some(call.request(convert::transfer_leadership, convert::transfer_response).await),
         "WhoAmI" => Some(who_am_i(call).await),
+        "ListProviders" => Some(list_providers(call).await),
         "Digest" => Some(call.request(status_request::<v1::DigestRequest>, digest_response).await),
         "Snapshot" => Some(snapshot(call).await),
         "Restore" => Some(restore(call).await),
@@ -76,6 +78,30 @@ async fn who_am_i(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.unary(handler).await
 }
 
+async fn list_providers(incoming: IncomingCall<'_>) -> Response<Body> {
+    let providers = incoming.router.authenticator.as_ref().map(|auth| auth.providers()).unwrap_or_default();
+    let handler = async move |_: Call, v1::ListProvidersRequest {}: v1::ListProvidersRequest| {
+        Ok(v1::ListProvidersResponse { providers: providers.into_iter().map(provider).collect() })
+    };
+    incoming.unary(handler).await
+}
+
+fn provider(Provider { name, issuer, client, endpoints }: Provider) -> v1::Provider {
+    let Endpoints { authorization_endpoint, token_endpoint } = endpoints.unwrap_or_default();
+    let ConsoleClient { id, secret, scopes, audiences, accepts_id_tokens } = client;
+    v1::Provider {
+        name,
+        issuer,
+        client_id: id,
+        client_secret: secret.unwrap_or_default(),
+        scopes,
+        audiences,
+        accepts_id_tokens,
+        authorization_endpoint,
+        token_endpoint,
+    }
+}
+
 fn unix_ms(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
@@ -105,7 +131,7 @@ async fn restore(incoming: IncomingCall<'_>) -> Response<Body> {
 fn check_caller(op: &Op, action: &'static str, call: &Call, inbox: &Inbox) -> Result<(), tonic::Status> {
     check_scope(op, &call.caller).map_err(|refused| {
         if let Some(audit) = &inbox.shared().audit {
-            audit.record_denied(action, None, &call.caller, call.origin.clone());
+            audit.record_denied(action, None, &call.caller, call.origin.audited());
         }
         error::plain(&refused)
     })

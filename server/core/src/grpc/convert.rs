@@ -6,6 +6,7 @@
 mod members;
 mod read;
 mod reply;
+mod sessions;
 mod tenant;
 #[cfg(test)]
 mod tests;
@@ -17,9 +18,11 @@ pub(super) use members::{
     transfer_response,
 };
 pub(super) use read::{
-    check_access, count_descendants, exists, get, get_acl, get_ephemerals, list_children, multi_read, stream_tree, sync,
+    check_access, count_descendants, exists, get, get_acl, get_ephemerals, list_changes, list_children, multi_read,
+    search, stream_tree, sync,
 };
 pub(super) use reply::{ReplyContext, channel_result, response, unexpected_reply};
+pub(super) use sessions::{end_session, end_session_response, list_sessions, list_sessions_response};
 pub(super) use tenant::{
     create_tenant, delete_tenant, delete_tenant_response, get_tenant, get_tenant_response, list_tenants,
     list_tenants_response, revoke_tokens, revoke_tokens_response, update_tenant,

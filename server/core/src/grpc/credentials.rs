@@ -18,7 +18,7 @@ use tonic::Status;
 use super::api::api_name;
 use super::error;
 use crate::auth::{
-    Authenticator, Digests, HeaderError, HeldToken, Rights, RuleListener, TokenError, VerificationBudget,
+    Authenticator, Digests, HeaderError, HeldToken, Provider, Rights, RuleListener, TokenError, VerificationBudget,
     VerifiedToken, basic_credentials, bearer_token, requested_tenant, set_scopes, tenant,
 };
 use crate::runtime::inbox::Inbox;
@@ -228,6 +228,11 @@ impl CallAuthenticator {
     /// See [`Authenticator::find_obstacle`].
     pub(super) fn find_obstacle(&self, tenant: &TenantName) -> Option<String> {
         self.shared.authenticator.find_obstacle(tenant)
+    }
+
+    /// See [`Authenticator::providers`].
+    pub(super) fn providers(&self) -> Vec<Provider> {
+        self.shared.authenticator.providers()
     }
 
     pub(super) fn metrics(&self) -> &Metrics {

@@ -58,7 +58,9 @@ pub(super) fn idempotency_of(path: &str) -> Idempotency {
         | "/quorate.v1.TenantService/UpdateTenant"
         | "/quorate.v1.TenantService/DeleteTenant"
         | "/quorate.v1.TenantService/RevokeTokens" => Idempotency::Write,
-        "/quorate.v1.SessionService/Open" | "/quorate.v1.SessionService/Close" => Idempotency::RepeatableWrite,
+        "/quorate.v1.SessionService/Open"
+        | "/quorate.v1.SessionService/Close"
+        | "/quorate.v1.SessionService/EndSession" => Idempotency::RepeatableWrite,
         _ => Idempotency::Read,
     }
 }
@@ -152,8 +154,8 @@ mod tests {
         let (writes, reads): (Vec<_>, Vec<_>) = paths
             .filter(|path| path.starts_with("/quorate.v1"))
             .partition(|path| idempotency_of(path) != Idempotency::Read);
-        assert_eq!(writes.len(), 14, "{writes:?}");
-        assert_eq!(reads.len(), 21, "a method was added: classify it in `idempotency_of`: {reads:?}");
+        assert_eq!(writes.len(), 15, "{writes:?}");
+        assert_eq!(reads.len(), 25, "a method was added: classify it in `idempotency_of`: {reads:?}");
     }
 
     #[test]

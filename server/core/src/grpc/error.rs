@@ -51,7 +51,9 @@ impl Idempotency {
     pub(super) fn of(request: &Request) -> Idempotency {
         match request.op {
             Op::Leader(_) | Op::Local(_) => Idempotency::Read,
-            Op::Update(Update::OpenSession { .. } | Update::CloseSession) => Idempotency::RepeatableWrite,
+            Op::Update(Update::OpenSession { .. } | Update::CloseSession) | Op::EndSession(_) => {
+                Idempotency::RepeatableWrite
+            }
             Op::Update(_) | Op::Reconfigure(_) if request.request_id.is_some() => Idempotency::RepeatableWrite,
             Op::Update(_) | Op::Reconfigure(_) => Idempotency::Write,
         }
@@ -98,7 +100,7 @@ pub(super) fn limited_field(op: &Op) -> Option<&'static str> {
     match op {
         Op::Update(Update::Write(WriteOp::Create { .. } | WriteOp::SetData { .. })) => Some("data"),
         Op::Update(Update::Multi(_)) => Some("operations"),
-        Op::Update(_) | Op::Reconfigure(_) | Op::Leader(_) | Op::Local(_) => None,
+        Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) | Op::Leader(_) | Op::Local(_) => None,
     }
 }
 

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use quorate_proto::v1;
 use quorate_types::limits::PATH_BYTES_MAX;
 use quorate_types::{
-    Caller, ClusterId, Code, Consistency, Origin, Request, RequestId, SessionId, SessionSecret, TenantName,
-    TimelineClaim, TimelineId, Zxid,
+    Caller, ClusterId, Code, Consistency, Request, RequestId, SessionId, SessionSecret, TenantName, TimelineClaim,
+    TimelineId, Zxid,
 };
 use tonic::metadata::MetadataMap;
 
 use super::convert::{ParsedRequest, Refusal};
 use crate::auth::VerifiedToken;
+use crate::runtime::client_origin::ClientOrigin;
 use crate::runtime::inbox::tenant_traffic::{Cost, TenantTraffic};
 
 /// A session id, and the secret that proves the ownership of the session.
@@ -35,8 +36,7 @@ pub(super) struct Call {
     /// Refuses requests above the rates of the caller's tenant. `None` without a tenant, and for a stream whose
     /// requests the server delays instead of refusing them.
     pub(super) traffic: Option<Arc<TenantTraffic>>,
-    /// `None` without an audit log.
-    pub(super) origin: Option<Arc<Origin>>,
+    pub(super) origin: ClientOrigin,
     /// Cluster id that `min_zxid` must have.
     pub(super) cluster: ClusterId,
     /// Session of the requests whose options have none.
@@ -71,6 +71,7 @@ impl Call {
             tenant.enter(&mut op).map_err(|_| path_too_long(tenant))?;
         }
         let mut request = Request {
+            origin: self.origin.of(&op),
             op,
             caller: Arc::clone(&self.caller),
             session: self.session,
@@ -79,7 +80,6 @@ impl Call {
             consistency: Consistency::Session,
             request_id: None,
             deadline_ms: self.deadline_ms,
-            origin: self.origin.clone(),
         };
         if let Some(options) = options {
             self.apply(&mut request, options).map_err(|refusal| refusal.within("options"))?;
@@ -97,7 +97,7 @@ impl Call {
             caller: Arc::new(Caller::anonymous()),
             token: None,
             traffic: None,
-            origin: None,
+            origin: ClientOrigin::new("grpc", None, false),
             cluster: ClusterId(1),
             session: None,
             is_attached: false,

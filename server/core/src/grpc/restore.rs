@@ -64,7 +64,7 @@ pub(super) async fn restore(
         // A caller that has entered a tenant must not replace the whole state by mistake.
         target: call.caller.tenant.clone().map(target_of),
         caller: call.caller,
-        origin: call.origin,
+        origin: call.origin.audited(),
         deadline_ms: call.deadline_ms,
         force_cluster: false,
         parser: SnapshotParser::default(),

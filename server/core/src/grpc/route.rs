@@ -14,7 +14,7 @@ use http_body::Frame;
 use prost::{Message, Name};
 use quorate_proto::v1;
 use quorate_replica::Order;
-use quorate_types::{Caller, Code, Error, Origin};
+use quorate_types::{Caller, Code, Error};
 use tonic::body::Body;
 use tonic::codec::EncodeBody;
 use tonic::metadata::MetadataMap;
@@ -34,6 +34,7 @@ use super::{Config, cluster, deadline, error, health, session, tenant, tenant_vi
 use crate::auth::{basic_credentials, requested_tenant};
 use crate::connections::connection::Connection;
 use crate::connections::memory_budget::MemoryBudget;
+use crate::runtime::client_origin::ClientOrigin;
 use crate::runtime::inbox::tenant_traffic::Cost;
 use crate::runtime::inbox::{Header, Inbox};
 use crate::runtime::poll_sender::Outgoing;
@@ -52,8 +53,7 @@ pub(super) struct Router {
     pub(super) caller: Arc<Caller>,
     /// `None` on a server without an auth file, where each call is made by the client of its connection.
     pub(super) authenticator: Option<Arc<CallAuthenticator>>,
-    /// `None` without an audit log.
-    pub(super) origin: Option<Arc<Origin>>,
+    pub(super) origin: ClientOrigin,
     pub(super) reflection: Reflection,
     pub(super) snapshots: Arc<SnapshotFiles>,
     /// Start time of the server.
@@ -94,7 +94,12 @@ impl Router {
             _ => {}
         }
         let (parts, body) = request.into_parts();
-        let credentials = match self.authenticate(&parts.headers).await {
+        let authenticated = match (service, method) {
+            // Tells callers where they get a token.
+            ("quorate.v1.ClusterService", "ListProviders") => Ok(Credentials::without_token(Arc::clone(&self.caller))),
+            _ => self.authenticate(&parts.headers).await,
+        };
+        let credentials = match authenticated {
             Ok(credentials) => credentials,
             Err(refused) => return refused.into_http(),
         };

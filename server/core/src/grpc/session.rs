@@ -7,7 +7,7 @@ use quorate_types::{Code, Error, LocalOp, SessionSecret, Update};
 use tonic::body::Body;
 
 use super::channel::Channel;
-use super::convert::{ParsedRequest, Refusal, response};
+use super::convert::{self, ParsedRequest, Refusal, response};
 use super::keep_alive::KeepAlive;
 use super::route::IncomingCall;
 
@@ -19,6 +19,8 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
     Some(match method {
         "Open" => call.request(open, response::open).await,
         "Close" => call.request(close, response::close).await,
+        "ListSessions" => call.request(convert::list_sessions, convert::list_sessions_response).await,
+        "EndSession" => call.request(convert::end_session, convert::end_session_response).await,
         "KeepAlive" => call.exchange(Order::Fifo, KeepAlive::new),
         "Channel" => call.exchange(Order::Fifo, Channel::new),
         _ => return None,

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use quorate_proto::v1;
 use quorate_replica::Delivery;
 use quorate_types::{Tag, TenantName, TreeNode, Zxid};
+use tonic::Status;
 
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
@@ -49,21 +50,10 @@ impl StreamHandler for TreeStream {
     }
 
     fn on_delivery(&mut self, delivery: Delivery, inbox: &Inbox, _: &mut Outgoing) -> Flow {
-        match delivery {
-            Delivery::Tree { tag: _, zxid, nodes } => {
-                self.zxid = zxid;
-                self.nodes.extend(nodes);
-                ControlFlow::Continue(())
-            }
-            Delivery::Reply { response: Ok(_), .. } => ControlFlow::Break(Ok(())),
-            Delivery::Reply { zxid, response: Err(failed), .. } => {
-                ControlFlow::Break(Err(error::status(&failed, zxid, inbox.header(), Idempotency::Read)))
-            }
-            Delivery::Close(failed) => ControlFlow::Break(Err(error::plain(&failed))),
-            Delivery::Watch { .. } | Delivery::Notify { .. } | Delivery::Session { .. } => {
-                ControlFlow::Break(Err(error::plain(&convert::unexpected_reply())))
-            }
-        }
+        let (zxid, nodes) = nodes_in(delivery, inbox)?;
+        self.zxid = zxid;
+        self.nodes.extend(nodes);
+        ControlFlow::Continue(())
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::StreamTreeResponse> {
@@ -78,4 +68,19 @@ impl StreamHandler for TreeStream {
     fn is_finished(&self) -> bool {
         false
     }
+}
+
+/// Returns the znodes in a delivery for a streamed tree, with the zxid of their state; or the end of the stream.
+pub(super) fn nodes_in(delivery: Delivery, inbox: &Inbox) -> ControlFlow<Result<(), Status>, (Zxid, Vec<TreeNode>)> {
+    ControlFlow::Break(match delivery {
+        Delivery::Tree { tag: _, zxid, nodes } => return ControlFlow::Continue((zxid, nodes)),
+        Delivery::Reply { response: Ok(_), .. } => Ok(()),
+        Delivery::Reply { zxid, response: Err(failed), .. } => {
+            Err(error::status(&failed, zxid, inbox.header(), Idempotency::Read))
+        }
+        Delivery::Close(failed) => Err(error::plain(&failed)),
+        Delivery::Watch { .. } | Delivery::Notify { .. } | Delivery::Session { .. } => {
+            Err(error::plain(&convert::unexpected_reply()))
+        }
+    })
 }

@@ -161,7 +161,7 @@ fn rejected(error: Error) -> WatchItem {
 /// replica would reject the request, and the watch would continue.
 fn cancel_request(call: &Call, id: WatchId) -> Request {
     let request = Request::new(LocalOp::Watch(WatchOp::Cancel(id)), Arc::clone(&call.caller));
-    Request { origin: call.origin.clone(), ..request }
+    Request { origin: call.origin.audited(), ..request }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use tonic::body::Body;
 
 use super::convert::{self, response};
 use super::route::IncomingCall;
-use super::tree;
+use super::{search, tree};
 
 /// Returns `None` for an unknown method.
 pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
@@ -17,6 +17,8 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         "Delete" => call.request(convert::delete, response::delete).await,
         "ListChildren" => call.request(convert::list_children, response::list_children).await,
         "StreamTree" => call.subscribe(tree::begin).await,
+        "Search" => call.subscribe(search::begin).await,
+        "ListChanges" => call.request(convert::list_changes, response::list_changes).await,
         "GetAcl" => call.request(convert::get_acl, response::get_acl).await,
         "SetAcl" => call.request(convert::set_acl, response::set_acl).await,
         "Multi" => call.request(convert::multi, response::multi).await,

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{DiskInput, Order};
-use quorate_types::{ClusterId, Now, Op, Origin, OutboxId, Request, ServerId, Tag, TenantName};
+use quorate_types::{ClusterId, Now, Op, OutboxId, Request, ServerId, Tag, TenantName};
 use quorate_zab::ConnectionId;
 
 pub use self::ends::{DeliveryReceiver, RequestSender};
@@ -30,6 +30,7 @@ use self::tenant_traffic::Traffic;
 use self::turns::Arrived;
 use crate::audit::AuditLog;
 use crate::peers::{Received, Sink};
+use crate::runtime::client_origin::ClientOrigin;
 use crate::runtime::clock::Clock;
 use crate::runtime::delivery_queue::DeliveryQueue;
 pub use crate::runtime::pending_calls::Answer;
@@ -228,9 +229,9 @@ impl Inbox {
         (sender, DeliveryReceiver { shared: Arc::clone(&self.shared), delivery_queue })
     }
 
-    /// Returns the [`Request::origin`] of a client's requests. `None` without an audit log.
-    pub(crate) fn origin(&self, api: &'static str, address: Option<SocketAddr>) -> Option<Arc<Origin>> {
-        self.shared.audit.as_ref().map(|_| Arc::new(Origin { api, address, trace: None }))
+    /// Returns what sets the [`Request::origin`] of a client's requests.
+    pub(crate) fn origin(&self, api: &'static str, address: Option<SocketAddr>) -> ClientOrigin {
+        ClientOrigin::new(api, address, self.shared.audit.is_some())
     }
 
     /// Logs requests that take at least `threshold`.

@@ -29,7 +29,7 @@ use crate::telemetry::summary::{Summaries, Summary};
 use crate::tls::Expiries;
 
 /// Names of operations. [`op_index`] returns the index of an operation's name.
-const OPS: [&str; 27] = [
+const OPS: [&str; 31] = [
     "create",
     "delete",
     "set_data",
@@ -57,6 +57,10 @@ const OPS: [&str; 27] = [
     "check_access",
     "change_tenant",
     "tenants",
+    "search",
+    "history",
+    "list_sessions",
+    "end_session",
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -482,12 +486,16 @@ pub(crate) fn op_index(op: &Op) -> usize {
             LocalOp::Sync => 14,
             LocalOp::AttachSession { .. } | LocalOp::Touch => 15,
             LocalOp::Watch(_) => 16,
-            LocalOp::StreamTree { .. } => 17,
+            LocalOp::StreamTree(tree) if tree.search.is_some() => 27,
+            LocalOp::StreamTree(_) => 17,
+            LocalOp::History(_) => 28,
             LocalOp::Status | LocalOp::Inspect(_) => 18,
             LocalOp::Snapshot => 22,
             LocalOp::Tenants(_) => 26,
         },
         Op::Leader(LeaderOp::Members) => 19,
+        Op::Leader(LeaderOp::Sessions(_)) => 29,
+        Op::EndSession(_) => 30,
         Op::Reconfigure(_) => 20,
         Op::Leader(LeaderOp::TransferLeadership { .. }) => 21,
     }

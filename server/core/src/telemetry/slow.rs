@@ -59,7 +59,8 @@ pub(crate) fn path_of(op: &Op) -> Option<&Path> {
             WatchOp::Cancel(_) | WatchOp::Restore(_) | WatchOp::UpdateCaller => None,
         },
         Op::Local(LocalOp::StreamTree(tree)) => Some(&tree.path),
-        Op::Update(_) | Op::Reconfigure(_) | Op::Leader(_) | Op::Local(_) => None,
+        Op::Local(LocalOp::History(query)) => Some(&query.path),
+        Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) | Op::Leader(_) | Op::Local(_) => None,
     }
 }
 

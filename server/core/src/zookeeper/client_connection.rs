@@ -20,7 +20,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use quorate_jute::{OpCode, Reader, Request, RequestHeader, Response, frame};
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
-use quorate_types::{Caller, Code, Consistency, LocalOp, Op, Origin, ServerId, Tag, Update, Zxid};
+use quorate_types::{Caller, Code, Consistency, LocalOp, Op, ServerId, Tag, Update, Zxid};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use self::idle_timeout::IdleTimeout;
@@ -36,6 +36,7 @@ use super::request::{LocalReply, ReplyFormat, Rules, error, to_op};
 use super::sasl::SaslExchange;
 use crate::config::server_lines::ZOOKEEPER_ZERO;
 use crate::connections::memory_budget::EXEMPT_BYTES;
+use crate::runtime::client_origin::ClientOrigin;
 use crate::runtime::inbox::tenant_traffic::OpenStream;
 use crate::runtime::inbox::{Closed, DeliveryReceiver};
 use crate::runtime::poll_sender::{Outgoing, PollSender};
@@ -69,7 +70,7 @@ pub(super) struct ClientConnection<I> {
     /// The client may have watches.
     has_watches: bool,
     /// `None` without an audit log.
-    origin: Option<Arc<Origin>>,
+    origin: ClientOrigin,
     sender: PollSender,
     receiver: DeliveryReceiver,
     outgoing: Outgoing,
@@ -455,7 +456,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     fn send_for(&mut self, caller: Arc<Caller>, op: Op) {
         let tag = Tag(self.first_tag + self.pending.len() as u64);
         let consistency = if self.is_read_only { Consistency::Local } else { Consistency::Session };
-        let origin = self.origin.clone();
+        let origin = self.origin.of(&op);
         let request = quorate_types::Request { consistency, origin, ..quorate_types::Request::new(op, caller) };
         self.outgoing.push((tag, request));
     }

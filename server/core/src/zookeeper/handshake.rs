@@ -273,7 +273,8 @@ impl Handshake {
 
     /// Returns a request whose reply has at least the state that the client has seen.
     fn build_request(&self, op: impl Into<Op>, request: &ConnectRequest<'_>) -> Request {
-        let origin = self.api.inbox.origin(API, Some(self.registration.peer()));
+        let op = op.into();
+        let origin = self.api.inbox.origin(API, Some(self.registration.peer())).of(&op);
         let caller = credentials::session_caller(&self.caller);
         Request { min_zxid: request.last_zxid_seen, origin, ..Request::new(op, caller) }
     }

@@ -198,6 +198,11 @@ impl Segment {
         self.first
     }
 
+    /// The sequence numbers of all txns.
+    pub(super) fn sequences(&self) -> core::ops::Range<u64> {
+        self.first..self.first + self.txns.len() as u64
+    }
+
     pub(super) fn last_zxid(&self) -> Zxid {
         self.txns.last().expect("a segment has at least one txn").zxid
     }

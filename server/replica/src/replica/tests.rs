@@ -187,7 +187,7 @@ fn delete(at: &str) -> Update {
 }
 
 fn stream(at: &str) -> LocalOp {
-    LocalOp::StreamTree(StreamTree { path: path(at), with_data: true, depth_max: u32::MAX })
+    LocalOp::StreamTree(StreamTree { path: path(at), with_data: true, depth_max: u32::MAX, search: None })
 }
 
 fn stream_watch(id: u64, at: &str) -> StreamWatch {

@@ -97,11 +97,13 @@ impl Job {
                 is_done
             }
             JobKind::Tree(stream) => {
+                let is_first = !traversal.has_begun();
                 let (nodes, end) = match stream.read(traversal, tree, slice) {
                     Ok((nodes, is_done)) => (nodes, is_done.then_some(Ok(Reply::TreeStreamed { zxid }))),
                     Err(error) => (alloc::vec::Vec::new(), Some(Err(error))),
                 };
-                if !nodes.is_empty() {
+                // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.
+                if !nodes.is_empty() || is_first && stream.has_top {
                     out.outbox.push((outbox, Delivery::Tree { tag: stream.tag, zxid, nodes }));
                 }
                 let is_done = end.is_some();

@@ -25,6 +25,11 @@ impl Slice {
         self.charge(items.max(1), emitted.iter().map(|(_, delivery)| outbox::delivery_bytes(delivery)).sum());
     }
 
+    /// Charges bytes that were read, and are not emitted.
+    pub(super) fn charge_reading(&mut self, bytes: usize) {
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+
     /// Charges items that were read, and bytes that will be emitted for them.
     pub(super) fn charge(&mut self, items: usize, bytes: usize) {
         self.items = self.items.saturating_sub(items);

@@ -1,4 +1,5 @@
-//! `TreeStream`: streams a znode, which is the *top*, and everything below it, as of one zxid.
+//! `TreeStream`: streams a znode, which is the *top*, and everything below it, as of one zxid; or only those of these
+//! znodes that contain a text.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -47,9 +48,11 @@ impl TreeStream {
                 if self.is_deepest(&item.path) {
                     traversal.skip_below();
                 }
-                let node = self.node(item);
-                slice.charge(0, node_bytes(&node));
-                nodes.push(node);
+                if let Some(item) = self.select(item, slice) {
+                    let node = self.node(item);
+                    slice.charge(0, node_bytes(&node));
+                    nodes.push(node);
+                }
             } else if self.has_top {
                 traversal.skip_below();
             } else {
@@ -59,6 +62,17 @@ impl TreeStream {
             self.has_top = true;
         }
         Ok((nodes, false))
+    }
+
+    /// Returns the znode unless a search leaves it out.
+    fn select(&self, item: WalkItem, slice: &mut Slice) -> Option<WalkItem> {
+        let Some(search) = &self.request.search else { return Some(item) };
+        let data = item.data.as_deref().filter(|_| search.reads_data()).unwrap_or_default();
+        slice.charge_reading(data.len());
+        if search.find_in_data(data).is_some() {
+            return Some(item);
+        }
+        (self.has_top && search.is_in_name(&item.path)).then_some(WalkItem { data: None, ..item })
     }
 
     /// Whether the znode at `path` is at the maximum depth.

@@ -10,6 +10,7 @@ use bytes::BufMut;
 use self::caller::{put_caller, read_caller};
 use self::tenant::{put_tenant_change, read_tenant_change};
 use crate::codec::members::{decode_server_id, put_change, read_change};
+use crate::codec::session_list::{put_query, read_query};
 use crate::codec::{self, DecodeError, Reader, put_acl_entries, put_option_u64};
 use crate::{
     AclEntry, Consistency, CreateMode, LeaderOp, Path, Precondition, Proposal, Reconfigure, Request, RequestId,
@@ -109,6 +110,7 @@ const TRANSFER_LEADERSHIP: u8 = 8;
 const RESTORE: u8 = 9;
 const BIND_SESSION: u8 = 10;
 const TENANT: u8 = 11;
+const SESSIONS: u8 = 12;
 
 impl Encode for Proposal {
     fn put(&self, out: &mut Vec<u8>) {
@@ -168,6 +170,10 @@ impl Encode for LeaderOp {
                 // 0 means no target: server ids begin at 1.
                 out.put_u8(target.map_or(0, |target| target.0));
             }
+            LeaderOp::Sessions(query) => {
+                out.put_u8(SESSIONS);
+                put_query(out, *query);
+            }
         }
     }
 }
@@ -198,6 +204,7 @@ fn read_op(reader: &mut Reader) -> Result<Forwarded, DecodeError> {
             return Ok(Forwarded::Propose(Proposal::Reconfigure(Reconfigure { change, if_version })));
         }
         MEMBERS => return Ok(Forwarded::Leader(LeaderOp::Members)),
+        SESSIONS => return Ok(Forwarded::Leader(LeaderOp::Sessions(read_query(reader)?))),
         TRANSFER_LEADERSHIP => {
             let target = match reader.u8()? {
                 0 => None,

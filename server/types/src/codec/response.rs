@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use bytes::BufMut;
 
 use crate::codec::members::{put_ensemble, read_ensemble};
+use crate::codec::session_list::{put_page, read_page};
 use crate::codec::{self, DecodeError, Reader};
 use crate::{Code, Error, Members, Reply, Response, ServerId, SessionId, limits};
 
@@ -22,6 +23,7 @@ const ENSEMBLE: u8 = 9;
 const RECONFIGURED: u8 = 10;
 const LEADERSHIP_TRANSFERRED: u8 = 11;
 const RESTORE_STEP: u8 = 12;
+const SESSION_PAGE: u8 = 13;
 
 /// # Panics
 /// If the reply answers a [`crate::LocalOp`]: servers do not send such replies to each other.
@@ -87,6 +89,10 @@ fn put_single(out: &mut Vec<u8>, response: Result<&Reply, &Error>) {
             out.put_u8(RESTORE_STEP);
             out.put_u64_le(zxid.0);
         }
+        Ok(Reply::SessionPage(page)) => {
+            out.put_u8(SESSION_PAGE);
+            put_page(out, page);
+        }
         Ok(other) => panic!("{other:?} has no binary format"),
     }
 }
@@ -129,6 +135,7 @@ fn read_single(tag: u8, reader: &mut Reader) -> Result<Response, DecodeError> {
         ENSEMBLE => Ok(Reply::Ensemble(Box::new(read_ensemble(reader)?))),
         RECONFIGURED => Ok(Reply::Reconfigured(Members::decode(reader)?)),
         RESTORE_STEP => Ok(Reply::RestoreStep { zxid: reader.zxid()? }),
+        SESSION_PAGE => Ok(Reply::SessionPage(Box::new(read_page(reader)?))),
         LEADERSHIP_TRANSFERRED => Ok(Reply::LeadershipTransferred { leader: ServerId(reader.u8()?) }),
         _ => return Err(DecodeError::Invalid("response")),
     })

@@ -72,6 +72,10 @@ impl Administration {
                 let is_target = target.is_none_or(|target| target == *leader);
                 assert!(is_target, "AdminTruth: {leader:?} leads instead of {target:?}");
             }
+            (Op::Leader(LeaderOp::Sessions(_)), Ok(Reply::SessionPage(page))) => {
+                let is_whole = page.more || page.sessions.len() as u64 == page.total;
+                assert!(is_whole && page.sessions.is_sorted_by(|a, b| a.id < b.id), "AdminTruth: {page:?}");
+            }
             (_, Err(error)) => return self.check_refusal(request, (server, outbox), error, history),
             (op, reply) => panic!("AdminTruth: the reply to {op:?} is {reply:?}"),
         }

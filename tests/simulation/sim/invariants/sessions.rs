@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_replica::DiskOp;
 use quorate_tree::Tree;
-use quorate_types::{FrameKind, ServerId, SessionId, Txn, TxnBody, Zxid, path};
+use quorate_types::{FrameKind, ListedSession, ServerId, SessionId, Txn, TxnBody, Zxid, path};
 
 use super::tenants::path_in_tenant;
 use crate::sim::server::Id;
@@ -64,6 +64,12 @@ impl Sessions {
     pub(crate) fn check_reported_end(&self, id: SessionId) {
         let is_open = self.sessions.get(&id).is_some_and(Session::is_open) && !self.ending.contains(&id);
         assert!(!is_open, "SessionTruth: {id} is open, but its client was notified of its end");
+    }
+
+    /// SessionTruth: a listed session was opened by a committed txn, with this timeout.
+    pub(crate) fn check_listed(&self, listed: &ListedSession) {
+        let timeout_ms = self.sessions.get(&listed.id).map(|session| session.timeout_ms);
+        assert_eq!(timeout_ms, Some(listed.timeout_ms.into()), "SessionTruth: {listed:?}");
     }
 
     pub(crate) fn on_commit(&mut self, zxid: Zxid, txn: &Txn) {

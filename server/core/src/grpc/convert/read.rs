@@ -1,10 +1,13 @@
 //! Converts requests that read the tree.
 
 use quorate_proto::v1;
-use quorate_types::limits::CHILDREN_PAGE_MAX;
-use quorate_types::{LocalOp, ReadOp, StreamTree};
+use quorate_types::limits::{CHILDREN_PAGE_MAX, HISTORY_PAGE_MAX, SEARCH_TEXT_BYTES_MAX};
+use quorate_types::{HistoryQuery, LocalOp, ReadOp, Search, SearchTarget, StreamTree, Zxid};
 
 use super::{ParsedRequest, Refusal, convert_operations, parse_path, reject_options};
+
+/// Default number of changes in a page.
+const HISTORY_PAGE: u32 = 100;
 
 pub(in crate::grpc) fn get(request: v1::GetRequest) -> Result<ParsedRequest, Refusal> {
     read_request(get_op(request)?)
@@ -45,8 +48,39 @@ pub(in crate::grpc) fn sync(request: v1::SyncRequest) -> Result<ParsedRequest, R
 pub(in crate::grpc) fn stream_tree(request: v1::StreamTreeRequest) -> Result<ParsedRequest, Refusal> {
     // The replica always returns the ACLs. `TreeStream` omits them from the response unless `with_acl` is set.
     let v1::StreamTreeRequest { path, with_data, with_acl: _, depth_max, options } = request;
-    let op = StreamTree { path: parse_path(path)?, with_data, depth_max: depth_max.unwrap_or(u32::MAX) };
+    let op = StreamTree { path: parse_path(path)?, with_data, depth_max: depth_max.unwrap_or(u32::MAX), search: None };
     Ok(ParsedRequest::new(LocalOp::StreamTree(op), options))
+}
+
+/// Returns the request, and the search in it. The handler of the stream applies the limit.
+pub(in crate::grpc) fn search(request: v1::SearchRequest) -> Result<(ParsedRequest, Search), Refusal> {
+    let v1::SearchRequest { path, text, target, match_case, limit: _, options } = request;
+    if !(1..=SEARCH_TEXT_BYTES_MAX).contains(&text.len()) {
+        return Err(Refusal::bad("text", format!("must have 1 to {SEARCH_TEXT_BYTES_MAX} bytes")));
+    }
+    let target = match v1::SearchTarget::try_from(target) {
+        Ok(v1::SearchTarget::Unspecified) => SearchTarget::Both,
+        Ok(v1::SearchTarget::Names) => SearchTarget::Names,
+        Ok(v1::SearchTarget::Data) => SearchTarget::Data,
+        Err(_) => return Err(Refusal::bad("target", format!("{target} is unknown to this server"))),
+    };
+    let search = Search::new(&text, target, match_case);
+    let op = StreamTree {
+        path: parse_path(path)?,
+        with_data: true,
+        depth_max: u32::MAX,
+        search: Some(search.clone().into()),
+    };
+    Ok((ParsedRequest::new(LocalOp::StreamTree(op), options), search))
+}
+
+pub(in crate::grpc) fn list_changes(request: v1::ListChangesRequest) -> Result<ParsedRequest, Refusal> {
+    let v1::ListChangesRequest { path, before_zxid, limit, options } = request;
+    if limit > HISTORY_PAGE_MAX {
+        return Err(Refusal::bad("limit", format!("must be at most {HISTORY_PAGE_MAX}")));
+    }
+    let (before, limit) = (Zxid(before_zxid.unwrap_or(u64::MAX)), if limit == 0 { HISTORY_PAGE } else { limit });
+    Ok(ParsedRequest::new(LocalOp::History(HistoryQuery { path: parse_path(path)?, before, limit }), options))
 }
 
 pub(in crate::grpc) fn multi_read(request: v1::MultiReadRequest) -> Result<ParsedRequest, Refusal> {

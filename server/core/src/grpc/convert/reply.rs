@@ -4,7 +4,7 @@ use quorate_proto::v1;
 use quorate_types::{Child, Code, Error, Op, Reply, Response, SessionSecret, Update, WriteOp};
 
 use super::super::error::{self, Idempotency};
-use super::{wire_acl, wire_stat};
+use super::{watch, wire_acl, wire_stat};
 
 /// Properties of a request that the conversion of its reply depends on.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,7 +25,9 @@ impl ReplyContext {
             Op::Update(Update::Write(write)) if sets_data(write) => ReplyContext::SetData,
             Op::Update(Update::Multi(writes)) => ReplyContext::Multi(writes.iter().map(sets_data).collect()),
             Op::Update(Update::OpenSession { secret, .. }) => ReplyContext::Open(*secret),
-            Op::Update(_) | Op::Reconfigure(_) | Op::Leader(_) | Op::Local(_) => ReplyContext::Plain,
+            Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) | Op::Leader(_) | Op::Local(_) => {
+                ReplyContext::Plain
+            }
         }
     }
 }
@@ -126,6 +128,18 @@ pub(in crate::grpc) mod response {
             .map(|(response, sets_data)| v1::MultiResult { result: Some(operation_result(response, *sets_data)) })
             .collect();
         Some(v1::MultiResponse { header, committed, results })
+    }
+
+    pub(in crate::grpc) fn list_changes(
+        reply: Reply,
+        _: &ReplyContext,
+        header: Header,
+    ) -> Option<v1::ListChangesResponse> {
+        let Reply::History(page) = reply else { return None };
+        // The paths of a reply are already those of the caller's tenant.
+        let changes = page.changes.iter().map(|change| watch::event(None, change)).collect();
+        let next_before_zxid = page.next_before.map(|zxid| zxid.0);
+        Some(v1::ListChangesResponse { header, changes, since_zxid: page.since.0, next_before_zxid })
     }
 
     pub(in crate::grpc) fn get(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::GetResponse> {

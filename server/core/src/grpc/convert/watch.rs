@@ -92,7 +92,7 @@ pub(in crate::grpc) fn watch_item_content(tenant: Option<&TenantName>, item: Wat
     }
 }
 
-fn event(tenant: Option<&TenantName>, event: &Event) -> v1::Event {
+pub(super) fn event(tenant: Option<&TenantName>, event: &Event) -> v1::Event {
     let Event { kind, zxid, index, path, stat, data, previous_data } = event;
     let kind = match kind {
         ChangeKind::Created => v1::EventType::Created,

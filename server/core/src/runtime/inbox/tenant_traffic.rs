@@ -32,7 +32,9 @@ impl Cost {
             Op::Local(LocalOp::Touch | LocalOp::AttachSession { .. } | LocalOp::Watch(WatchOp::Cancel(_)))
             | Op::Update(Update::BindSession | Update::CloseSession) => Cost::default(),
             Op::Update(update) => Cost { requests: 1, written_bytes: update.heap_bytes() as u64 },
-            Op::Local(_) | Op::Leader(_) | Op::Reconfigure(_) => Cost { requests: 1, written_bytes: 0 },
+            Op::Local(_) | Op::Leader(_) | Op::Reconfigure(_) | Op::EndSession(_) => {
+                Cost { requests: 1, written_bytes: 0 }
+            }
         }
     }
 }

@@ -247,7 +247,7 @@ impl TurnQueue {
 /// Whether the request counts in the window of its tenant.
 pub(crate) fn is_write(request: &Request) -> bool {
     match request.op {
-        Op::Update(_) | Op::Reconfigure(_) => true,
+        Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) => true,
         Op::Leader(_) | Op::Local(_) => false,
     }
 }

@@ -130,7 +130,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                             && let Some(audit) = &self.api.inbox.shared().audit
                         {
                             let path = Some(quorate_tree::CONFIG);
-                            audit.record_denied("reconfigure", path, &self.caller, self.origin.clone());
+                            audit.record_denied("reconfigure", path, &self.caller, self.origin.audited());
                         }
                         AwaitedReply::Known(error.code().into())
                     }

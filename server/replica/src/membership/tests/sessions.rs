@@ -1,7 +1,8 @@
-//! Sessions of clients that are connected to a follower.
+//! Sessions of clients that are connected to a follower, and the list of sessions.
 
-use quorate_types::{Precondition, SessionSecret};
+use quorate_types::{ListedSession, LocalOp, Precondition, SessionId, SessionQuery, SessionSecret};
 
+use super::tenants::{transfer_leadership, world_where_two_lacks};
 use super::*;
 
 const SECRET: SessionSecret = SessionSecret([7; 16]);
@@ -22,4 +23,76 @@ fn forwarded_write_extends_the_deadline_of_its_session() {
         assert!(world.take_answer(follower, tag).is_some_and(|response| response.is_ok()), "{tag:?}");
     }
     assert_eq!(world.servers[&follower].replica.sessions.remaining_ms(id), 1_000);
+}
+
+/// Opens a session, which a client at this port keeps alive through `server`.
+fn open_session(world: &mut World, server: ServerId, port: u16) -> SessionId {
+    let opened = world.request(server, Update::OpenSession { timeout_ms: 60_000, secret: SECRET });
+    let Some(Ok(Reply::Session { id, .. })) = opened else { panic!("{opened:?}") };
+    touch(world, server, id, port);
+    id
+}
+
+fn touch(world: &mut World, server: ServerId, id: SessionId, port: u16) {
+    let origin = quorate_types::Origin { api: "grpc", address: Some(([10, 0, 0, 1], port).into()), trace: None };
+    let request = Request::new(LocalOp::Touch, Arc::new(Caller::anonymous()));
+    let request = Request { session: Some((id, SECRET)), origin: Some(Arc::new(origin)), ..request };
+    world.last_tag += 1;
+    world.step(server, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(world.last_tag), request }));
+    world.advance(500);
+}
+
+fn list(world: &mut World, server: ServerId, query: SessionQuery) -> Vec<ListedSession> {
+    match world.request(server, LeaderOp::Sessions(query)) {
+        Some(Ok(Reply::SessionPage(page))) => page.sessions,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The server and the address of a session's client, as `server` lists them.
+fn client_of(world: &mut World, server: ServerId, id: SessionId) -> Option<(ServerId, String)> {
+    list(world, server, SessionQuery::One(id)).pop().unwrap().client.map(|client| (client.server, client.address))
+}
+
+#[test]
+fn each_leader_knows_the_last_client_of_a_session() {
+    let mut world = world_where_two_lacks(Features(0), ONE);
+    let id = open_session(&mut world, THREE, 1);
+    assert_eq!(client_of(&mut world, TWO, id), Some((THREE, "10.0.0.1:1".into())));
+    touch(&mut world, TWO, id, 2);
+    // Server 3 reports its former client to each new leader, and knows it as a leader.
+    for leader in [TWO, THREE, ONE] {
+        transfer_leadership(&mut world, leader);
+        assert_eq!(client_of(&mut world, ONE, id), Some((TWO, "10.0.0.1:2".into())), "leader {leader}");
+    }
+}
+
+#[test]
+fn server_lists_what_it_knows_if_its_leader_has_no_lists() {
+    let mut world = world_where_two_lacks(Features::SESSION_LISTS, TWO);
+    let id = open_session(&mut world, THREE, 1);
+    assert_eq!(client_of(&mut world, THREE, id), Some((THREE, "10.0.0.1:1".into())));
+    assert_eq!(client_of(&mut world, TWO, id), None, "a leader of an earlier release gets no reports");
+    assert_eq!(list(&mut world, ONE, SessionQuery::One(id))[0].remaining_ms, None);
+    assert_eq!(code(world.request(ONE, Op::EndSession(id))), None);
+}
+
+#[test]
+fn sessions_are_listed_in_pages_until_an_operator_ends_them() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    let ids = [1, 2, 3].map(|port| open_session(&mut world, follower, port));
+    let mut page = |after, limit| list(&mut world, follower, SessionQuery::Page { after, limit });
+    let (first, rest) = (page(SessionId::NONE, 2), page(ids[1], 2));
+    assert!(first.iter().chain(&rest).map(|listed| listed.id).eq(ids));
+    assert_eq!((first[0].age_ms, first[0].is_age_exact), (1_500, true));
+    assert!(first[0].remaining_ms.unwrap() < rest[0].remaining_ms.unwrap());
+
+    for id in ids {
+        assert_eq!(code(world.request(follower, Op::EndSession(id))), None);
+    }
+    assert_eq!(code(world.request(follower, Op::EndSession(ids[0]))), Some(Code::SessionExpired));
+    world.advance(500);
+    assert_eq!(list(&mut world, follower, SessionQuery::Page { after: SessionId::NONE, limit: 9 }), []);
+    assert!(world.servers.values().all(|server| !server.replica.has_ended_sessions()));
 }

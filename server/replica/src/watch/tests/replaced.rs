@@ -28,7 +28,7 @@ fn replacing_the_state_ends_watches_and_streams() {
     let initial = |id| StreamWatch { send_initial: true, with_data: true, ..spec(id, Recursive, "/t") };
     world.create_watch(2, &anyone(), &initial(3));
     let streamed = (OutboxId(3), Tag(9));
-    let wanted = StreamTree { path: path("/t"), with_data: true, depth_max: u32::MAX };
+    let wanted = StreamTree { path: path("/t"), with_data: true, depth_max: u32::MAX, search: None };
     world.watches.stream_tree(&mut world.tree, streamed.0, streamed.1, &anyone(), &wanted).unwrap();
     while world.work() {}
     world.take();
@@ -40,7 +40,7 @@ fn replacing_the_state_ends_watches_and_streams() {
     let at = zxid.counter();
     let ended = |outbox, watches| format!("{outbox}: w{watches} canceled COMPACTED resume@none oldest@{at}");
     assert_eq!(world.take_lines(), [ended(1, "1,2"), ended(2, "3"), "3: t9 UNAVAILABLE".into()]);
-    assert_eq!((world.watches.count(), world.watches.history_start()), (0, zxid));
+    assert_eq!((world.watches.count(), world.watches.history().start()), (0, zxid));
     assert!(!world.work());
     // The ids of the watches can be used again, and a watch can resume from the replacement.
     let resume = quorate_types::Resume { zxid, index: u32::MAX };

@@ -167,7 +167,7 @@ fn watches_outside_of_the_tenant_are_refused() {
         assert_eq!(world.take_lines(), ["1: w1 canceled NO_AUTH resume@none"], "{at}");
         let refused = world.operate(1, &caller, &persistent_recursive(at)).unwrap().unwrap_err();
         assert_eq!(refused.code(), Code::NoAuth, "{at}");
-        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX };
+        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None };
         let refused = world.watches.stream_tree(&mut world.tree, OutboxId(1), Tag(1), &caller, &request).unwrap_err();
         assert_eq!(refused.code(), Code::NoAuth, "{at}");
 
@@ -200,7 +200,7 @@ fn initial_states_and_streamed_trees_end_at_the_roots_of_tenants() {
         world.create_watch(outbox, &caller, &StreamWatch { send_initial: true, ..spec(1, scope, at) });
     }
     for (outbox, caller, at) in [(4, anyone(), "/tenants"), (5, member("a"), "/tenants/a")] {
-        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX };
+        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None };
         world.watches.stream_tree(&mut world.tree, OutboxId(outbox), Tag(9), &caller, &request).unwrap();
     }
     world.settle();

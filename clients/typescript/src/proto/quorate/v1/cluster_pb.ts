@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/cluster.proto.
  */
 export const file_quorate_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiDwoNV2hvQW1JUmVxdWVzdCK3AQoOV2hvQW1JUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgppZGVudGl0aWVzGAIgAygLMhQucXVvcmF0ZS52MS5JZGVudGl0eRIOCgZ0ZW5hbnQYAyABKAkSDgoGc2NvcGVzGAQgAygJEh0KEHRva2VuX2V4cGlyZXNfbXMYBSABKARIAIgBAUITChFfdG9rZW5fZXhwaXJlc19tcyImCghJZGVudGl0eRIOCgZzY2hlbWUYASABKAkSCgoCaWQYAiABKAkiDwoNU3RhdHVzUmVxdWVzdCKNAwoOU3RhdHVzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgd2ZXJzaW9uGAIgASgJEg8KB3NlcnZpbmcYAyABKAgSEQoJbGVhZGVyX2lkGAQgASgNEhEKCXVwdGltZV9tcxgFIAEoBBInCgVzdGF0ZRgGIAEoCzIYLnF1b3JhdGUudjEuU3RhdGVTdW1tYXJ5EisKB3N0b3JhZ2UYByABKAsyGi5xdW9yYXRlLnYxLlN0b3JhZ2VTdW1tYXJ5EhAKCHNlc3Npb25zGAggASgEEg8KB3dhdGNoZXMYCSABKAQSDwoHc3RyZWFtcxgKIAEoBBIUCgxoaXN0b3J5X3p4aWQYCyABKAQSIwoHbWVtYmVycxgMIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyEhMKC2F3YWl0ZWRfaWRzGA0gAygNEhwKD2VuZm9yY2VzX3F1b3RhcxgOIAEoCEgAiAEBQhIKEF9lbmZvcmNlc19xdW90YXMiiAEKDFN0YXRlU3VtbWFyeRIOCgZ6bm9kZXMYASABKAQSEgoKZGF0YV9ieXRlcxgCIAEoBBISCgplcGhlbWVyYWxzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIUCgxtZW1vcnlfYnl0ZXMYBSABKAQSGgoSbWVtb3J5X2xpbWl0X2J5dGVzGAYgASgEInEKDlN0b3JhZ2VTdW1tYXJ5EhMKC2xvZ2dlZF96eGlkGAEgASgEEhQKDGR1cmFibGVfenhpZBgCIAEoBBIVCg1zbmFwc2hvdF96eGlkGAMgASgEEgwKBGZ1bGwYBCABKAgSDwoHc3luY19tcxgFIAEoBCIQCg5NZW1iZXJzUmVxdWVzdCLZAQoPTWVtYmVyc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEgoKdG9sZF9ieV9pZBgCIAEoDRIRCglsZWFkZXJfaWQYAyABKA0SDwoHdmVyc2lvbhgEIAEoBBIcCg9wZW5kaW5nX3ZlcnNpb24YBSABKARIAIgBARIOCgZxdW9ydW0YBiABKA0SIwoHbWVtYmVycxgHIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyQhIKEF9wZW5kaW5nX3ZlcnNpb24i1QIKBk1lbWJlchIRCglzZXJ2ZXJfaWQYASABKA0SHgoEcm9sZRgCIAEoDjIQLnF1b3JhdGUudjEuUm9sZRIRCgR6eGlkGAMgASgESACIAQESKgoKbWVtYmVyc2hpcBgEIAEoDjIWLnF1b3JhdGUudjEuTWVtYmVyc2hpcBIqCgdhZGRyZXNzGAUgASgLMhkucXVvcmF0ZS52MS5NZW1iZXJBZGRyZXNzEhMKC3VucmVhY2hhYmxlGAYgASgIEhAKCGFtbmVzaWFjGAcgASgIEhUKDXN5bmNocm9uaXppbmcYCCABKAgSEwoGYmVoaW5kGAkgASgESAGIAQESEwoGbGFnX21zGAogASgESAKIAQESFwoKbGF0ZW5jeV9tcxgLIAEoBEgDiAEBQgcKBV96eGlkQgkKB19iZWhpbmRCCQoHX2xhZ19tc0INCgtfbGF0ZW5jeV9tcyJMCg1NZW1iZXJBZGRyZXNzEgwKBHBlZXIYASABKAkSDAoEZ3JwYxgCIAEoCRIMCgRodHRwGAMgASgJEhEKCXpvb2tlZXBlchgEIAEoCSJ3CgpNZW1iZXJTcGVjEhEKCXNlcnZlcl9pZBgBIAEoDRIqCgptZW1iZXJzaGlwGAIgASgOMhYucXVvcmF0ZS52MS5NZW1iZXJzaGlwEioKB2FkZHJlc3MYAyABKAsyGS5xdW9yYXRlLnYxLk1lbWJlckFkZHJlc3MilQEKElJlY29uZmlndXJlUmVxdWVzdBIpCgdtZW1iZXJzGAEgASgLMhYucXVvcmF0ZS52MS5NZW1iZXJMaXN0SAASKAoFc3RlcHMYAiABKAsyFy5xdW9yYXRlLnYxLk1lbWJlclN0ZXBzSAASFAoHdmVyc2lvbhgDIAEoBEgBiAEBQggKBmNoYW5nZUIKCghfdmVyc2lvbiI1CgpNZW1iZXJMaXN0EicKB21lbWJlcnMYASADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMiRgoLTWVtYmVyU3RlcHMSIwoDYWRkGAEgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjEhIKCnJlbW92ZV9pZHMYAiADKA0ieAoTUmVjb25maWd1cmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB3ZlcnNpb24YAiABKAQSJwoHbWVtYmVycxgDIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYyJBChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EhYKCXNlcnZlcl9pZBgBIAEoDUgAiAEBQgwKCl9zZXJ2ZXJfaWQiWAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCglsZWFkZXJfaWQYAiABKA0iDwoNRGlnZXN0UmVxdWVzdCJXCg5EaWdlc3RSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEgwKBHp4aWQYAiABKAQSDgoGZGlnZXN0GAMgASgMKl0KCk1lbWJlcnNoaXASGgoWTUVNQkVSU0hJUF9VTlNQRUNJRklFRBAAEhoKFk1FTUJFUlNISVBfUEFSVElDSVBBTlQQARIXChNNRU1CRVJTSElQX09CU0VSVkVSEAIy2wQKDkNsdXN0ZXJTZXJ2aWNlEj8KBlN0YXR1cxIZLnF1b3JhdGUudjEuU3RhdHVzUmVxdWVzdBoaLnF1b3JhdGUudjEuU3RhdHVzUmVzcG9uc2USQgoHTWVtYmVycxIaLnF1b3JhdGUudjEuTWVtYmVyc1JlcXVlc3QaGy5xdW9yYXRlLnYxLk1lbWJlcnNSZXNwb25zZRJOCgtSZWNvbmZpZ3VyZRIeLnF1b3JhdGUudjEuUmVjb25maWd1cmVSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZWNvbmZpZ3VyZVJlc3BvbnNlEmMKElRyYW5zZmVyTGVhZGVyc2hpcBIlLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBomLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USPwoGV2hvQW1JEhkucXVvcmF0ZS52MS5XaG9BbUlSZXF1ZXN0GhoucXVvcmF0ZS52MS5XaG9BbUlSZXNwb25zZRI/CgZEaWdlc3QSGS5xdW9yYXRlLnYxLkRpZ2VzdFJlcXVlc3QaGi5xdW9yYXRlLnYxLkRpZ2VzdFJlc3BvbnNlEkcKCFNuYXBzaG90EhsucXVvcmF0ZS52MS5TbmFwc2hvdFJlcXVlc3QaHC5xdW9yYXRlLnYxLlNuYXBzaG90UmVzcG9uc2UwARJECgdSZXN0b3JlEhoucXVvcmF0ZS52MS5SZXN0b3JlUmVxdWVzdBobLnF1b3JhdGUudjEuUmVzdG9yZVJlc3BvbnNlKAFiBnByb3RvMw", [file_quorate_v1_common]);
+  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiDwoNV2hvQW1JUmVxdWVzdCK3AQoOV2hvQW1JUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgppZGVudGl0aWVzGAIgAygLMhQucXVvcmF0ZS52MS5JZGVudGl0eRIOCgZ0ZW5hbnQYAyABKAkSDgoGc2NvcGVzGAQgAygJEh0KEHRva2VuX2V4cGlyZXNfbXMYBSABKARIAIgBAUITChFfdG9rZW5fZXhwaXJlc19tcyIWChRMaXN0UHJvdmlkZXJzUmVxdWVzdCJAChVMaXN0UHJvdmlkZXJzUmVzcG9uc2USJwoJcHJvdmlkZXJzGAEgAygLMhQucXVvcmF0ZS52MS5Qcm92aWRlciLIAQoIUHJvdmlkZXISDAoEbmFtZRgBIAEoCRIOCgZpc3N1ZXIYAiABKAkSEQoJY2xpZW50X2lkGAMgASgJEhUKDWNsaWVudF9zZWNyZXQYBCABKAkSDgoGc2NvcGVzGAUgAygJEhEKCWF1ZGllbmNlcxgGIAMoCRIZChFhY2NlcHRzX2lkX3Rva2VucxgHIAEoCBIeChZhdXRob3JpemF0aW9uX2VuZHBvaW50GAggASgJEhYKDnRva2VuX2VuZHBvaW50GAkgASgJIiYKCElkZW50aXR5Eg4KBnNjaGVtZRgBIAEoCRIKCgJpZBgCIAEoCSIPCg1TdGF0dXNSZXF1ZXN0Io0DCg5TdGF0dXNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB3ZlcnNpb24YAiABKAkSDwoHc2VydmluZxgDIAEoCBIRCglsZWFkZXJfaWQYBCABKA0SEQoJdXB0aW1lX21zGAUgASgEEicKBXN0YXRlGAYgASgLMhgucXVvcmF0ZS52MS5TdGF0ZVN1bW1hcnkSKwoHc3RvcmFnZRgHIAEoCzIaLnF1b3JhdGUudjEuU3RvcmFnZVN1bW1hcnkSEAoIc2Vzc2lvbnMYCCABKAQSDwoHd2F0Y2hlcxgJIAEoBBIPCgdzdHJlYW1zGAogASgEEhQKDGhpc3RvcnlfenhpZBgLIAEoBBIjCgdtZW1iZXJzGAwgAygLMhIucXVvcmF0ZS52MS5NZW1iZXISEwoLYXdhaXRlZF9pZHMYDSADKA0SHAoPZW5mb3JjZXNfcXVvdGFzGA4gASgISACIAQFCEgoQX2VuZm9yY2VzX3F1b3RhcyKIAQoMU3RhdGVTdW1tYXJ5Eg4KBnpub2RlcxgBIAEoBBISCgpkYXRhX2J5dGVzGAIgASgEEhIKCmVwaGVtZXJhbHMYAyABKAQSDgoGZGlnZXN0GAQgASgMEhQKDG1lbW9yeV9ieXRlcxgFIAEoBBIaChJtZW1vcnlfbGltaXRfYnl0ZXMYBiABKAQicQoOU3RvcmFnZVN1bW1hcnkSEwoLbG9nZ2VkX3p4aWQYASABKAQSFAoMZHVyYWJsZV96eGlkGAIgASgEEhUKDXNuYXBzaG90X3p4aWQYAyABKAQSDAoEZnVsbBgEIAEoCBIPCgdzeW5jX21zGAUgASgEIhAKDk1lbWJlcnNSZXF1ZXN0ItkBCg9NZW1iZXJzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgp0b2xkX2J5X2lkGAIgASgNEhEKCWxlYWRlcl9pZBgDIAEoDRIPCgd2ZXJzaW9uGAQgASgEEhwKD3BlbmRpbmdfdmVyc2lvbhgFIAEoBEgAiAEBEg4KBnF1b3J1bRgGIAEoDRIjCgdtZW1iZXJzGAcgAygLMhIucXVvcmF0ZS52MS5NZW1iZXJCEgoQX3BlbmRpbmdfdmVyc2lvbiLVAgoGTWVtYmVyEhEKCXNlcnZlcl9pZBgBIAEoDRIeCgRyb2xlGAIgASgOMhAucXVvcmF0ZS52MS5Sb2xlEhEKBHp4aWQYAyABKARIAIgBARIqCgptZW1iZXJzaGlwGAQgASgOMhYucXVvcmF0ZS52MS5NZW1iZXJzaGlwEioKB2FkZHJlc3MYBSABKAsyGS5xdW9yYXRlLnYxLk1lbWJlckFkZHJlc3MSEwoLdW5yZWFjaGFibGUYBiABKAgSEAoIYW1uZXNpYWMYByABKAgSFQoNc3luY2hyb25pemluZxgIIAEoCBITCgZiZWhpbmQYCSABKARIAYgBARITCgZsYWdfbXMYCiABKARIAogBARIXCgpsYXRlbmN5X21zGAsgASgESAOIAQFCBwoFX3p4aWRCCQoHX2JlaGluZEIJCgdfbGFnX21zQg0KC19sYXRlbmN5X21zIkwKDU1lbWJlckFkZHJlc3MSDAoEcGVlchgBIAEoCRIMCgRncnBjGAIgASgJEgwKBGh0dHAYAyABKAkSEQoJem9va2VlcGVyGAQgASgJIncKCk1lbWJlclNwZWMSEQoJc2VydmVyX2lkGAEgASgNEioKCm1lbWJlcnNoaXAYAiABKA4yFi5xdW9yYXRlLnYxLk1lbWJlcnNoaXASKgoHYWRkcmVzcxgDIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyQWRkcmVzcyKVAQoSUmVjb25maWd1cmVSZXF1ZXN0EikKB21lbWJlcnMYASABKAsyFi5xdW9yYXRlLnYxLk1lbWJlckxpc3RIABIoCgVzdGVwcxgCIAEoCzIXLnF1b3JhdGUudjEuTWVtYmVyU3RlcHNIABIUCgd2ZXJzaW9uGAMgASgESAGIAQFCCAoGY2hhbmdlQgoKCF92ZXJzaW9uIjUKCk1lbWJlckxpc3QSJwoHbWVtYmVycxgBIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYyJGCgtNZW1iZXJTdGVwcxIjCgNhZGQYASADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMSEgoKcmVtb3ZlX2lkcxgCIAMoDSJ4ChNSZWNvbmZpZ3VyZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDwoHdmVyc2lvbhgCIAEoBBInCgdtZW1iZXJzGAMgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjIkEKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSFgoJc2VydmVyX2lkGAEgASgNSACIAQFCDAoKX3NlcnZlcl9pZCJYChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEhEKCWxlYWRlcl9pZBgCIAEoDSIPCg1EaWdlc3RSZXF1ZXN0IlcKDkRpZ2VzdFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIOCgZkaWdlc3QYAyABKAwqXQoKTWVtYmVyc2hpcBIaChZNRU1CRVJTSElQX1VOU1BFQ0lGSUVEEAASGgoWTUVNQkVSU0hJUF9QQVJUSUNJUEFOVBABEhcKE01FTUJFUlNISVBfT0JTRVJWRVIQAjKxBQoOQ2x1c3RlclNlcnZpY2USPwoGU3RhdHVzEhkucXVvcmF0ZS52MS5TdGF0dXNSZXF1ZXN0GhoucXVvcmF0ZS52MS5TdGF0dXNSZXNwb25zZRJCCgdNZW1iZXJzEhoucXVvcmF0ZS52MS5NZW1iZXJzUmVxdWVzdBobLnF1b3JhdGUudjEuTWVtYmVyc1Jlc3BvbnNlEk4KC1JlY29uZmlndXJlEh4ucXVvcmF0ZS52MS5SZWNvbmZpZ3VyZVJlcXVlc3QaHy5xdW9yYXRlLnYxLlJlY29uZmlndXJlUmVzcG9uc2USYwoSVHJhbnNmZXJMZWFkZXJzaGlwEiUucXVvcmF0ZS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GiYucXVvcmF0ZS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRI/CgZXaG9BbUkSGS5xdW9yYXRlLnYxLldob0FtSVJlcXVlc3QaGi5xdW9yYXRlLnYxLldob0FtSVJlc3BvbnNlElQKDUxpc3RQcm92aWRlcnMSIC5xdW9yYXRlLnYxLkxpc3RQcm92aWRlcnNSZXF1ZXN0GiEucXVvcmF0ZS52MS5MaXN0UHJvdmlkZXJzUmVzcG9uc2USPwoGRGlnZXN0EhkucXVvcmF0ZS52MS5EaWdlc3RSZXF1ZXN0GhoucXVvcmF0ZS52MS5EaWdlc3RSZXNwb25zZRJHCghTbmFwc2hvdBIbLnF1b3JhdGUudjEuU25hcHNob3RSZXF1ZXN0GhwucXVvcmF0ZS52MS5TbmFwc2hvdFJlc3BvbnNlMAESRAoHUmVzdG9yZRIaLnF1b3JhdGUudjEuUmVzdG9yZVJlcXVlc3QaGy5xdW9yYXRlLnYxLlJlc3RvcmVSZXNwb25zZSgBYgZwcm90bzM", [file_quorate_v1_common]);
 
 /**
  * See ClusterService.Restore. The client sends one head, then the pieces.
@@ -334,6 +334,119 @@ export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_cluster, 8);
 
 /**
+ * See ClusterService.ListProviders.
+ *
+ * @generated from message quorate.v1.ListProvidersRequest
+ */
+export type ListProvidersRequest = Message<"quorate.v1.ListProvidersRequest"> & {
+};
+
+/**
+ * Describes the message quorate.v1.ListProvidersRequest.
+ * Use `create(ListProvidersRequestSchema)` to create a new message.
+ */
+export const ListProvidersRequestSchema: GenMessage<ListProvidersRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_cluster, 9);
+
+/**
+ * See ClusterService.ListProviders.
+ *
+ * @generated from message quorate.v1.ListProvidersResponse
+ */
+export type ListProvidersResponse = Message<"quorate.v1.ListProvidersResponse"> & {
+  /**
+   * The issuers in the auth file that have a `console_client_id`, ordered by name.
+   *
+   * @generated from field: repeated quorate.v1.Provider providers = 1;
+   */
+  providers: Provider[];
+};
+
+/**
+ * Describes the message quorate.v1.ListProvidersResponse.
+ * Use `create(ListProvidersResponseSchema)` to create a new message.
+ */
+export const ListProvidersResponseSchema: GenMessage<ListProvidersResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_cluster, 10);
+
+/**
+ * An OpenID Connect provider, and the public client that is registered there.
+ *
+ * @generated from message quorate.v1.Provider
+ */
+export type Provider = Message<"quorate.v1.Provider"> & {
+  /**
+   * Name of the issuer in the auth file.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The claim `iss` of its tokens.
+   *
+   * @generated from field: string issuer = 2;
+   */
+  issuer: string;
+
+  /**
+   * Id of the client.
+   *
+   * @generated from field: string client_id = 3;
+   */
+  clientId: string;
+
+  /**
+   * Not confidential. Empty unless the provider demands a secret from clients in a browser.
+   *
+   * @generated from field: string client_secret = 4;
+   */
+  clientSecret: string;
+
+  /**
+   * The scopes to request.
+   *
+   * @generated from field: repeated string scopes = 5;
+   */
+  scopes: string[];
+
+  /**
+   * Servers accept an access token that is a JWT of the issuer with one of these audiences.
+   *
+   * @generated from field: repeated string audiences = 6;
+   */
+  audiences: string[];
+
+  /**
+   * Whether servers accept the client's ID tokens.
+   *
+   * @generated from field: bool accepts_id_tokens = 7;
+   */
+  acceptsIdTokens: boolean;
+
+  /**
+   * Where people sign in. Empty until the server has fetched the provider's configuration.
+   *
+   * @generated from field: string authorization_endpoint = 8;
+   */
+  authorizationEndpoint: string;
+
+  /**
+   * Where the client gets tokens. Empty until the server has fetched the provider's configuration.
+   *
+   * @generated from field: string token_endpoint = 9;
+   */
+  tokenEndpoint: string;
+};
+
+/**
+ * Describes the message quorate.v1.Provider.
+ * Use `create(ProviderSchema)` to create a new message.
+ */
+export const ProviderSchema: GenMessage<Provider> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_cluster, 11);
+
+/**
  * An identity of a caller.
  *
  * @generated from message quorate.v1.Identity
@@ -360,7 +473,7 @@ export type Identity = Message<"quorate.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 9);
+  messageDesc(file_quorate_v1_cluster, 12);
 
 /**
  * See ClusterService.Status.
@@ -375,7 +488,7 @@ export type StatusRequest = Message<"quorate.v1.StatusRequest"> & {
  * Use `create(StatusRequestSchema)` to create a new message.
  */
 export const StatusRequestSchema: GenMessage<StatusRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 10);
+  messageDesc(file_quorate_v1_cluster, 13);
 
 /**
  * See ClusterService.Status.
@@ -490,7 +603,7 @@ export type StatusResponse = Message<"quorate.v1.StatusResponse"> & {
  * Use `create(StatusResponseSchema)` to create a new message.
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 11);
+  messageDesc(file_quorate_v1_cluster, 14);
 
 /**
  * Size of the replicated state.
@@ -546,7 +659,7 @@ export type StateSummary = Message<"quorate.v1.StateSummary"> & {
  * Use `create(StateSummarySchema)` to create a new message.
  */
 export const StateSummarySchema: GenMessage<StateSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 12);
+  messageDesc(file_quorate_v1_cluster, 15);
 
 /**
  * State of a server's disk.
@@ -595,7 +708,7 @@ export type StorageSummary = Message<"quorate.v1.StorageSummary"> & {
  * Use `create(StorageSummarySchema)` to create a new message.
  */
 export const StorageSummarySchema: GenMessage<StorageSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 13);
+  messageDesc(file_quorate_v1_cluster, 16);
 
 /**
  * See ClusterService.Members.
@@ -610,7 +723,7 @@ export type MembersRequest = Message<"quorate.v1.MembersRequest"> & {
  * Use `create(MembersRequestSchema)` to create a new message.
  */
 export const MembersRequestSchema: GenMessage<MembersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 14);
+  messageDesc(file_quorate_v1_cluster, 17);
 
 /**
  * See ClusterService.Members.
@@ -674,7 +787,7 @@ export type MembersResponse = Message<"quorate.v1.MembersResponse"> & {
  * Use `create(MembersResponseSchema)` to create a new message.
  */
 export const MembersResponseSchema: GenMessage<MembersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 15);
+  messageDesc(file_quorate_v1_cluster, 18);
 
 /**
  * One server of the ensemble. Fields that the reporting server (`told_by_id`) does not know are absent.
@@ -766,7 +879,7 @@ export type Member = Message<"quorate.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 16);
+  messageDesc(file_quorate_v1_cluster, 19);
 
 /**
  * The addresses of a server, each a name or an IP address with a port: `host:port`. At most 4,096 bytes together.
@@ -808,7 +921,7 @@ export type MemberAddress = Message<"quorate.v1.MemberAddress"> & {
  * Use `create(MemberAddressSchema)` to create a new message.
  */
 export const MemberAddressSchema: GenMessage<MemberAddress> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 17);
+  messageDesc(file_quorate_v1_cluster, 20);
 
 /**
  * One member of a configuration.
@@ -843,7 +956,7 @@ export type MemberSpec = Message<"quorate.v1.MemberSpec"> & {
  * Use `create(MemberSpecSchema)` to create a new message.
  */
 export const MemberSpecSchema: GenMessage<MemberSpec> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 18);
+  messageDesc(file_quorate_v1_cluster, 21);
 
 /**
  * See ClusterService.Reconfigure.
@@ -887,7 +1000,7 @@ export type ReconfigureRequest = Message<"quorate.v1.ReconfigureRequest"> & {
  * Use `create(ReconfigureRequestSchema)` to create a new message.
  */
 export const ReconfigureRequestSchema: GenMessage<ReconfigureRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 19);
+  messageDesc(file_quorate_v1_cluster, 22);
 
 /**
  * All servers of an ensemble.
@@ -908,7 +1021,7 @@ export type MemberList = Message<"quorate.v1.MemberList"> & {
  * Use `create(MemberListSchema)` to create a new message.
  */
 export const MemberListSchema: GenMessage<MemberList> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 20);
+  messageDesc(file_quorate_v1_cluster, 23);
 
 /**
  * Changes to single members, applied together.
@@ -936,7 +1049,7 @@ export type MemberSteps = Message<"quorate.v1.MemberSteps"> & {
  * Use `create(MemberStepsSchema)` to create a new message.
  */
 export const MemberStepsSchema: GenMessage<MemberSteps> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 21);
+  messageDesc(file_quorate_v1_cluster, 24);
 
 /**
  * See ClusterService.Reconfigure.
@@ -971,7 +1084,7 @@ export type ReconfigureResponse = Message<"quorate.v1.ReconfigureResponse"> & {
  * Use `create(ReconfigureResponseSchema)` to create a new message.
  */
 export const ReconfigureResponseSchema: GenMessage<ReconfigureResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 22);
+  messageDesc(file_quorate_v1_cluster, 25);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -992,7 +1105,7 @@ export type TransferLeadershipRequest = Message<"quorate.v1.TransferLeadershipRe
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 23);
+  messageDesc(file_quorate_v1_cluster, 26);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -1020,7 +1133,7 @@ export type TransferLeadershipResponse = Message<"quorate.v1.TransferLeadershipR
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 24);
+  messageDesc(file_quorate_v1_cluster, 27);
 
 /**
  * See ClusterService.Digest.
@@ -1035,7 +1148,7 @@ export type DigestRequest = Message<"quorate.v1.DigestRequest"> & {
  * Use `create(DigestRequestSchema)` to create a new message.
  */
 export const DigestRequestSchema: GenMessage<DigestRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 25);
+  messageDesc(file_quorate_v1_cluster, 28);
 
 /**
  * See ClusterService.Digest.
@@ -1070,7 +1183,7 @@ export type DigestResponse = Message<"quorate.v1.DigestResponse"> & {
  * Use `create(DigestResponseSchema)` to create a new message.
  */
 export const DigestResponseSchema: GenMessage<DigestResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 26);
+  messageDesc(file_quorate_v1_cluster, 29);
 
 /**
  * Whether a member votes.
@@ -1172,6 +1285,16 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof WhoAmIRequestSchema;
     output: typeof WhoAmIResponseSchema;
+  },
+  /**
+   * Lists the OpenID Connect providers at which people can sign in to the web console. Needs no token.
+   *
+   * @generated from rpc quorate.v1.ClusterService.ListProviders
+   */
+  listProviders: {
+    methodKind: "unary";
+    input: typeof ListProvidersRequestSchema;
+    output: typeof ListProvidersResponseSchema;
   },
   /**
    * Returns a hash of this server's state. The hash is equal on all servers at the same zxid.

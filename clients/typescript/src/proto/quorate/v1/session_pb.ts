@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/session.proto.
  */
 export const file_quorate_v1_session: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL3Nlc3Npb24ucHJvdG8SCnF1b3JhdGUudjEiIQoLT3BlblJlcXVlc3QSEgoKdGltZW91dF9tcxgBIAEoDSJvCgxPcGVuUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgpzZXNzaW9uX2lkGAIgASgGEg4KBnNlY3JldBgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNInEKEEtlZXBBbGl2ZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBARISCgV0b2tlbhgCIAEoCUgBiAEBQgoKCF9zZXNzaW9uQggKBl90b2tlbiJ5ChFLZWVwQWxpdmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEicKBXN0YXRlGAIgASgOMhgucXVvcmF0ZS52MS5TZXNzaW9uU3RhdGUSEgoKdGltZW91dF9tcxgDIAEoDSJPCgxDbG9zZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBAUIKCghfc2Vzc2lvbiI4Cg1DbG9zZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXIinwEKDkNoYW5uZWxSZXF1ZXN0EjIKBmF0dGFjaBgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBARIwCgpvcGVyYXRpb25zGAIgAygLMhwucXVvcmF0ZS52MS5DaGFubmVsT3BlcmF0aW9uEhIKBXRva2VuGAMgASgJSAGIAQFCCQoHX2F0dGFjaEIICgZfdG9rZW4i1AcKEENoYW5uZWxPcGVyYXRpb24SCgoCaWQYASABKAQSEgoKdGltZW91dF9tcxgCIAEoDRIlCgNnZXQYAyABKAsyFi5xdW9yYXRlLnYxLkdldFJlcXVlc3RIABIuCghzZXRfZGF0YRgEIAEoCzIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3RIABIrCgZjcmVhdGUYBSABKAsyGS5xdW9yYXRlLnYxLkNyZWF0ZVJlcXVlc3RIABIrCgZkZWxldGUYBiABKAsyGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3RIABIrCgZleGlzdHMYByABKAsyGS5xdW9yYXRlLnYxLkV4aXN0c1JlcXVlc3RIABI4Cg1saXN0X2NoaWxkcmVuGAggASgLMh8ucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXF1ZXN0SAASLAoHZ2V0X2FjbBgJIAEoCzIZLnF1b3JhdGUudjEuR2V0QWNsUmVxdWVzdEgAEiwKB3NldF9hY2wYCiABKAsyGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3RIABIpCgVtdWx0aRgLIAEoCzIYLnF1b3JhdGUudjEuTXVsdGlSZXF1ZXN0SAASMgoKbXVsdGlfcmVhZBgMIAEoCzIcLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVxdWVzdEgAEicKBHN5bmMYDSABKAsyFy5xdW9yYXRlLnYxLlN5bmNSZXF1ZXN0SAASOgoOZ2V0X2VwaGVtZXJhbHMYDiABKAsyIC5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXF1ZXN0SAASQAoRY291bnRfZGVzY2VuZGFudHMYDyABKAsyIy5xdW9yYXRlLnYxLkNvdW50RGVzY2VuZGFudHNSZXF1ZXN0SAASNgoMY2hlY2tfYWNjZXNzGBUgASgLMh4ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1JlcXVlc3RIABInCgRvcGVuGBAgASgLMhcucXVvcmF0ZS52MS5PcGVuUmVxdWVzdEgAEikKBWNsb3NlGBEgASgLMhgucXVvcmF0ZS52MS5DbG9zZVJlcXVlc3RIABIyCgprZWVwX2FsaXZlGBIgASgLMhwucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXF1ZXN0SAASKAoFd2F0Y2gYEyABKAsyFy5xdW9yYXRlLnYxLldhdGNoQ3JlYXRlSAASLwoMY2FuY2VsX3dhdGNoGBQgASgLMhcucXVvcmF0ZS52MS5XYXRjaENhbmNlbEgAQgsKCW9wZXJhdGlvbiJiCg9DaGFubmVsUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchImCgVpdGVtcxgCIAMoCzIXLnF1b3JhdGUudjEuQ2hhbm5lbEl0ZW0imgEKC0NoYW5uZWxJdGVtEikKBXJlcGx5GAEgASgLMhgucXVvcmF0ZS52MS5DaGFubmVsUmVwbHlIABImCgV3YXRjaBgCIAEoCzIVLnF1b3JhdGUudjEuV2F0Y2hJdGVtSAASMAoHc2Vzc2lvbhgDIAEoCzIdLnF1b3JhdGUudjEuS2VlcEFsaXZlUmVzcG9uc2VIAEIGCgRpdGVtIqEHCgxDaGFubmVsUmVwbHkSCgoCaWQYASABKAQSDAoEenhpZBgCIAEoBBImCgNnZXQYAyABKAsyFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlSAASLwoIc2V0X2RhdGEYBCABKAsyGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZUgAEiwKBmNyZWF0ZRgFIAEoCzIaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2VIABIsCgZkZWxldGUYBiABKAsyGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlSAASLAoGZXhpc3RzGAcgASgLMhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZUgAEjkKDWxpc3RfY2hpbGRyZW4YCCABKAsyIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlSAASLQoHZ2V0X2FjbBgJIAEoCzIaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2VIABItCgdzZXRfYWNsGAogASgLMhoucXVvcmF0ZS52MS5TZXRBY2xSZXNwb25zZUgAEioKBW11bHRpGAsgASgLMhkucXVvcmF0ZS52MS5NdWx0aVJlc3BvbnNlSAASMwoKbXVsdGlfcmVhZBgMIAEoCzIdLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVzcG9uc2VIABIoCgRzeW5jGA0gASgLMhgucXVvcmF0ZS52MS5TeW5jUmVzcG9uc2VIABI7Cg5nZXRfZXBoZW1lcmFscxgOIAEoCzIhLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1Jlc3BvbnNlSAASQQoRY291bnRfZGVzY2VuZGFudHMYDyABKAsyJC5xdW9yYXRlLnYxLkNvdW50RGVzY2VuZGFudHNSZXNwb25zZUgAEjcKDGNoZWNrX2FjY2VzcxgVIAEoCzIfLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXNwb25zZUgAEigKBG9wZW4YECABKAsyGC5xdW9yYXRlLnYxLk9wZW5SZXNwb25zZUgAEioKBWNsb3NlGBEgASgLMhkucXVvcmF0ZS52MS5DbG9zZVJlc3BvbnNlSAASMwoKa2VlcF9hbGl2ZRgSIAEoCzIdLnF1b3JhdGUudjEuS2VlcEFsaXZlUmVzcG9uc2VIABIiCgVlcnJvchgfIAEoCzIRLnF1b3JhdGUudjEuRXJyb3JIAEIICgZyZXN1bHQqlAEKDFNlc3Npb25TdGF0ZRIdChlTRVNTSU9OX1NUQVRFX1VOU1BFQ0lGSUVEEAASFwoTU0VTU0lPTl9TVEFURV9BTElWRRABEhkKFVNFU1NJT05fU1RBVEVfRVhQSVJFRBACEhgKFFNFU1NJT05fU1RBVEVfQ0xPU0VEEAMSFwoTU0VTU0lPTl9TVEFURV9NT1ZFRBAEMp8CCg5TZXNzaW9uU2VydmljZRI5CgRPcGVuEhcucXVvcmF0ZS52MS5PcGVuUmVxdWVzdBoYLnF1b3JhdGUudjEuT3BlblJlc3BvbnNlEkwKCUtlZXBBbGl2ZRIcLnF1b3JhdGUudjEuS2VlcEFsaXZlUmVxdWVzdBodLnF1b3JhdGUudjEuS2VlcEFsaXZlUmVzcG9uc2UoATABEjwKBUNsb3NlEhgucXVvcmF0ZS52MS5DbG9zZVJlcXVlc3QaGS5xdW9yYXRlLnYxLkNsb3NlUmVzcG9uc2USRgoHQ2hhbm5lbBIaLnF1b3JhdGUudjEuQ2hhbm5lbFJlcXVlc3QaGy5xdW9yYXRlLnYxLkNoYW5uZWxSZXNwb25zZSgBMAFiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_watch, file_quorate_v1_znode]);
+  fileDesc("ChhxdW9yYXRlL3YxL3Nlc3Npb24ucHJvdG8SCnF1b3JhdGUudjEiIQoLT3BlblJlcXVlc3QSEgoKdGltZW91dF9tcxgBIAEoDSJvCgxPcGVuUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgpzZXNzaW9uX2lkGAIgASgGEg4KBnNlY3JldBgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNInEKEEtlZXBBbGl2ZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBARISCgV0b2tlbhgCIAEoCUgBiAEBQgoKCF9zZXNzaW9uQggKBl90b2tlbiJ5ChFLZWVwQWxpdmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEicKBXN0YXRlGAIgASgOMhgucXVvcmF0ZS52MS5TZXNzaW9uU3RhdGUSEgoKdGltZW91dF9tcxgDIAEoDSJPCgxDbG9zZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBAUIKCghfc2Vzc2lvbiI4Cg1DbG9zZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXIiWwoTTGlzdFNlc3Npb25zUmVxdWVzdBINCgVhZnRlchgBIAEoBhINCgVsaW1pdBgCIAEoDRIXCgpzZXNzaW9uX2lkGAMgASgGSACIAQFCDQoLX3Nlc3Npb25faWQiiQEKFExpc3RTZXNzaW9uc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKwoIc2Vzc2lvbnMYAiADKAsyGS5xdW9yYXRlLnYxLkxpc3RlZFNlc3Npb24SDAoEbW9yZRgDIAEoCBINCgV0b3RhbBgEIAEoBCL+AQoNTGlzdGVkU2Vzc2lvbhISCgpzZXNzaW9uX2lkGAEgASgGEhIKCnRpbWVvdXRfbXMYAiABKA0SGQoMcmVtYWluaW5nX21zGAMgASgESACIAQESDgoGYWdlX21zGAQgASgEEhEKCWFnZV9leGFjdBgFIAEoCBIOCgZ0ZW5hbnQYBiABKAkSLgoGY2xpZW50GAcgASgLMhkucXVvcmF0ZS52MS5TZXNzaW9uQ2xpZW50SAGIAQESFwoPZXBoZW1lcmFsX2NvdW50GAggASgNEhIKCmVwaGVtZXJhbHMYCSADKAlCDwoNX3JlbWFpbmluZ19tc0IJCgdfY2xpZW50IlAKDVNlc3Npb25DbGllbnQSEQoJc2VydmVyX2lkGAEgASgNEgsKA2FwaRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg4KBmNhbGxlchgEIAEoCSInChFFbmRTZXNzaW9uUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgGIj0KEkVuZFNlc3Npb25SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIp8BCg5DaGFubmVsUmVxdWVzdBIyCgZhdHRhY2gYASABKAsyHS5xdW9yYXRlLnYxLlNlc3Npb25DcmVkZW50aWFsSACIAQESMAoKb3BlcmF0aW9ucxgCIAMoCzIcLnF1b3JhdGUudjEuQ2hhbm5lbE9wZXJhdGlvbhISCgV0b2tlbhgDIAEoCUgBiAEBQgkKB19hdHRhY2hCCAoGX3Rva2VuItQHChBDaGFubmVsT3BlcmF0aW9uEgoKAmlkGAEgASgEEhIKCnRpbWVvdXRfbXMYAiABKA0SJQoDZ2V0GAMgASgLMhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0SAASLgoIc2V0X2RhdGEYBCABKAsyGi5xdW9yYXRlLnYxLlNldERhdGFSZXF1ZXN0SAASKwoGY3JlYXRlGAUgASgLMhkucXVvcmF0ZS52MS5DcmVhdGVSZXF1ZXN0SAASKwoGZGVsZXRlGAYgASgLMhkucXVvcmF0ZS52MS5EZWxldGVSZXF1ZXN0SAASKwoGZXhpc3RzGAcgASgLMhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0SAASOAoNbGlzdF9jaGlsZHJlbhgIIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdEgAEiwKB2dldF9hY2wYCSABKAsyGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3RIABIsCgdzZXRfYWNsGAogASgLMhkucXVvcmF0ZS52MS5TZXRBY2xSZXF1ZXN0SAASKQoFbXVsdGkYCyABKAsyGC5xdW9yYXRlLnYxLk11bHRpUmVxdWVzdEgAEjIKCm11bHRpX3JlYWQYDCABKAsyHC5xdW9yYXRlLnYxLk11bHRpUmVhZFJlcXVlc3RIABInCgRzeW5jGA0gASgLMhcucXVvcmF0ZS52MS5TeW5jUmVxdWVzdEgAEjoKDmdldF9lcGhlbWVyYWxzGA4gASgLMiAucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVxdWVzdEgAEkAKEWNvdW50X2Rlc2NlbmRhbnRzGA8gASgLMiMucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVxdWVzdEgAEjYKDGNoZWNrX2FjY2VzcxgVIAEoCzIeLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXF1ZXN0SAASJwoEb3BlbhgQIAEoCzIXLnF1b3JhdGUudjEuT3BlblJlcXVlc3RIABIpCgVjbG9zZRgRIAEoCzIYLnF1b3JhdGUudjEuQ2xvc2VSZXF1ZXN0SAASMgoKa2VlcF9hbGl2ZRgSIAEoCzIcLnF1b3JhdGUudjEuS2VlcEFsaXZlUmVxdWVzdEgAEigKBXdhdGNoGBMgASgLMhcucXVvcmF0ZS52MS5XYXRjaENyZWF0ZUgAEi8KDGNhbmNlbF93YXRjaBgUIAEoCzIXLnF1b3JhdGUudjEuV2F0Y2hDYW5jZWxIAEILCglvcGVyYXRpb24iYgoPQ2hhbm5lbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISJgoFaXRlbXMYAiADKAsyFy5xdW9yYXRlLnYxLkNoYW5uZWxJdGVtIpoBCgtDaGFubmVsSXRlbRIpCgVyZXBseRgBIAEoCzIYLnF1b3JhdGUudjEuQ2hhbm5lbFJlcGx5SAASJgoFd2F0Y2gYAiABKAsyFS5xdW9yYXRlLnYxLldhdGNoSXRlbUgAEjAKB3Nlc3Npb24YAyABKAsyHS5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlc3BvbnNlSABCBgoEaXRlbSKhBwoMQ2hhbm5lbFJlcGx5EgoKAmlkGAEgASgEEgwKBHp4aWQYAiABKAQSJgoDZ2V0GAMgASgLMhcucXVvcmF0ZS52MS5HZXRSZXNwb25zZUgAEi8KCHNldF9kYXRhGAQgASgLMhsucXVvcmF0ZS52MS5TZXREYXRhUmVzcG9uc2VIABIsCgZjcmVhdGUYBSABKAsyGi5xdW9yYXRlLnYxLkNyZWF0ZVJlc3BvbnNlSAASLAoGZGVsZXRlGAYgASgLMhoucXVvcmF0ZS52MS5EZWxldGVSZXNwb25zZUgAEiwKBmV4aXN0cxgHIAEoCzIaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2VIABI5Cg1saXN0X2NoaWxkcmVuGAggASgLMiAucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXNwb25zZUgAEi0KB2dldF9hY2wYCSABKAsyGi5xdW9yYXRlLnYxLkdldEFjbFJlc3BvbnNlSAASLQoHc2V0X2FjbBgKIAEoCzIaLnF1b3JhdGUudjEuU2V0QWNsUmVzcG9uc2VIABIqCgVtdWx0aRgLIAEoCzIZLnF1b3JhdGUudjEuTXVsdGlSZXNwb25zZUgAEjMKCm11bHRpX3JlYWQYDCABKAsyHS5xdW9yYXRlLnYxLk11bHRpUmVhZFJlc3BvbnNlSAASKAoEc3luYxgNIAEoCzIYLnF1b3JhdGUudjEuU3luY1Jlc3BvbnNlSAASOwoOZ2V0X2VwaGVtZXJhbHMYDiABKAsyIS5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXNwb25zZUgAEkEKEWNvdW50X2Rlc2NlbmRhbnRzGA8gASgLMiQucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVzcG9uc2VIABI3CgxjaGVja19hY2Nlc3MYFSABKAsyHy5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVzcG9uc2VIABIoCgRvcGVuGBAgASgLMhgucXVvcmF0ZS52MS5PcGVuUmVzcG9uc2VIABIqCgVjbG9zZRgRIAEoCzIZLnF1b3JhdGUudjEuQ2xvc2VSZXNwb25zZUgAEjMKCmtlZXBfYWxpdmUYEiABKAsyHS5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlc3BvbnNlSAASIgoFZXJyb3IYHyABKAsyES5xdW9yYXRlLnYxLkVycm9ySABCCAoGcmVzdWx0KpQBCgxTZXNzaW9uU3RhdGUSHQoZU0VTU0lPTl9TVEFURV9VTlNQRUNJRklFRBAAEhcKE1NFU1NJT05fU1RBVEVfQUxJVkUQARIZChVTRVNTSU9OX1NUQVRFX0VYUElSRUQQAhIYChRTRVNTSU9OX1NUQVRFX0NMT1NFRBADEhcKE1NFU1NJT05fU1RBVEVfTU9WRUQQBDK/AwoOU2Vzc2lvblNlcnZpY2USOQoET3BlbhIXLnF1b3JhdGUudjEuT3BlblJlcXVlc3QaGC5xdW9yYXRlLnYxLk9wZW5SZXNwb25zZRJMCglLZWVwQWxpdmUSHC5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlcXVlc3QaHS5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlc3BvbnNlKAEwARI8CgVDbG9zZRIYLnF1b3JhdGUudjEuQ2xvc2VSZXF1ZXN0GhkucXVvcmF0ZS52MS5DbG9zZVJlc3BvbnNlElEKDExpc3RTZXNzaW9ucxIfLnF1b3JhdGUudjEuTGlzdFNlc3Npb25zUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdFNlc3Npb25zUmVzcG9uc2USSwoKRW5kU2Vzc2lvbhIdLnF1b3JhdGUudjEuRW5kU2Vzc2lvblJlcXVlc3QaHi5xdW9yYXRlLnYxLkVuZFNlc3Npb25SZXNwb25zZRJGCgdDaGFubmVsEhoucXVvcmF0ZS52MS5DaGFubmVsUmVxdWVzdBobLnF1b3JhdGUudjEuQ2hhbm5lbFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_quorate_v1_common, file_quorate_v1_watch, file_quorate_v1_znode]);
 
 /**
  * See SessionService.Open.
@@ -189,6 +189,245 @@ export const CloseResponseSchema: GenMessage<CloseResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_session, 5);
 
 /**
+ * See SessionService.ListSessions.
+ *
+ * @generated from message quorate.v1.ListSessionsRequest
+ */
+export type ListSessionsRequest = Message<"quorate.v1.ListSessionsRequest"> & {
+  /**
+   * List the sessions after this id: the last one of the previous page; 0 for the first page.
+   *
+   * @generated from field: fixed64 after = 1;
+   */
+  after: bigint;
+
+  /**
+   * Maximum number of sessions: at most 1,000; 0 for 100. A page also ends when its paths reach 1 MiB.
+   *
+   * @generated from field: uint32 limit = 2;
+   */
+  limit: number;
+
+  /**
+   * List only this session, if it is open. `after` is ignored.
+   *
+   * @generated from field: optional fixed64 session_id = 3;
+   */
+  sessionId?: bigint | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.ListSessionsRequest.
+ * Use `create(ListSessionsRequestSchema)` to create a new message.
+ */
+export const ListSessionsRequestSchema: GenMessage<ListSessionsRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 6);
+
+/**
+ * See SessionService.ListSessions.
+ *
+ * @generated from message quorate.v1.ListSessionsResponse
+ */
+export type ListSessionsResponse = Message<"quorate.v1.ListSessionsResponse"> & {
+  /**
+   * The server that replied.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+
+  /**
+   * Ordered by id.
+   *
+   * @generated from field: repeated quorate.v1.ListedSession sessions = 2;
+   */
+  sessions: ListedSession[];
+
+  /**
+   * Whether there are more sessions after these.
+   *
+   * @generated from field: bool more = 3;
+   */
+  more: boolean;
+
+  /**
+   * Number of all sessions that the caller may list.
+   *
+   * @generated from field: uint64 total = 4;
+   */
+  total: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.ListSessionsResponse.
+ * Use `create(ListSessionsResponseSchema)` to create a new message.
+ */
+export const ListSessionsResponseSchema: GenMessage<ListSessionsResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 7);
+
+/**
+ * An open session.
+ *
+ * @generated from message quorate.v1.ListedSession
+ */
+export type ListedSession = Message<"quorate.v1.ListedSession"> & {
+  /**
+   * Id of the session.
+   *
+   * @generated from field: fixed64 session_id = 1;
+   */
+  sessionId: bigint;
+
+  /**
+   * Granted timeout.
+   *
+   * @generated from field: uint32 timeout_ms = 2;
+   */
+  timeoutMs: number;
+
+  /**
+   * Time until the session expires without further requests. Absent without a leader, or with a leader of an earlier
+   * release: then the list has only the clients of the server that replied.
+   *
+   * @generated from field: optional uint64 remaining_ms = 3;
+   */
+  remainingMs?: bigint | undefined;
+
+  /**
+   * Time since the session was opened.
+   *
+   * @generated from field: uint64 age_ms = 4;
+   */
+  ageMs: bigint;
+
+  /**
+   * If false, the session is at least `age_ms` old: it was opened before the leader's process started.
+   *
+   * @generated from field: bool age_exact = 5;
+   */
+  ageExact: boolean;
+
+  /**
+   * The session's tenant; empty if it has none.
+   *
+   * @generated from field: string tenant = 6;
+   */
+  tenant: string;
+
+  /**
+   * Absent until the client has attached the session, kept it alive, or created an ephemeral znode.
+   *
+   * @generated from field: optional quorate.v1.SessionClient client = 7;
+   */
+  client?: SessionClient | undefined;
+
+  /**
+   * Number of ephemeral znodes.
+   *
+   * @generated from field: uint32 ephemeral_count = 8;
+   */
+  ephemeralCount: number;
+
+  /**
+   * The paths of up to 100 ephemeral znodes, without those in tenants that the caller cannot use.
+   *
+   * @generated from field: repeated string ephemerals = 9;
+   */
+  ephemerals: string[];
+};
+
+/**
+ * Describes the message quorate.v1.ListedSession.
+ * Use `create(ListedSessionSchema)` to create a new message.
+ */
+export const ListedSessionSchema: GenMessage<ListedSession> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 8);
+
+/**
+ * The client that has last kept a session alive.
+ *
+ * @generated from message quorate.v1.SessionClient
+ */
+export type SessionClient = Message<"quorate.v1.SessionClient"> & {
+  /**
+   * The server that the client is connected to.
+   *
+   * @generated from field: uint32 server_id = 1;
+   */
+  serverId: number;
+
+  /**
+   * The API that it uses: `grpc`, `zookeeper`, or `http` for the server's own HTTP API.
+   *
+   * @generated from field: string api = 2;
+   */
+  api: string;
+
+  /**
+   * `IP:PORT` of the client, or of a proxy or gateway in between. Empty for `http`.
+   *
+   * @generated from field: string address = 3;
+   */
+  address: string;
+
+  /**
+   * An identity that the client has proven, as `SCHEME:ID`; empty if there is none.
+   *
+   * @generated from field: string caller = 4;
+   */
+  caller: string;
+};
+
+/**
+ * Describes the message quorate.v1.SessionClient.
+ * Use `create(SessionClientSchema)` to create a new message.
+ */
+export const SessionClientSchema: GenMessage<SessionClient> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 9);
+
+/**
+ * See SessionService.EndSession.
+ *
+ * @generated from message quorate.v1.EndSessionRequest
+ */
+export type EndSessionRequest = Message<"quorate.v1.EndSessionRequest"> & {
+  /**
+   * The session to end.
+   *
+   * @generated from field: fixed64 session_id = 1;
+   */
+  sessionId: bigint;
+};
+
+/**
+ * Describes the message quorate.v1.EndSessionRequest.
+ * Use `create(EndSessionRequestSchema)` to create a new message.
+ */
+export const EndSessionRequestSchema: GenMessage<EndSessionRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 10);
+
+/**
+ * See SessionService.EndSession.
+ *
+ * @generated from message quorate.v1.EndSessionResponse
+ */
+export type EndSessionResponse = Message<"quorate.v1.EndSessionResponse"> & {
+  /**
+   * The server that replied.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.EndSessionResponse.
+ * Use `create(EndSessionResponseSchema)` to create a new message.
+ */
+export const EndSessionResponseSchema: GenMessage<EndSessionResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 11);
+
+/**
  * See SessionService.Channel.
  *
  * @generated from message quorate.v1.ChannelRequest
@@ -224,7 +463,7 @@ export type ChannelRequest = Message<"quorate.v1.ChannelRequest"> & {
  * Use `create(ChannelRequestSchema)` to create a new message.
  */
 export const ChannelRequestSchema: GenMessage<ChannelRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 6);
+  messageDesc(file_quorate_v1_session, 12);
 
 /**
  * One operation on a Channel.
@@ -411,7 +650,7 @@ export type ChannelOperation = Message<"quorate.v1.ChannelOperation"> & {
  * Use `create(ChannelOperationSchema)` to create a new message.
  */
 export const ChannelOperationSchema: GenMessage<ChannelOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 7);
+  messageDesc(file_quorate_v1_session, 13);
 
 /**
  * See SessionService.Channel.
@@ -439,7 +678,7 @@ export type ChannelResponse = Message<"quorate.v1.ChannelResponse"> & {
  * Use `create(ChannelResponseSchema)` to create a new message.
  */
 export const ChannelResponseSchema: GenMessage<ChannelResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 8);
+  messageDesc(file_quorate_v1_session, 14);
 
 /**
  * One item on a Channel, from the server.
@@ -484,7 +723,7 @@ export type ChannelItem = Message<"quorate.v1.ChannelItem"> & {
  * Use `create(ChannelItemSchema)` to create a new message.
  */
 export const ChannelItemSchema: GenMessage<ChannelItem> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 9);
+  messageDesc(file_quorate_v1_session, 15);
 
 /**
  * The answer to one operation on a Channel.
@@ -663,7 +902,7 @@ export type ChannelReply = Message<"quorate.v1.ChannelReply"> & {
  * Use `create(ChannelReplySchema)` to create a new message.
  */
 export const ChannelReplySchema: GenMessage<ChannelReply> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 10);
+  messageDesc(file_quorate_v1_session, 16);
 
 /**
  * The state of a session.
@@ -749,6 +988,29 @@ export const SessionService: GenService<{
     methodKind: "unary";
     input: typeof CloseRequestSchema;
     output: typeof CloseResponseSchema;
+  },
+  /**
+   * Lists the open sessions of the ensemble, ordered by id. Needs the scope `cluster:read`; a caller in a tenant needs
+   * `tenant:admin`, and gets the sessions of its tenant.
+   *
+   * @generated from rpc quorate.v1.SessionService.ListSessions
+   */
+  listSessions: {
+    methodKind: "unary";
+    input: typeof ListSessionsRequestSchema;
+    output: typeof ListSessionsResponseSchema;
+  },
+  /**
+   * Closes any session without its secret, and deletes its ephemeral znodes. Needs the scope `cluster:admin`; a caller
+   * in a tenant needs `tenant:admin`, and can end the sessions of its tenant. Fails with SESSION_EXPIRED if the session
+   * is not open.
+   *
+   * @generated from rpc quorate.v1.SessionService.EndSession
+   */
+  endSession: {
+    methodKind: "unary";
+    input: typeof EndSessionRequestSchema;
+    output: typeof EndSessionResponseSchema;
   },
   /**
    * The fast path: operations on znodes, sessions and watches, many in one message, in one total order, with or without

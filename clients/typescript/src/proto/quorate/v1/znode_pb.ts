@@ -4,17 +4,19 @@
 // @generated from file quorate/v1/znode.proto (package quorate.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Acl, AclEntry, CreateMode, Error, ReplyHeader, RequestOptions, Stat } from "./common_pb.js";
 import { file_quorate_v1_common } from "./common_pb.js";
+import type { Event } from "./watch_pb.js";
+import { file_quorate_v1_watch } from "./watch_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file quorate/v1/znode.proto.
  */
 export const file_quorate_v1_znode: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIvABCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAogBAUIHCgVfZGF0YUIGCgRfYWNsQgoKCF9vcHRpb25zImcKDkNyZWF0ZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEcGF0aBgCIAEoCRIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0IlgKCkdldFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zInIKC0dldFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoEZGF0YRgCIAEoDEgAiAEBEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXRCBwoFX2RhdGEiWwoNRXhpc3RzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMiZwoORXhpc3RzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQFCBwoFX3N0YXQi5wEKDlNldERhdGFSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgBiAEBEhEKB3ZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEg4KBnVwc2VydBgFIAEoCBIhCgNhY2wYBiABKAsyDy5xdW9yYXRlLnYxLkFjbEgCiAEBEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAOIAQFCDgoMcHJlY29uZGl0aW9uQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiawoPU2V0RGF0YVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIPCgdjcmVhdGVkGAMgASgIIrkBCg1EZWxldGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoHdmVyc2lvbhgCIAEoBUgAEg8KBW16eGlkGAMgASgESAASEQoJcmVjdXJzaXZlGAQgASgIEhUKDXJlY3Vyc2l2ZV9tYXgYBSABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAYgBAUIOCgxwcmVjb25kaXRpb25CCgoIX29wdGlvbnMiSgoORGVsZXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgdkZWxldGVkGAIgASgNIqUBChNMaXN0Q2hpbGRyZW5SZXF1ZXN0EgwKBHBhdGgYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0SEQoJd2l0aF9zdGF0GAQgASgIEhEKCXdpdGhfZGF0YRgFIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIqoBChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAIgBARIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQgwKCl9kZXB0aF9tYXhCCgoIX29wdGlvbnMicAoSU3RyZWFtVHJlZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIjCgVub2RlcxgDIAMoCzIULnF1b3JhdGUudjEuVHJlZU5vZGUitQEKCFRyZWVOb2RlEgwKBHBhdGgYASABKAkSHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIRCgRkYXRhGAMgASgMSACIAQESIQoDYWNsGAQgASgLMg8ucXVvcmF0ZS52MS5BY2xIAYgBARIkCgRtb2RlGAUgASgOMhYucXVvcmF0ZS52MS5DcmVhdGVNb2RlEg4KBnR0bF9tcxgGIAEoBEIHCgVfZGF0YUIGCgRfYWNsIlsKDUdldEFjbFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIncKDkdldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdCKuAQoNU2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEhwKA2FjbBgCIAEoCzIPLnF1b3JhdGUudjEuQWNsEhIKCGF2ZXJzaW9uGAMgASgFSAASDwoFbXp4aWQYBCABKARIABIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJZCg5TZXRBY2xSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh4KBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXQiZgoMQ2hlY2tSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoHdmVyc2lvbhgCIAEoBUgAEg8KBW16eGlkGAMgASgESAASFAoKbm90X2V4aXN0cxgEIAEoCEgAQg4KDHByZWNvbmRpdGlvbiIPCg1DaGVja1Jlc3BvbnNlInwKDE11bHRpUmVxdWVzdBIuCgpvcGVyYXRpb25zGAEgAygLMhoucXVvcmF0ZS52MS5NdWx0aU9wZXJhdGlvbhIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIoACCg5NdWx0aU9wZXJhdGlvbhIrCgZjcmVhdGUYASABKAsyGS5xdW9yYXRlLnYxLkNyZWF0ZVJlcXVlc3RIABIrCgZkZWxldGUYAiABKAsyGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3RIABIuCghzZXRfZGF0YRgDIAEoCzIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3RIABIsCgdzZXRfYWNsGAQgASgLMhkucXVvcmF0ZS52MS5TZXRBY2xSZXF1ZXN0SAASKQoFY2hlY2sYBSABKAsyGC5xdW9yYXRlLnYxLkNoZWNrUmVxdWVzdEgAQgsKCW9wZXJhdGlvbiJ1Cg1NdWx0aVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoJY29tbWl0dGVkGAIgASgIEigKB3Jlc3VsdHMYAyADKAsyFy5xdW9yYXRlLnYxLk11bHRpUmVzdWx0IuMDCgtNdWx0aVJlc3VsdBIsCgZjcmVhdGUYASABKAsyGi5xdW9yYXRlLnYxLkNyZWF0ZVJlc3BvbnNlSAASLAoGZGVsZXRlGAIgASgLMhoucXVvcmF0ZS52MS5EZWxldGVSZXNwb25zZUgAEi8KCHNldF9kYXRhGAMgASgLMhsucXVvcmF0ZS52MS5TZXREYXRhUmVzcG9uc2VIABItCgdzZXRfYWNsGAQgASgLMhoucXVvcmF0ZS52MS5TZXRBY2xSZXNwb25zZUgAEioKBWNoZWNrGAUgASgLMhkucXVvcmF0ZS52MS5DaGVja1Jlc3BvbnNlSAASJgoDZ2V0GAYgASgLMhcucXVvcmF0ZS52MS5HZXRSZXNwb25zZUgAEiwKBmV4aXN0cxgHIAEoCzIaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2VIABI5Cg1saXN0X2NoaWxkcmVuGAggASgLMiAucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXNwb25zZUgAEi0KB2dldF9hY2wYCSABKAsyGi5xdW9yYXRlLnYxLkdldEFjbFJlc3BvbnNlSAASIgoFZXJyb3IYDyABKAsyES5xdW9yYXRlLnYxLkVycm9ySABCCAoGcmVzdWx0In8KEE11bHRpUmVhZFJlcXVlc3QSLQoKb3BlcmF0aW9ucxgBIAMoCzIZLnF1b3JhdGUudjEuUmVhZE9wZXJhdGlvbhIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBCg1SZWFkT3BlcmF0aW9uEiUKA2dldBgBIAEoCzIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdEgAEisKBmV4aXN0cxgCIAEoCzIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdEgAEjgKDWxpc3RfY2hpbGRyZW4YAyABKAsyHy5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlcXVlc3RIABIsCgdnZXRfYWNsGAQgASgLMhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0SABCCwoJb3BlcmF0aW9uImYKEU11bHRpUmVhZFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoHcmVzdWx0cxgCIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQiSwoLU3luY1JlcXVlc3QSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyI3CgxTeW5jUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciJkChRHZXRFcGhlbWVyYWxzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJPChVHZXRFcGhlbWVyYWxzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVwYXRocxgCIAMoCSJgChJDaGVja0FjY2Vzc1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zInQKE0NoZWNrQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVwZXJtcxgCIAEoDRIlCgdlbnRyaWVzGAMgAygLMhQucXVvcmF0ZS52MS5BY2xFbnRyeSJlChdDb3VudERlc2NlbmRhbnRzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMiUgoYQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDQoFY291bnQYAiABKAQyuQgKDFpub2RlU2VydmljZRI/CgZDcmVhdGUSGS5xdW9yYXRlLnYxLkNyZWF0ZVJlcXVlc3QaGi5xdW9yYXRlLnYxLkNyZWF0ZVJlc3BvbnNlEjYKA0dldBIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdBoXLnF1b3JhdGUudjEuR2V0UmVzcG9uc2USPwoGRXhpc3RzEhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0GhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZRJCCgdTZXREYXRhEhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdBobLnF1b3JhdGUudjEuU2V0RGF0YVJlc3BvbnNlEj8KBkRlbGV0ZRIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdBoaLnF1b3JhdGUudjEuRGVsZXRlUmVzcG9uc2USUQoMTGlzdENoaWxkcmVuEh8ucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXF1ZXN0GiAucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXNwb25zZRJNCgpTdHJlYW1UcmVlEh0ucXVvcmF0ZS52MS5TdHJlYW1UcmVlUmVxdWVzdBoeLnF1b3JhdGUudjEuU3RyZWFtVHJlZVJlc3BvbnNlMAESPwoGR2V0QWNsEhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0GhoucXVvcmF0ZS52MS5HZXRBY2xSZXNwb25zZRI/CgZTZXRBY2wSGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3QaGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlEjwKBU11bHRpEhgucXVvcmF0ZS52MS5NdWx0aVJlcXVlc3QaGS5xdW9yYXRlLnYxLk11bHRpUmVzcG9uc2USSAoJTXVsdGlSZWFkEhwucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXNwb25zZRI5CgRTeW5jEhcucXVvcmF0ZS52MS5TeW5jUmVxdWVzdBoYLnF1b3JhdGUudjEuU3luY1Jlc3BvbnNlElQKDUdldEVwaGVtZXJhbHMSIC5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXF1ZXN0GiEucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVzcG9uc2USTgoLQ2hlY2tBY2Nlc3MSHi5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVxdWVzdBofLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXNwb25zZRJdChBDb3VudERlc2NlbmRhbnRzEiMucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVxdWVzdBokLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlYgZwcm90bzM", [file_quorate_v1_common]);
+  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIvABCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAogBAUIHCgVfZGF0YUIGCgRfYWNsQgoKCF9vcHRpb25zImcKDkNyZWF0ZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEcGF0aBgCIAEoCRIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0IlgKCkdldFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zInIKC0dldFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoEZGF0YRgCIAEoDEgAiAEBEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXRCBwoFX2RhdGEiWwoNRXhpc3RzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMiZwoORXhpc3RzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQFCBwoFX3N0YXQi5wEKDlNldERhdGFSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgBiAEBEhEKB3ZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEg4KBnVwc2VydBgFIAEoCBIhCgNhY2wYBiABKAsyDy5xdW9yYXRlLnYxLkFjbEgCiAEBEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAOIAQFCDgoMcHJlY29uZGl0aW9uQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiawoPU2V0RGF0YVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIPCgdjcmVhdGVkGAMgASgIIrkBCg1EZWxldGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoHdmVyc2lvbhgCIAEoBUgAEg8KBW16eGlkGAMgASgESAASEQoJcmVjdXJzaXZlGAQgASgIEhUKDXJlY3Vyc2l2ZV9tYXgYBSABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAYgBAUIOCgxwcmVjb25kaXRpb25CCgoIX29wdGlvbnMiSgoORGVsZXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgdkZWxldGVkGAIgASgNIqUBChNMaXN0Q2hpbGRyZW5SZXF1ZXN0EgwKBHBhdGgYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0SEQoJd2l0aF9zdGF0GAQgASgIEhEKCXdpdGhfZGF0YRgFIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIqoBChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAIgBARIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQgwKCl9kZXB0aF9tYXhCCgoIX29wdGlvbnMicAoSU3RyZWFtVHJlZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIjCgVub2RlcxgDIAMoCzIULnF1b3JhdGUudjEuVHJlZU5vZGUitQEKCFRyZWVOb2RlEgwKBHBhdGgYASABKAkSHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIRCgRkYXRhGAMgASgMSACIAQESIQoDYWNsGAQgASgLMg8ucXVvcmF0ZS52MS5BY2xIAYgBARIkCgRtb2RlGAUgASgOMhYucXVvcmF0ZS52MS5DcmVhdGVNb2RlEg4KBnR0bF9tcxgGIAEoBEIHCgVfZGF0YUIGCgRfYWNsIrYBCg1TZWFyY2hSZXF1ZXN0EgwKBHBhdGgYASABKAkSDAoEdGV4dBgCIAEoCRIoCgZ0YXJnZXQYAyABKA4yGC5xdW9yYXRlLnYxLlNlYXJjaFRhcmdldBISCgptYXRjaF9jYXNlGAQgASgIEg0KBWxpbWl0GAUgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMihAEKDlNlYXJjaFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIoCgdtYXRjaGVzGAMgAygLMhcucXVvcmF0ZS52MS5TZWFyY2hNYXRjaBIRCgl0cnVuY2F0ZWQYBCABKAgihgEKC1NlYXJjaE1hdGNoEgwKBHBhdGgYASABKAkSHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIPCgdpbl9uYW1lGAMgASgIEhQKB2V4Y2VycHQYBCABKAxIAIgBARIWCg5leGNlcnB0X29mZnNldBgFIAEoDUIKCghfZXhjZXJwdCKZAQoSTGlzdENoYW5nZXNSZXF1ZXN0EgwKBHBhdGgYASABKAkSGAoLYmVmb3JlX3p4aWQYAiABKARIAIgBARINCgVsaW1pdBgDIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDF9iZWZvcmVfenhpZEIKCghfb3B0aW9ucyKqAQoTTGlzdENoYW5nZXNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiIKB2NoYW5nZXMYAiADKAsyES5xdW9yYXRlLnYxLkV2ZW50EhIKCnNpbmNlX3p4aWQYAyABKAQSHQoQbmV4dF9iZWZvcmVfenhpZBgEIAEoBEgAiAEBQhMKEV9uZXh0X2JlZm9yZV96eGlkIlsKDUdldEFjbFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIncKDkdldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdCKuAQoNU2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEhwKA2FjbBgCIAEoCzIPLnF1b3JhdGUudjEuQWNsEhIKCGF2ZXJzaW9uGAMgASgFSAASDwoFbXp4aWQYBCABKARIABIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJZCg5TZXRBY2xSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh4KBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXQiZgoMQ2hlY2tSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoHdmVyc2lvbhgCIAEoBUgAEg8KBW16eGlkGAMgASgESAASFAoKbm90X2V4aXN0cxgEIAEoCEgAQg4KDHByZWNvbmRpdGlvbiIPCg1DaGVja1Jlc3BvbnNlInwKDE11bHRpUmVxdWVzdBIuCgpvcGVyYXRpb25zGAEgAygLMhoucXVvcmF0ZS52MS5NdWx0aU9wZXJhdGlvbhIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIoACCg5NdWx0aU9wZXJhdGlvbhIrCgZjcmVhdGUYASABKAsyGS5xdW9yYXRlLnYxLkNyZWF0ZVJlcXVlc3RIABIrCgZkZWxldGUYAiABKAsyGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3RIABIuCghzZXRfZGF0YRgDIAEoCzIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3RIABIsCgdzZXRfYWNsGAQgASgLMhkucXVvcmF0ZS52MS5TZXRBY2xSZXF1ZXN0SAASKQoFY2hlY2sYBSABKAsyGC5xdW9yYXRlLnYxLkNoZWNrUmVxdWVzdEgAQgsKCW9wZXJhdGlvbiJ1Cg1NdWx0aVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoJY29tbWl0dGVkGAIgASgIEigKB3Jlc3VsdHMYAyADKAsyFy5xdW9yYXRlLnYxLk11bHRpUmVzdWx0IuMDCgtNdWx0aVJlc3VsdBIsCgZjcmVhdGUYASABKAsyGi5xdW9yYXRlLnYxLkNyZWF0ZVJlc3BvbnNlSAASLAoGZGVsZXRlGAIgASgLMhoucXVvcmF0ZS52MS5EZWxldGVSZXNwb25zZUgAEi8KCHNldF9kYXRhGAMgASgLMhsucXVvcmF0ZS52MS5TZXREYXRhUmVzcG9uc2VIABItCgdzZXRfYWNsGAQgASgLMhoucXVvcmF0ZS52MS5TZXRBY2xSZXNwb25zZUgAEioKBWNoZWNrGAUgASgLMhkucXVvcmF0ZS52MS5DaGVja1Jlc3BvbnNlSAASJgoDZ2V0GAYgASgLMhcucXVvcmF0ZS52MS5HZXRSZXNwb25zZUgAEiwKBmV4aXN0cxgHIAEoCzIaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2VIABI5Cg1saXN0X2NoaWxkcmVuGAggASgLMiAucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXNwb25zZUgAEi0KB2dldF9hY2wYCSABKAsyGi5xdW9yYXRlLnYxLkdldEFjbFJlc3BvbnNlSAASIgoFZXJyb3IYDyABKAsyES5xdW9yYXRlLnYxLkVycm9ySABCCAoGcmVzdWx0In8KEE11bHRpUmVhZFJlcXVlc3QSLQoKb3BlcmF0aW9ucxgBIAMoCzIZLnF1b3JhdGUudjEuUmVhZE9wZXJhdGlvbhIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBCg1SZWFkT3BlcmF0aW9uEiUKA2dldBgBIAEoCzIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdEgAEisKBmV4aXN0cxgCIAEoCzIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdEgAEjgKDWxpc3RfY2hpbGRyZW4YAyABKAsyHy5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlcXVlc3RIABIsCgdnZXRfYWNsGAQgASgLMhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0SABCCwoJb3BlcmF0aW9uImYKEU11bHRpUmVhZFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoHcmVzdWx0cxgCIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQiSwoLU3luY1JlcXVlc3QSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyI3CgxTeW5jUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciJkChRHZXRFcGhlbWVyYWxzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJPChVHZXRFcGhlbWVyYWxzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVwYXRocxgCIAMoCSJgChJDaGVja0FjY2Vzc1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zInQKE0NoZWNrQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVwZXJtcxgCIAEoDRIlCgdlbnRyaWVzGAMgAygLMhQucXVvcmF0ZS52MS5BY2xFbnRyeSJlChdDb3VudERlc2NlbmRhbnRzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMiUgoYQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDQoFY291bnQYAiABKAQqXgoMU2VhcmNoVGFyZ2V0Eh0KGVNFQVJDSF9UQVJHRVRfVU5TUEVDSUZJRUQQABIXChNTRUFSQ0hfVEFSR0VUX05BTUVTEAESFgoSU0VBUkNIX1RBUkdFVF9EQVRBEAIyzAkKDFpub2RlU2VydmljZRI/CgZDcmVhdGUSGS5xdW9yYXRlLnYxLkNyZWF0ZVJlcXVlc3QaGi5xdW9yYXRlLnYxLkNyZWF0ZVJlc3BvbnNlEjYKA0dldBIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdBoXLnF1b3JhdGUudjEuR2V0UmVzcG9uc2USPwoGRXhpc3RzEhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0GhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZRJCCgdTZXREYXRhEhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdBobLnF1b3JhdGUudjEuU2V0RGF0YVJlc3BvbnNlEj8KBkRlbGV0ZRIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdBoaLnF1b3JhdGUudjEuRGVsZXRlUmVzcG9uc2USUQoMTGlzdENoaWxkcmVuEh8ucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXF1ZXN0GiAucXVvcmF0ZS52MS5MaXN0Q2hpbGRyZW5SZXNwb25zZRJNCgpTdHJlYW1UcmVlEh0ucXVvcmF0ZS52MS5TdHJlYW1UcmVlUmVxdWVzdBoeLnF1b3JhdGUudjEuU3RyZWFtVHJlZVJlc3BvbnNlMAESQQoGU2VhcmNoEhkucXVvcmF0ZS52MS5TZWFyY2hSZXF1ZXN0GhoucXVvcmF0ZS52MS5TZWFyY2hSZXNwb25zZTABEk4KC0xpc3RDaGFuZ2VzEh4ucXVvcmF0ZS52MS5MaXN0Q2hhbmdlc1JlcXVlc3QaHy5xdW9yYXRlLnYxLkxpc3RDaGFuZ2VzUmVzcG9uc2USPwoGR2V0QWNsEhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0GhoucXVvcmF0ZS52MS5HZXRBY2xSZXNwb25zZRI/CgZTZXRBY2wSGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3QaGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlEjwKBU11bHRpEhgucXVvcmF0ZS52MS5NdWx0aVJlcXVlc3QaGS5xdW9yYXRlLnYxLk11bHRpUmVzcG9uc2USSAoJTXVsdGlSZWFkEhwucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXNwb25zZRI5CgRTeW5jEhcucXVvcmF0ZS52MS5TeW5jUmVxdWVzdBoYLnF1b3JhdGUudjEuU3luY1Jlc3BvbnNlElQKDUdldEVwaGVtZXJhbHMSIC5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXF1ZXN0GiEucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVzcG9uc2USTgoLQ2hlY2tBY2Nlc3MSHi5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVxdWVzdBofLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXNwb25zZRJdChBDb3VudERlc2NlbmRhbnRzEiMucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVxdWVzdBokLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlYgZwcm90bzM", [file_quorate_v1_common, file_quorate_v1_watch]);
 
 /**
  * See ZnodeService.Create.
@@ -710,6 +712,239 @@ export const TreeNodeSchema: GenMessage<TreeNode> = /*@__PURE__*/
   messageDesc(file_quorate_v1_znode, 15);
 
 /**
+ * See ZnodeService.Search.
+ *
+ * @generated from message quorate.v1.SearchRequest
+ */
+export type SearchRequest = Message<"quorate.v1.SearchRequest"> & {
+  /**
+   * The root of the tree to search. Its data is searched, but not its name.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * The text to find: 1 to 1,024 bytes. It is no pattern.
+   *
+   * @generated from field: string text = 2;
+   */
+  text: string;
+
+  /**
+   * Which parts of each znode to search; default: both.
+   *
+   * @generated from field: quorate.v1.SearchTarget target = 3;
+   */
+  target: SearchTarget;
+
+  /**
+   * Distinguish the letters A to Z from a to z. Other letters always have to match exactly.
+   *
+   * @generated from field: bool match_case = 4;
+   */
+  matchCase: boolean;
+
+  /**
+   * Maximum number of matches; 0 for 1,000.
+   *
+   * @generated from field: uint32 limit = 5;
+   */
+  limit: number;
+
+  /**
+   * Default: none.
+   *
+   * @generated from field: optional quorate.v1.RequestOptions options = 15;
+   */
+  options?: RequestOptions | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.SearchRequest.
+ * Use `create(SearchRequestSchema)` to create a new message.
+ */
+export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 16);
+
+/**
+ * See ZnodeService.Search. The first message comes at once, and may have no matches. An interrupted stream ends with an
+ * error.
+ *
+ * @generated from message quorate.v1.SearchResponse
+ */
+export type SearchResponse = Message<"quorate.v1.SearchResponse"> & {
+  /**
+   * The state of the server when it sent this message. Its zxid can be later than `zxid`.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+
+  /**
+   * The zxid of the state that is searched.
+   *
+   * @generated from field: uint64 zxid = 2;
+   */
+  zxid: bigint;
+
+  /**
+   * Znodes that the caller may not read are left out, with their descendants.
+   *
+   * @generated from field: repeated quorate.v1.SearchMatch matches = 3;
+   */
+  matches: SearchMatch[];
+
+  /**
+   * Set in the last message if there are more matches than the limit.
+   *
+   * @generated from field: bool truncated = 4;
+   */
+  truncated: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.SearchResponse.
+ * Use `create(SearchResponseSchema)` to create a new message.
+ */
+export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 17);
+
+/**
+ * A znode that contains the text of a search.
+ *
+ * @generated from message quorate.v1.SearchMatch
+ */
+export type SearchMatch = Message<"quorate.v1.SearchMatch"> & {
+  /**
+   * The full path.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * Stat as of the search's zxid.
+   *
+   * @generated from field: quorate.v1.Stat stat = 2;
+   */
+  stat?: Stat | undefined;
+
+  /**
+   * Whether the name contains the text.
+   *
+   * @generated from field: bool in_name = 3;
+   */
+  inName: boolean;
+
+  /**
+   * Present if the data contains the text: its first occurrence, with up to 40 bytes before and after it.
+   *
+   * @generated from field: optional bytes excerpt = 4;
+   */
+  excerpt?: Uint8Array | undefined;
+
+  /**
+   * Offset of the excerpt in the data.
+   *
+   * @generated from field: uint32 excerpt_offset = 5;
+   */
+  excerptOffset: number;
+};
+
+/**
+ * Describes the message quorate.v1.SearchMatch.
+ * Use `create(SearchMatchSchema)` to create a new message.
+ */
+export const SearchMatchSchema: GenMessage<SearchMatch> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 18);
+
+/**
+ * See ZnodeService.ListChanges.
+ *
+ * @generated from message quorate.v1.ListChangesRequest
+ */
+export type ListChangesRequest = Message<"quorate.v1.ListChangesRequest"> & {
+  /**
+   * The znode; it need not exist.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * List the changes before this txn: `next_before_zxid` of the previous page. Absent for the first page.
+   *
+   * @generated from field: optional uint64 before_zxid = 2;
+   */
+  beforeZxid?: bigint | undefined;
+
+  /**
+   * Number of changes at which the page ends: at most 1,000; 0 for 100. It also ends when its data reaches 1 MiB, but
+   * never within a txn.
+   *
+   * @generated from field: uint32 limit = 3;
+   */
+  limit: number;
+
+  /**
+   * Default: none.
+   *
+   * @generated from field: optional quorate.v1.RequestOptions options = 15;
+   */
+  options?: RequestOptions | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.ListChangesRequest.
+ * Use `create(ListChangesRequestSchema)` to create a new message.
+ */
+export const ListChangesRequestSchema: GenMessage<ListChangesRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 19);
+
+/**
+ * See ZnodeService.ListChanges.
+ *
+ * @generated from message quorate.v1.ListChangesResponse
+ */
+export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
+  /**
+   * The server that replied.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+
+  /**
+   * Creations, changes of data and deletions, newest first, with their data and, if known, the previous data.
+   *
+   * @generated from field: repeated quorate.v1.Event changes = 2;
+   */
+  changes: Event[];
+
+  /**
+   * The history has all changes after this txn.
+   *
+   * @generated from field: uint64 since_zxid = 3;
+   */
+  sinceZxid: bigint;
+
+  /**
+   * Present if there may be earlier changes, even if this page has none.
+   *
+   * @generated from field: optional uint64 next_before_zxid = 4;
+   */
+  nextBeforeZxid?: bigint | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.ListChangesResponse.
+ * Use `create(ListChangesResponseSchema)` to create a new message.
+ */
+export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 20);
+
+/**
  * See ZnodeService.GetAcl.
  *
  * @generated from message quorate.v1.GetAclRequest
@@ -735,7 +970,7 @@ export type GetAclRequest = Message<"quorate.v1.GetAclRequest"> & {
  * Use `create(GetAclRequestSchema)` to create a new message.
  */
 export const GetAclRequestSchema: GenMessage<GetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 16);
+  messageDesc(file_quorate_v1_znode, 21);
 
 /**
  * See ZnodeService.GetAcl.
@@ -770,7 +1005,7 @@ export type GetAclResponse = Message<"quorate.v1.GetAclResponse"> & {
  * Use `create(GetAclResponseSchema)` to create a new message.
  */
 export const GetAclResponseSchema: GenMessage<GetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 17);
+  messageDesc(file_quorate_v1_znode, 22);
 
 /**
  * See ZnodeService.SetAcl.
@@ -828,7 +1063,7 @@ export type SetAclRequest = Message<"quorate.v1.SetAclRequest"> & {
  * Use `create(SetAclRequestSchema)` to create a new message.
  */
 export const SetAclRequestSchema: GenMessage<SetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 18);
+  messageDesc(file_quorate_v1_znode, 23);
 
 /**
  * See ZnodeService.SetAcl.
@@ -856,7 +1091,7 @@ export type SetAclResponse = Message<"quorate.v1.SetAclResponse"> & {
  * Use `create(SetAclResponseSchema)` to create a new message.
  */
 export const SetAclResponseSchema: GenMessage<SetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 19);
+  messageDesc(file_quorate_v1_znode, 24);
 
 /**
  * A condition in a Multi. If the condition does not hold, the Multi is not applied.
@@ -908,7 +1143,7 @@ export type CheckRequest = Message<"quorate.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 20);
+  messageDesc(file_quorate_v1_znode, 25);
 
 /**
  * The result of a condition that holds.
@@ -923,7 +1158,7 @@ export type CheckResponse = Message<"quorate.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 21);
+  messageDesc(file_quorate_v1_znode, 26);
 
 /**
  * See ZnodeService.Multi.
@@ -951,7 +1186,7 @@ export type MultiRequest = Message<"quorate.v1.MultiRequest"> & {
  * Use `create(MultiRequestSchema)` to create a new message.
  */
 export const MultiRequestSchema: GenMessage<MultiRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 22);
+  messageDesc(file_quorate_v1_znode, 27);
 
 /**
  * One operation of a Multi.
@@ -1012,7 +1247,7 @@ export type MultiOperation = Message<"quorate.v1.MultiOperation"> & {
  * Use `create(MultiOperationSchema)` to create a new message.
  */
 export const MultiOperationSchema: GenMessage<MultiOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 23);
+  messageDesc(file_quorate_v1_znode, 28);
 
 /**
  * See ZnodeService.Multi.
@@ -1047,7 +1282,7 @@ export type MultiResponse = Message<"quorate.v1.MultiResponse"> & {
  * Use `create(MultiResponseSchema)` to create a new message.
  */
 export const MultiResponseSchema: GenMessage<MultiResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 24);
+  messageDesc(file_quorate_v1_znode, 29);
 
 /**
  * The result of one operation of a Multi or a MultiRead.
@@ -1148,7 +1383,7 @@ export type MultiResult = Message<"quorate.v1.MultiResult"> & {
  * Use `create(MultiResultSchema)` to create a new message.
  */
 export const MultiResultSchema: GenMessage<MultiResult> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 25);
+  messageDesc(file_quorate_v1_znode, 30);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1176,7 +1411,7 @@ export type MultiReadRequest = Message<"quorate.v1.MultiReadRequest"> & {
  * Use `create(MultiReadRequestSchema)` to create a new message.
  */
 export const MultiReadRequestSchema: GenMessage<MultiReadRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 26);
+  messageDesc(file_quorate_v1_znode, 31);
 
 /**
  * One read of a MultiRead.
@@ -1229,7 +1464,7 @@ export type ReadOperation = Message<"quorate.v1.ReadOperation"> & {
  * Use `create(ReadOperationSchema)` to create a new message.
  */
 export const ReadOperationSchema: GenMessage<ReadOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 27);
+  messageDesc(file_quorate_v1_znode, 32);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1257,7 +1492,7 @@ export type MultiReadResponse = Message<"quorate.v1.MultiReadResponse"> & {
  * Use `create(MultiReadResponseSchema)` to create a new message.
  */
 export const MultiReadResponseSchema: GenMessage<MultiReadResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 28);
+  messageDesc(file_quorate_v1_znode, 33);
 
 /**
  * See ZnodeService.Sync.
@@ -1278,7 +1513,7 @@ export type SyncRequest = Message<"quorate.v1.SyncRequest"> & {
  * Use `create(SyncRequestSchema)` to create a new message.
  */
 export const SyncRequestSchema: GenMessage<SyncRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 29);
+  messageDesc(file_quorate_v1_znode, 34);
 
 /**
  * See ZnodeService.Sync.
@@ -1299,7 +1534,7 @@ export type SyncResponse = Message<"quorate.v1.SyncResponse"> & {
  * Use `create(SyncResponseSchema)` to create a new message.
  */
 export const SyncResponseSchema: GenMessage<SyncResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 30);
+  messageDesc(file_quorate_v1_znode, 35);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1328,7 +1563,7 @@ export type GetEphemeralsRequest = Message<"quorate.v1.GetEphemeralsRequest"> & 
  * Use `create(GetEphemeralsRequestSchema)` to create a new message.
  */
 export const GetEphemeralsRequestSchema: GenMessage<GetEphemeralsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 31);
+  messageDesc(file_quorate_v1_znode, 36);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1356,7 +1591,7 @@ export type GetEphemeralsResponse = Message<"quorate.v1.GetEphemeralsResponse"> 
  * Use `create(GetEphemeralsResponseSchema)` to create a new message.
  */
 export const GetEphemeralsResponseSchema: GenMessage<GetEphemeralsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 32);
+  messageDesc(file_quorate_v1_znode, 37);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1384,7 +1619,7 @@ export type CheckAccessRequest = Message<"quorate.v1.CheckAccessRequest"> & {
  * Use `create(CheckAccessRequestSchema)` to create a new message.
  */
 export const CheckAccessRequestSchema: GenMessage<CheckAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 33);
+  messageDesc(file_quorate_v1_znode, 38);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1420,7 +1655,7 @@ export type CheckAccessResponse = Message<"quorate.v1.CheckAccessResponse"> & {
  * Use `create(CheckAccessResponseSchema)` to create a new message.
  */
 export const CheckAccessResponseSchema: GenMessage<CheckAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 34);
+  messageDesc(file_quorate_v1_znode, 39);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -1448,7 +1683,7 @@ export type CountDescendantsRequest = Message<"quorate.v1.CountDescendantsReques
  * Use `create(CountDescendantsRequestSchema)` to create a new message.
  */
 export const CountDescendantsRequestSchema: GenMessage<CountDescendantsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 35);
+  messageDesc(file_quorate_v1_znode, 40);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -1476,7 +1711,41 @@ export type CountDescendantsResponse = Message<"quorate.v1.CountDescendantsRespo
  * Use `create(CountDescendantsResponseSchema)` to create a new message.
  */
 export const CountDescendantsResponseSchema: GenMessage<CountDescendantsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 36);
+  messageDesc(file_quorate_v1_znode, 41);
+
+/**
+ * The parts of a znode that are searched.
+ *
+ * @generated from enum quorate.v1.SearchTarget
+ */
+export enum SearchTarget {
+  /**
+   * The name and the data.
+   *
+   * @generated from enum value: SEARCH_TARGET_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Only the name: the part of the path after the last slash.
+   *
+   * @generated from enum value: SEARCH_TARGET_NAMES = 1;
+   */
+  NAMES = 1,
+
+  /**
+   * Only the data.
+   *
+   * @generated from enum value: SEARCH_TARGET_DATA = 2;
+   */
+  DATA = 2,
+}
+
+/**
+ * Describes the enum quorate.v1.SearchTarget.
+ */
+export const SearchTargetSchema: GenEnum<SearchTarget> = /*@__PURE__*/
+  enumDesc(file_quorate_v1_znode, 0);
 
 /**
  * Reads and changes znodes. The ensemble applies all writes in one order. The server that receives a read answers it,
@@ -1555,6 +1824,28 @@ export const ZnodeService: GenService<{
     methodKind: "server_streaming";
     input: typeof StreamTreeRequestSchema;
     output: typeof StreamTreeResponseSchema;
+  },
+  /**
+   * Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
+   * the limits of StreamTree.
+   *
+   * @generated from rpc quorate.v1.ZnodeService.Search
+   */
+  search: {
+    methodKind: "server_streaming";
+    input: typeof SearchRequestSchema;
+    output: typeof SearchResponseSchema;
+  },
+  /**
+   * Lists the changes of a znode that the server's history still has, newest first. The history is the one from which
+   * watches resume. Needs READ on the znode, now and at the time of each change.
+   *
+   * @generated from rpc quorate.v1.ZnodeService.ListChanges
+   */
+  listChanges: {
+    methodKind: "unary";
+    input: typeof ListChangesRequestSchema;
+    output: typeof ListChangesResponseSchema;
   },
   /**
    * Reads the ACL.

@@ -1,0 +1,78 @@
+//! `ListChanges`: the changes of a znode that a server still has.
+
+use std::time::Duration;
+
+use quorate_proto::v1;
+
+use super::rpc::{Reply, Rpc, RpcOperation};
+use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::transport::operation::raise_min_zxid;
+use crate::transport::unary::{request, znode_service};
+use crate::{CallOptions, Client, Event};
+
+impl Client {
+    /// Lists a page of the changes of a znode, newest first. The znode need not exist. Servers keep the changes from
+    /// which watches can resume.
+    /// ```no_run
+    /// # async fn example(client: quorate_client::Client) -> Result<(), quorate_client::Error> {
+    /// for change in client.history("/config/limits").await?.changes {
+    ///     println!("{:?} -> {:?}", change.previous_data, change.data);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn history(&self, path: impl Into<String>) -> Rpc<ListChanges> {
+        let path = self.root.to_server(path.into());
+        Rpc::new(self, ListChanges(v1::ListChangesRequest { path, ..Default::default() }))
+    }
+}
+
+/// See [`Client::history`].
+#[derive(Clone, Debug)]
+pub struct ListChanges(v1::ListChangesRequest);
+
+impl Rpc<ListChanges> {
+    /// Lists the changes before this txn: [`History::next_before`] of the previous page.
+    pub fn before(mut self, zxid: u64) -> Rpc<ListChanges> {
+        self.operation.0.before_zxid = Some(zxid);
+        self
+    }
+
+    /// Sets the number of changes at which the page ends: at most 1,000. Default: 100. A page has whole txns.
+    pub fn limit(mut self, limit: u32) -> Rpc<ListChanges> {
+        self.operation.0.limit = limit;
+        self
+    }
+
+    /// Sets all options.
+    pub fn options(mut self, options: CallOptions) -> Rpc<ListChanges> {
+        (self.operation.0.options, self.timeout) = (options.to_wire(), options.timeout);
+        self
+    }
+}
+
+/// A page of the changes of a znode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct History {
+    /// Newest first, with their data and, if known, the previous data.
+    pub changes: Vec<Event>,
+    /// The server has all changes after this txn.
+    pub since: u64,
+    /// Where the next page begins; `None` for the last one.
+    pub next_before: Option<u64>,
+}
+
+impl RpcOperation for ListChanges {
+    type Output = History;
+
+    const WRITES: bool = false;
+
+    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<History> {
+        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        let response = znode_service(channel).list_changes(request(self.0, timeout)).await?.into_inner();
+        let event = |event: v1::Event| v1::Event { path: client.root.to_client(event.path), ..event }.into();
+        let changes = response.changes.into_iter().map(event).collect();
+        Ok((response.header, History { changes, since: response.since_zxid, next_before: response.next_before_zxid }))
+    }
+}

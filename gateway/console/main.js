@@ -1,0 +1,143 @@
+// The console's frame: the header, and the screen that the address names.
+
+import { account, callerName, hasScope, identify, may, start } from "./account/account.js";
+import { showAccount, signInScreen } from "./account/sign-in.js";
+import { connection } from "./api/request.js";
+import { clusterScreen } from "./screens/cluster.js";
+import { sessionsScreen } from "./screens/sessions.js";
+import { tenantsScreen } from "./screens/tenants.js";
+import { watchScreen } from "./screens/watch.js";
+import { treeScreen } from "./tree/screen.js";
+import { draw, h } from "./ui/dom.js";
+import { icon } from "./ui/icons.js";
+import { badge, button, empty, failure, iconButton, manual, note, notices } from "./ui/parts.js";
+import { currentRoute, link, replaceRoute } from "./ui/route.js";
+import { showShortcuts } from "./ui/shortcuts.js";
+import { switchTheme } from "./ui/theme.js";
+import { Latest, sleep } from "./ui/timing.js";
+
+/** @import { Route, Screen } from "./ui/route.js" */
+
+const SCREENS = [
+  { name: "tree", title: "Tree", show: treeScreen, isAllowed: () => hasScope("znode:read") },
+  { name: "sessions", title: "Locks and sessions", show: sessionsScreen, isAllowed: may.listSessions },
+  { name: "watch", title: "Watch", show: watchScreen, isAllowed: () => hasScope("znode:read") },
+  { name: "cluster", title: "Cluster", show: clusterScreen, isAllowed: () => hasScope("cluster:read") },
+  {
+    name: "tenants",
+    title: "Tenants",
+    show: tenantsScreen,
+    isAllowed: () => hasScope("cluster:read") || !!account.caller?.tenant,
+  },
+];
+
+const forever = new AbortController().signal;
+const header = h.header();
+const outage = h.div({ id: "outage", role: "status" });
+const main = h.main({ tabindex: -1 });
+const screens = new Latest(forever);
+/** @type {{ screen: Screen, update: (route: Route) => void } | undefined} */
+let shown;
+
+function onAddress() {
+  const tenant = currentRoute().parameters.get("tenant");
+  if (tenant === connection.tenant) return showRoute();
+  screens.start();
+  connection.tenant = tenant;
+  return identify();
+}
+
+function showRoute() {
+  const route = currentRoute();
+  const allowed = SCREENS.filter(({ isAllowed }) => isAllowed());
+  const named = SCREENS.find(({ name }) => name === route.screen);
+  const wantsSignIn = !account.caller || (route.screen === "sign-in" && !connection.token && account.gateway.tokens);
+  if (!wantsSignIn && !named && allowed[0]) return replaceRoute(link(allowed[0].name));
+  drawHeader(allowed, route);
+  document.title = named ? `${named.title} · Quorate` : "Quorate";
+  const screen = wantsSignIn ? signInScreen : named?.isAllowed() ? named.show : deniedScreen;
+  if (shown?.screen !== screen) {
+    for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+    const signal = screens.start();
+    main.replaceChildren();
+    main.scrollTop = 0;
+    shown = { screen, update: screen(main, signal) };
+  }
+  shown.update(route);
+}
+
+/** @type {Screen} */
+function deniedScreen(root) {
+  const advice = [
+    "Your scopes do not allow it. Sign in with another token: see ",
+    manual("tokens.md#scopes", "scopes"),
+    ".",
+  ];
+  root.append(h.div({ class: "page" }, h.h1("No access"), empty("This screen is not for your account", advice)));
+  return () => {};
+}
+
+/** @param {typeof SCREENS} allowed @param {Route} route */
+function drawHeader(allowed, route) {
+  const { caller, gateway } = account;
+  const links = allowed.map(({ name, title }) => {
+    // A narrow screen has room for one word.
+    const [first, rest] = title.split(/(?= and )/);
+    return h.a(
+      { href: link(name), "aria-current": name === route.screen && "page", "data-key": name },
+      h.span(first, rest && h.span({ class: "rest" }, rest)),
+    );
+  });
+  const user = connection.token
+    ? button([icon("user"), h.span(callerName() ?? "Account")], showAccount, { class: "quiet user" })
+    : gateway.tokens && h.a({ class: "button", href: link("sign-in") }, "Sign in");
+  draw(
+    header,
+    button("Skip to the content", () => main.focus(), { class: "skip" }),
+    h.span({ class: "brand" }, h.img({ src: "icon.svg", alt: "", width: 24, height: 24 }), "Quorate"),
+    links.length > 0 && h.nav({ "aria-label": "Screens" }, links),
+    h.div(
+      { class: "tools" },
+      caller?.tenant && badge(`Tenant ${caller.tenant}`, "accent"),
+      gateway.read_only && badge("Read-only", "warn"),
+      iconButton("keys", "Keyboard shortcuts", showShortcuts),
+      iconButton("theme", "Switch between light and dark", switchTheme),
+      caller && user,
+    ),
+  );
+}
+
+/** Presses the button, or enters the field, that has the key in `aria-keyshortcuts`. @param {KeyboardEvent} event */
+function onKey(event) {
+  const isTyping = event.target instanceof Element && event.target.closest("input, textarea, select, dialog");
+  if (isTyping || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
+  const target = main.querySelector(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
+  if (event.key === "?") showShortcuts();
+  else if (target instanceof HTMLInputElement) (target.focus(), target.select());
+  else if (target instanceof HTMLElement) (target.focus(), target.click());
+  else return;
+  event.preventDefault();
+}
+
+document.body.append(header, outage, main, notices);
+addEventListener("keydown", onKey);
+connection.onReached = (isReached) => {
+  draw(outage, !isReached && note("bad", "The server does not answer, so this page may be out of date. Trying again…"));
+};
+account.onChange = () => {
+  shown = undefined;
+  showRoute();
+};
+for (;;) {
+  try {
+    if (!(await start())) break;
+    connection.tenant = currentRoute().parameters.get("tenant");
+    addEventListener("hashchange", onAddress);
+    await identify();
+    break;
+  } catch (error) {
+    drawHeader([], currentRoute());
+    draw(main, h.div({ class: "page" }, h.h1("Waiting for the server"), failure(error)));
+    await sleep(2000, forever);
+  }
+}

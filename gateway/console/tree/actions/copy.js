@@ -1,0 +1,65 @@
+// Copies or moves subtrees, in one txn.
+
+import { isProblem } from "../../api/request.js";
+import { ancestorCreations, toTransactions, transact } from "../../api/znodes.js";
+import { childOf, commonTopOf, isPermanent, isWithin, nameOf, parentOf, rebase, typedPath } from "../../data/paths.js";
+import { ask } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import * as format from "../../ui/format.js";
+import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
+import { creations, readSubtrees } from "./subtrees.js";
+
+/** Returns the path of the copy, or of the parent of several copies. @param {string[]} tops @param {"Copy" | "Move"} verb */
+export async function copyZnodes(tops, verb) {
+  const isMove = verb === "Move";
+  const permanent = tops.find((top) => top === "/" || (isMove && isPermanent(top)));
+  if (permanent) throw new Error(`${permanent} cannot be ${isMove ? "moved" : "copied"}`);
+  const { znodes: all, hidden } = await readSubtrees(tops, "data,acl");
+  const znodes = all.filter(({ stat }) => !stat.ephemeral_owner);
+  const omissions = [
+    all.length > znodes.length && `${format.count(all.length - znodes.length, "ephemeral znode")} of running clients`,
+    hidden > 0 && `${format.count(hidden, "znode")} that you may not read`,
+  ]
+    .filter(Boolean)
+    .join(" and ");
+  if (isMove && omissions) throw new Error(`nothing is moved, because a move would lose ${omissions}`);
+  if (znodes.length === 0) throw new Error("there is nothing to copy");
+  const [single] = tops.length === 1 ? tops : [];
+  const target = nameInput({ required: true, autofocus: true, value: single ?? commonTopOf(tops.map(parentOf)) });
+  const number = format.count(znodes.length, "znode");
+
+  async function run() {
+    const typed = typedPath(target.value);
+    const placeOf = (/** @type {string} */ top) => (single ? typed : childOf(typed, nameOf(top)));
+    const copies = tops.flatMap((top) => {
+      const to = placeOf(top);
+      if (to === top) throw new Error(`${top} is there already: change the path`);
+      if (isMove && tops.some((source) => isWithin(to, source))) throw new Error(`${to} is inside of what is moved`);
+      const own = znodes.filter(({ path }) => isWithin(path, top));
+      return creations(own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) })));
+    });
+    const operations = [...(await ancestorCreations(placeOf(tops[0] ?? "/"))), ...copies];
+    // A move must not lose a write that came after the copies were read.
+    for (const { path, stat } of isMove ? znodes.toReversed() : [])
+      operations.push({ op: "delete", path, mzxid: stat.mzxid });
+    if (toTransactions(operations).length > 1) throw new Error("this is too much for one txn: use Export and Import");
+    await transact(operations).catch((error) => {
+      if (!isProblem(error, "BAD_VERSION", "NOT_EMPTY", "NO_NODE")) throw error;
+      throw new Error("another client has changed these znodes, and nothing was moved: cancel, and start again");
+    });
+    notify(`${isMove ? "Moved" : "Copied"} ${number} to ${typed}.`);
+    return typed;
+  }
+
+  const body = [
+    field(single ? "New path" : "New parent", target, "Missing parents are created. Nothing is overwritten."),
+    pathList(znodes.map(({ path }) => path)),
+    omissions && note("warn", `The copy leaves out ${omissions}.`),
+    h.p({ class: "muted" }, "Values and ACLs are kept; versions start again. It happens completely or not at all."),
+  ];
+  return ask({
+    title: `${verb} ${single ?? "the marked znodes"}`,
+    body,
+    choices: [{ label: `${verb} ${number}`, run }],
+  });
+}

@@ -1,0 +1,40 @@
+// Downloads subtrees as JSON lines, in the format of `quorate export`.
+
+import { connection } from "../../api/request.js";
+import { getTree } from "../../api/znodes.js";
+import { commonTopOf, isWithin, lineageOf, nameOf, parentOf } from "../../data/paths.js";
+import { download } from "../../ui/dom.js";
+import * as format from "../../ui/format.js";
+import { notify, notifyFailure } from "../../ui/parts.js";
+import { isOpen, readSubtrees } from "./subtrees.js";
+
+/** @param {string[]} tops */
+export async function exportZnodes(tops) {
+  const top = commonTopOf(tops);
+  // A file has one top znode, and the parent of each other znode.
+  const ancestors = new Set(tops.flatMap((path) => (path === "/" ? [] : ["/", ...lineageOf(parentOf(path))])));
+  const frame = [];
+  for (const path of [...ancestors].filter((path) => isWithin(path, top))) {
+    frame.push(...(await getTree(path, { with: "data,acl", depth: 0 })).znodes);
+  }
+  const { znodes: found, hidden, zxid } = await readSubtrees(tops, "data,acl");
+  const znodes = [...frame, ...found].filter(({ stat }) => !stat.ephemeral_owner);
+  if (znodes.length === frame.length) throw new Error("there is nothing to export: ephemeral znodes are left out");
+  const lines = [
+    { quorate_export: 1, path: top, zxid, cluster_id: connection.newest.split(":")[0] },
+    ...znodes.map(({ path, data, encoding, mode, ttl_ms, acl, stat }) => {
+      return { path, data, encoding, mode, ttl_ms, acl: isOpen(acl) ? undefined : acl, stat };
+    }),
+    { end: { znodes: znodes.length } },
+  ];
+  download(
+    `${top === "/" ? "znodes" : nameOf(top)}.ndjson`,
+    lines.map((line) => `${JSON.stringify(line)}\n`),
+  );
+  const ephemerals = frame.length + found.length - znodes.length;
+  const done = `Exported ${format.count(znodes.length, "znode")}${ephemerals > 0 ? `, without ${format.number(ephemerals)} ephemeral` : ""}.`;
+  if (hidden > 0)
+    notifyFailure(`${done} The file lacks ${format.count(hidden, "znode")} that you may not read, and all below.`);
+  else notify(done);
+  return true;
+}

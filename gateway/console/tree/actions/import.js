@@ -1,0 +1,109 @@
+// Imports an export. A preview shows all that changes, and nothing is written before the user confirms it.
+
+import { ancestorCreations, toTransactions } from "../../api/znodes.js";
+import { areEqual, decode } from "../../data/bytes.js";
+import { openContent } from "../../data/content.js";
+import { parseExport } from "../../data/export-file.js";
+import { isReserved, lineageOf, rebase, typedPath } from "../../data/paths.js";
+import { ask } from "../../ui/dialog.js";
+import { contentDiff } from "../../ui/diff-view.js";
+import { h } from "../../ui/dom.js";
+import * as format from "../../ui/format.js";
+import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
+import { applyInSteps, creations, readSubtrees } from "./subtrees.js";
+
+/** @import { Copy } from "./subtrees.js" */
+/** @typedef {{ path: string, before?: Api.TreeNode, after?: Copy }} Change */
+
+/** The preview lists this many changes of each kind, and counts the others. */
+const LISTED_MAX = 200;
+
+/** Returns the top path of the imported znodes. @param {string} selected */
+export async function importZnodes(selected) {
+  const file = h.input({ type: "file", required: true, autofocus: true });
+  const target = nameInput({ placeholder: "where the znodes were exported from" });
+  const deletes = h.input({ type: "checkbox" });
+  const hint = `The top znode of the file gets this path, for example ${selected === "/" ? "" : selected}/copy.`;
+  const body = [
+    field("File", file, "From Export, or from quorate export."),
+    field("Import to", target, hint),
+    checkbox("Delete znodes there that are not in the file", deletes),
+  ];
+
+  async function run() {
+    const { top, znodes } = parseExport(new Uint8Array((await file.files?.[0]?.arrayBuffer()) ?? new ArrayBuffer(0)));
+    const to = target.value.trim() ? typedPath(target.value) : top;
+    const moved = znodes.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
+    return compare(
+      to,
+      moved.filter(({ path }) => to !== "/" || !isReserved(path)),
+      deletes.checked,
+    );
+  }
+
+  const plan = await ask({ title: "Import znodes", body, choices: [{ label: "Preview", run }] });
+  return plan && confirm(plan);
+}
+
+/** @param {string} top @param {Copy[]} wanted @param {boolean} deletesOthers */
+async function compare(top, wanted, deletesOthers) {
+  const { znodes, hidden } = await readSubtrees([top], "data");
+  if (hidden > 0 && deletesOthers) throw new Error(`you may not read ${format.count(hidden, "znode")} in ${top}`);
+  const present = new Map(znodes.map((znode) => [znode.path, znode]));
+  const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
+  const created = pairs.filter(({ before }) => !before);
+  const changed = pairs.filter(({ before, after }) => before && !areEqual(decode(before), decode(after)));
+  // Ephemeral znodes are never in a file. They stay, with their ancestors.
+  const ephemerals = znodes.filter(({ stat }) => stat.ephemeral_owner).flatMap(({ path }) => lineageOf(path));
+  const kept = new Set([top, ...wanted.map(({ path }) => path), ...ephemerals]);
+  const deleted = znodes
+    .filter(({ path }) => deletesOthers && !kept.has(path))
+    .map((before) => ({ path: before.path, before }));
+  const ancestors = created.length > 0 ? await ancestorCreations(top) : [];
+  const operations = [...ancestors, ...creations(created.map(({ after }) => after))];
+  for (const { path, before, after } of changed) {
+    operations.push({ op: "set", path, data: after.data ?? null, encoding: after.encoding, mzxid: before?.stat.mzxid });
+  }
+  for (const { path, before } of deleted.toReversed())
+    operations.push({ op: "delete", path, mzxid: before.stat.mzxid });
+  return { top, created, changed, deleted, unchanged: wanted.length - created.length - changed.length, operations };
+}
+
+/** @param {Awaited<ReturnType<typeof compare>>} plan */
+function confirm({ top, created, changed, deleted, unchanged, operations }) {
+  const kinds = /** @type {const} */ ([
+    ["new", "good", created],
+    ["changed", "accent", changed],
+    ["deleted", "bad", deleted],
+  ]);
+  const counts = kinds.map(([name, , changes]) => `${format.number(changes.length)} ${name}`).join(", ");
+  const steps = toTransactions(operations).length;
+  const lists = kinds.flatMap(([name, tone, changes]) => [
+    ...changes.slice(0, LISTED_MAX).map((change) => changeView(badge(name, tone), change)),
+    changes.length > LISTED_MAX &&
+      h.p({ class: "muted" }, `and ${format.number(changes.length - LISTED_MAX)} more ${name}`),
+  ]);
+  const body = [
+    h.p(h.strong(counts), `, ${format.number(unchanged)} unchanged. Existing znodes keep their ACLs.`),
+    steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay.`),
+    steps > 0 ? h.div({ class: "changes" }, lists) : empty("Nothing to import", "The znodes are as in the file."),
+  ];
+  /** @param {(text: string) => void} progress */
+  async function run(progress) {
+    await applyInSteps(operations, progress);
+    notify(`Imported to ${top}: ${counts}.`);
+    return top;
+  }
+  const choices = steps > 0 ? [{ label: "Import", run, isDangerous: deleted.length > 0 }] : [];
+  return ask({ title: `Import to ${top}?`, body, choices, isWide: true });
+}
+
+/** The differences are made when the user opens the change. @param {HTMLElement} kind @param {Change} change */
+function changeView(kind, { path, before, after }) {
+  const details = h.details(h.summary(kind, " ", h.code(path)));
+  details.ontoggle = async () => {
+    details.ontoggle = null;
+    details.append(contentDiff(await openContent(decode(before ?? {})), await openContent(decode(after ?? {}))));
+  };
+  return details;
+}

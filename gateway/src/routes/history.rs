@@ -1,0 +1,84 @@
+//! `/v1/history/{path}`: the changes of a znode that a server still has, in pages.
+
+use axum::extract::Request;
+use axum::response::Response;
+use http::StatusCode;
+use quorate_json::{ChangeDocument, Hex};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::ResponseBuilder;
+use crate::gateway::ForCaller;
+use crate::problem::{Problem, ProblemDocument};
+use crate::representation::data_text;
+use crate::request::options::{self, Consistency};
+use crate::request::{page_token, path, query};
+
+const PREFIX: &str = "/v1/history/";
+
+/// Default number of changes in a page.
+const LIMIT: u32 = 100;
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct HistoryParameters {
+    /// Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB, but never
+    /// within a txn.
+    #[param(minimum = 1, maximum = 1_000, example = 10)]
+    limit: Option<u32>,
+    /// Start of the page: the `next_page_token` of the previous page.
+    #[param(min_length = 1)]
+    page_token: Option<String>,
+    /// Required freshness of the state. Default: `session`.
+    #[param(inline)]
+    consistency: Option<Consistency>,
+}
+
+/// A page of the changes of a znode.
+#[derive(Serialize, ToSchema)]
+#[schema(as = History)]
+pub(crate) struct HistoryPage<'a> {
+    /// The znode.
+    #[schema(example = "/app/color")]
+    path: &'a str,
+    /// The server has all changes after this txn.
+    #[schema(value_type = String, example = "0x100000002", pattern = "^0x[0-9a-f]{1,16}$")]
+    since_zxid: Hex,
+    /// Newest first.
+    changes: Vec<ChangeDocument<'a>>,
+    /// Start of the next page, which may exist even if this one is empty; null for the last page.
+    #[schema(required, example = json!(null))]
+    next_page_token: Option<String>,
+}
+
+/// List the past changes of a znode.
+///
+/// Servers keep the newest changes of all znodes in memory, so that watches can resume. The znode need not exist any
+/// more. The caller needs READ on it, now and at the time of each change.
+#[utoipa::path(
+    get, path = "/v1/history/{*path}", tag = "znodes", operation_id = "listChanges", params(HistoryParameters),
+    responses(
+        (status = 200, description = "A page of changes", body = HistoryPage<'_>),
+        (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
+    ),
+)]
+pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Result<Response, Problem> {
+    let (parts, _) = request.into_parts();
+    let path = path::from_url(parts.uri.path(), PREFIX)?;
+    let parameters: HistoryParameters = query::parse(&parts.uri)?;
+    let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
+    let list = format!("{PREFIX}{path}");
+    let mut call = gateway.client.history(&*path).options(options).limit(query::limit(parameters.limit, LIMIT)?);
+    if let Some(token) = &parameters.page_token {
+        call = call.before(page_token::decode_id(&list, token)?);
+    }
+    let history = call.send().await.map_err(|error| Problem::from(error).with_path(&path))?;
+    let document = HistoryPage {
+        path: &path,
+        since_zxid: Hex(history.since),
+        changes: history.changes.iter().map(|change| ChangeDocument::new(change, data_text)).collect(),
+        next_page_token: history.next_before.map(|zxid| page_token::encode_id(&list, zxid)),
+    };
+    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
+}

@@ -1,0 +1,206 @@
+//! The response that streams the znodes of a subtree or of a search, as one JSON document or as JSON lines.
+//!
+//! The status is sent before the first znode, so a later failure can only show in the body. A complete body has an
+//! explicit end; after a failure the body ends without it and the connection is closed.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use axum::response::Response;
+use bytes::{BufMut, Bytes, BytesMut};
+use futures_util::Stream;
+use http::header::VARY;
+use http::{HeaderMap, StatusCode};
+use http_body::{Body, Frame};
+use quorate_client::{Error, Reason};
+use quorate_json::Hex;
+use serde::Serialize;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time;
+use utoipa::ToSchema;
+
+use super::{ACCEPT, ResponseBuilder};
+use crate::gateway::Gateway;
+use crate::problem::Problem;
+use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality, write_json};
+use crate::serve::stream_registry::SelfPollingStream;
+
+/// Size from which a chunk is sent even if more znodes are ready, so that one stream does not delay other connections.
+const CHUNK_BYTES: usize = 64 * 1024;
+
+/// The end of a document that is not truncated.
+const DOCUMENT_END: &[u8] = br#"],"truncated":false}"#;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    /// One JSON document.
+    Document,
+    /// JSON lines.
+    Lines,
+}
+
+impl Format {
+    pub(super) fn accepted(headers: &HeaderMap) -> Format {
+        let lines_quality = named_quality(headers, NDJSON);
+        let prefers_lines = lines_quality > 0 && lines_quality >= named_quality(headers, "application/json");
+        if prefers_lines { Format::Lines } else { Format::Document }
+    }
+}
+
+/// The last line, which shows that the response is complete.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TreeEnd)]
+pub(crate) struct EndDocument {
+    /// The zxid of the state that all lines show.
+    #[schema(value_type = String, example = "0x10000000a", pattern = "^0x[0-9a-f]{1,16}$")]
+    zxid: Hex,
+    /// Number of znodes in the preceding lines.
+    #[schema(example = 7)]
+    znodes: u64,
+    /// There are more znodes than `limit`.
+    #[schema(example = false)]
+    truncated: bool,
+}
+
+/// The last line, with the same tag as in the lines of each route.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "lowercase")]
+enum LastLine {
+    End(EndDocument),
+}
+
+/// Waits until a server has started the stream of the znodes at `path`.
+pub(super) async fn start<S>(
+    gateway: &Gateway,
+    path: &str,
+    call: impl Future<Output = Result<S, Error>>,
+) -> Result<S, Problem> {
+    let Ok(started) = time::timeout(gateway.config.request_timeout, call).await else {
+        let time_limit = gateway.config.request_timeout.as_secs_f32();
+        let detail = format!("no server started the tree stream within {time_limit} s; retry later");
+        return Err(Problem::new(Reason::DeadlineExceeded, detail));
+    };
+    started.map_err(|error| Problem::from(error).with_path(path))
+}
+
+/// Encodes znodes. `W` writes the JSON of one znode: an element of the document, or a line without its end.
+pub(super) struct Encoder<W> {
+    format: Format,
+    zxid: u64,
+    /// Maximum number of znodes.
+    limit: u64,
+    write: W,
+    /// Number of encoded znodes.
+    znode_count: u64,
+    /// There are more znodes than the limit.
+    is_truncated: bool,
+    buffer: BytesMut,
+}
+
+impl<W> Encoder<W> {
+    /// `empty` is the document without znodes. Its last fields are the list of znodes and `truncated`.
+    pub(super) fn new(format: Format, empty: &impl Serialize, zxid: u64, limit: u64, write: W) -> Encoder<W> {
+        let mut buffer = BytesMut::new();
+        if format == Format::Document {
+            write_json(&mut buffer, empty);
+            buffer.truncate(buffer.len() - DOCUMENT_END.len());
+        }
+        Encoder { format, zxid, limit, write, znode_count: 0, is_truncated: false, buffer }
+    }
+
+    /// Returns the response with all `znodes`.
+    pub(super) fn respond<S, T>(self, gateway: &Gateway, znodes: S, permit: OwnedSemaphorePermit) -> Response
+    where
+        S: Stream<Item = Result<T, Error>> + Send + Unpin + 'static,
+        W: Fn(&mut BytesMut, &T, Format) + Send + Unpin + 'static,
+    {
+        let (zxid, content_type) = (self.zxid, if self.format == Format::Lines { NDJSON_TYPE } else { JSON_TYPE });
+        let znodes =
+            gateway.stream_registry.register_self_polling(znodes, gateway.config.metrics.start_stream(), permit);
+        let body = axum::body::Body::new(ZnodeStream { znodes, encoder: self, has_ended: false });
+        let response = ResponseBuilder::new(gateway, StatusCode::OK, zxid).body(content_type, body);
+        response.no_store().field((VARY, ACCEPT)).finish()
+    }
+
+    /// Adds a znode. If the limit is reached, sets `is_truncated` instead.
+    fn push<T>(&mut self, znode: &T)
+    where
+        W: Fn(&mut BytesMut, &T, Format),
+    {
+        if self.znode_count == self.limit {
+            self.is_truncated = true;
+            return;
+        }
+        if self.format == Format::Document && self.znode_count > 0 {
+            self.buffer.put_u8(b',');
+        }
+        (self.write)(&mut self.buffer, znode, self.format);
+        if self.format == Format::Lines {
+            self.buffer.put_u8(b'\n');
+        }
+        self.znode_count += 1;
+    }
+
+    fn finish(&mut self) {
+        match (self.format, self.is_truncated) {
+            (Format::Document, false) => self.buffer.put_slice(DOCUMENT_END),
+            (Format::Document, true) => self.buffer.put_slice(br#"],"truncated":true}"#),
+            (Format::Lines, truncated) => {
+                let end = EndDocument { zxid: Hex(self.zxid), znodes: self.znode_count, truncated };
+                write_json(&mut self.buffer, &LastLine::End(end));
+                self.buffer.put_u8(b'\n');
+            }
+        }
+    }
+}
+
+/// The body of the response.
+struct ZnodeStream<S, W> {
+    znodes: SelfPollingStream<S>,
+    encoder: Encoder<W>,
+    has_ended: bool,
+}
+
+impl<S, W> ZnodeStream<S, W> {
+    fn end(&mut self) {
+        self.encoder.finish();
+        self.has_ended = true;
+    }
+}
+
+impl<S, W, T> Body for ZnodeStream<S, W>
+where
+    S: Stream<Item = Result<T, Error>> + Unpin,
+    W: Fn(&mut BytesMut, &T, Format) + Unpin,
+{
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
+        while !self.has_ended && self.encoder.buffer.len() < CHUNK_BYTES {
+            match self.znodes.poll_next(context) {
+                Poll::Ready(Some(Ok(Ok(node)))) => {
+                    self.encoder.push(&node);
+                    if self.encoder.is_truncated {
+                        self.end();
+                    }
+                }
+                Poll::Ready(None) => self.end(),
+                Poll::Ready(Some(Ok(Err(error)) | Err(error))) => {
+                    tracing::debug!(%error, "tree stream failed");
+                    self.has_ended = true;
+                    return Poll::Ready(Some(Err(io::Error::other(error))));
+                }
+                Poll::Pending if self.encoder.buffer.is_empty() => return Poll::Pending,
+                Poll::Pending => break,
+            }
+        }
+        // An empty buffer is the end of the body.
+        let chunk = (!self.encoder.buffer.is_empty()).then(|| self.encoder.buffer.split().freeze());
+        Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk))))
+    }
+}

@@ -1,0 +1,210 @@
+//! `Directory`: what operators want to know about sessions, besides the replicated state: since when each exists, and
+//! which client keeps it alive.
+//!
+//! Only the server that a client is connected to knows the client. Learners report their clients to the leader when
+//! they change, and to each new leader. Nothing but the list of sessions depends on the directory.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use foldhash::fast::FixedState;
+use quorate_tree::acl::masked_identity;
+use quorate_tree::{Session, Tree};
+use quorate_types::limits::{LISTED_EPHEMERALS_MAX, PAGE_BYTES_MAX, SESSIONS_PAGE_MAX};
+use quorate_types::{
+    Caller, Features, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery, TenantId,
+};
+
+use super::table::SessionTable;
+use crate::Map;
+use crate::context::Context;
+use crate::messages::ToLeader;
+
+/// Maximum number of clients that a learner reports in one tick: about 100 KiB.
+const REPORTED_MAX: usize = 1_000;
+
+/// A client, as a learner reports it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ClientReport {
+    pub(crate) session: SessionId,
+    /// Time since the learner last heard from the client. Of two clients of a session, the later one counts.
+    pub(crate) idle_ms: u64,
+    pub(crate) client: SessionClient,
+}
+
+#[derive(Debug)]
+struct KnownClient {
+    client: SessionClient,
+    /// When the client last kept the session alive, on this server's monotonic clock. May be before its start.
+    seen_ms: i64,
+    /// What `client` was made from; `None` for a client of another server.
+    source: Option<(Arc<Origin>, Arc<Caller>)>,
+}
+
+#[derive(Debug)]
+pub(super) struct Directory {
+    /// Time of the txn that opened each session, if this server has applied the txn since it loaded its state.
+    opened_ms: Map<SessionId, i64>,
+    /// When this server has loaded its state, by the wall clock.
+    loaded_ms: i64,
+    clients: Map<SessionId, KnownClient>,
+    /// Sessions whose client is connected to this server, and unknown to the leader.
+    unreported: BTreeSet<SessionId>,
+}
+
+impl Directory {
+    pub(super) fn new(hash_seed: u64) -> Directory {
+        Directory {
+            opened_ms: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            loaded_ms: 0,
+            clients: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            unreported: BTreeSet::new(),
+        }
+    }
+
+    /// The state was read from the disk, or replaced by a snapshot.
+    pub(super) fn on_state_loaded(&mut self, cx: &Context) {
+        self.loaded_ms = cx.now.wall_ms;
+        self.opened_ms.retain(|id, _| cx.tree.session(*id).is_some());
+        self.clients.retain(|id, _| cx.tree.session(*id).is_some());
+        self.unreported.retain(|id| cx.tree.session(*id).is_some());
+    }
+
+    pub(super) fn on_opened(&mut self, id: SessionId, time_ms: i64) {
+        self.opened_ms.insert(id, time_ms);
+    }
+
+    pub(super) fn on_ended(&mut self, id: SessionId) {
+        self.opened_ms.remove(&id);
+        self.clients.remove(&id);
+        self.unreported.remove(&id);
+    }
+
+    // ---- Clients ---------------------------------------------------------------------------------------------------
+
+    /// Notes that a client of this server uses an open session.
+    pub(super) fn on_request(&mut self, id: SessionId, origin: &Arc<Origin>, caller: &Arc<Caller>, cx: &Context) {
+        let seen_ms = cx.now_ms().cast_signed();
+        if let Some(known) = self.clients.get_mut(&id)
+            && let Some((known_origin, known_caller)) = &known.source
+            && (known_origin.api, known_origin.address) == (origin.api, origin.address)
+            && known_caller == caller
+        {
+            known.seen_ms = seen_ms;
+            return;
+        }
+        let proven = caller.identities.iter().find(|identity| identity.scheme != "ip");
+        let client = SessionClient {
+            server: cx.config.server,
+            api: origin.api.into(),
+            address: origin.address.as_ref().map(ToString::to_string).unwrap_or_default(),
+            caller: proven.map(masked_identity).unwrap_or_default(),
+        };
+        let source = Some((Arc::clone(origin), Arc::clone(caller)));
+        self.clients.insert(id, KnownClient { client, seen_ms, source });
+        if cx.agreement.is_following() {
+            self.unreported.insert(id);
+        }
+    }
+
+    pub(super) fn begin_to_follow(&mut self) {
+        self.unreported = self.clients.iter().filter(|(_, known)| known.source.is_some()).map(|(id, _)| *id).collect();
+    }
+
+    /// On a learner: reports new clients to the leader.
+    pub(super) fn report(&mut self, cx: &mut Context) {
+        if self.unreported.is_empty() || !follows_leader_with_lists(cx) {
+            return;
+        }
+        let report = |session| {
+            let KnownClient { client, seen_ms, .. } = self.clients.get(&session)?;
+            Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(*seen_ms), client: client.clone() })
+        };
+        let sessions = core::iter::from_fn(|| self.unreported.pop_first()).take(REPORTED_MAX);
+        let reports = sessions.filter_map(report).collect();
+        cx.agreement.send_to_leader(&ToLeader::Clients(reports));
+    }
+
+    /// On a leader: notes the clients of a learner.
+    pub(super) fn on_reports(&mut self, reports: Vec<ClientReport>, cx: &Context) {
+        for ClientReport { session, idle_ms, client } in reports {
+            let seen_ms = cx.now_ms().cast_signed().saturating_sub_unsigned(idle_ms);
+            let is_later = self.clients.get(&session).is_none_or(|known| known.seen_ms <= seen_ms);
+            if is_later && cx.pending.is_session_open(&cx.tree, session) {
+                self.clients.insert(session, KnownClient { client, seen_ms, source: None });
+            }
+        }
+    }
+
+    // ---- The list --------------------------------------------------------------------------------------------------
+
+    /// Lists sessions. A caller in a tenant gets only those of its tenant.
+    pub(super) fn list(&self, query: SessionQuery, caller: &Caller, table: &SessionTable, cx: &Context) -> SessionPage {
+        let tree = &cx.tree;
+        let Some(tenant) = tree.tenant_of(caller) else { return SessionPage::default() };
+        let is_visible = |session: &Session| !tenant.is_some() || session.tenant == tenant;
+        let tenants: BTreeMap<_, _> = tree.tenants().iter().map(|record| (record.id, &record.name)).collect();
+        let describe = |session: Session| ListedSession {
+            tenant: tenants.get(&session.tenant).copied().cloned(),
+            ..self.describe(session, caller, table, cx)
+        };
+        let mut page = SessionPage { total: session_count(tenant, tree), ..SessionPage::default() };
+        let (after, limit) = match query {
+            SessionQuery::One(id) => {
+                page.sessions.extend(tree.session(id).filter(is_visible).map(describe));
+                return page;
+            }
+            SessionQuery::Page { after, limit } => (after, limit.min(SESSIONS_PAGE_MAX) as usize),
+        };
+        let mut bytes = 0;
+        for session in tree.sessions_after(after).filter(is_visible) {
+            if page.sessions.len() == limit || bytes >= PAGE_BYTES_MAX {
+                page.more = true;
+                break;
+            }
+            let listed = describe(session);
+            bytes += listed.ephemerals.iter().map(|path| size_of::<String>() + path.len()).sum::<usize>();
+            page.sessions.push(listed);
+        }
+        page
+    }
+
+    /// Describes a session, except for its tenant.
+    fn describe(&self, session: Session, caller: &Caller, table: &SessionTable, cx: &Context) -> ListedSession {
+        let (tree, Session { id, timeout_ms, .. }) = (&cx.tree, session);
+        let mut ephemerals = tree.some_ephemerals(id, LISTED_EPHEMERALS_MAX);
+        let opened_ms = self.opened_ms.get(&id).copied();
+        let since_ms = opened_ms.unwrap_or_else(|| {
+            let created = ephemerals.iter().filter_map(|path| tree.stat(path)).map(|stat| stat.ctime_ms);
+            created.fold(self.loaded_ms, i64::min)
+        });
+        ephemerals.retain(|path| tree.is_visible(path, caller));
+        ListedSession {
+            id,
+            timeout_ms,
+            remaining_ms: cx.agreement.is_established_leader().then(|| table.remaining_ms(id)),
+            age_ms: u64::try_from(cx.now.wall_ms.saturating_sub(since_ms)).unwrap_or(0),
+            is_age_exact: opened_ms.is_some(),
+            tenant: None,
+            client: self.clients.get(&id).map(|known| known.client.clone()),
+            ephemeral_count: session.ephemerals,
+            ephemerals,
+        }
+    }
+
+    /// Whether anything is known about a session that is not open.
+    pub(super) fn has_ended_sessions(&self, tree: &Tree) -> bool {
+        self.opened_ms.keys().chain(self.clients.keys()).chain(&self.unreported).any(|id| tree.session(*id).is_none())
+    }
+}
+
+/// Whether this server follows a leader that accepts reports of clients, and requests for the list.
+pub(super) fn follows_leader_with_lists(cx: &Context) -> bool {
+    cx.agreement.is_following() && cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::SESSION_LISTS)
+}
+
+fn session_count(tenant: TenantId, tree: &Tree) -> u64 {
+    if tenant.is_some() { tree.session_count_of(tenant) } else { tree.session_count() as u64 }
+}
