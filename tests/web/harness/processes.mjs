@@ -1,7 +1,7 @@
 // Real processes of Quorate: servers, ensembles and gateways, each with its own directory. They are stopped at the end
 // of the test. If the test has failed, the logs of servers and gateways are printed.
 
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,6 +17,30 @@ function findProgram() {
   return path;
 }
 
+/** The environment without settings of the program. */
+function environment() {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
+}
+
+/** Runs a command of the program, and returns its output. */
+export function quorate(args, options = {}) {
+  return execFileSync(findProgram(), args, { env: environment(), encoding: "utf8", ...options }).trim();
+}
+
+/** Starts a command of the program, which is killed at the end of the test `t`. */
+export function startQuorate(t, args) {
+  const child = spawn(findProgram(), args, { env: environment(), stdio: "ignore" });
+  t.after(() => child.kill("SIGKILL"));
+  return child;
+}
+
+/** Returns a new directory, which is removed at the end of the test `t`. */
+export function directory(t) {
+  const path = mkdtempSync(join(tmpdir(), "quorate-web-"));
+  t.after(() => rmSync(path, { recursive: true, force: true }));
+  return path;
+}
+
 /** A process that prints the addresses of its listeners. */
 class Process {
   #child;
@@ -26,8 +50,7 @@ class Process {
   async start(home, args) {
     this.#log = join(home, "log");
     const log = openSync(this.#log, "a");
-    const environment = Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_"));
-    const options = { cwd: home, env: Object.fromEntries(environment), stdio: ["ignore", "pipe", log] };
+    const options = { cwd: home, env: environment(), stdio: ["ignore", "pipe", log] };
     this.#child = spawn(findProgram(), [...args, "--print-addresses", "json"], options);
     const ended = new Promise((_, reject) => {
       this.#child.once("error", reject);

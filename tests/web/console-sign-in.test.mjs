@@ -1,0 +1,226 @@
+// Signing in to the console: with a pasted token, in a tenant, and at a real OpenID Connect provider on loopback.
+
+import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
+import { test } from "node:test";
+
+import Provider from "oidc-provider";
+
+import {
+  button,
+  Client,
+  dialog,
+  isGone,
+  link,
+  listen,
+  openConsole,
+  ownIssuer,
+  row,
+  shows,
+  showsValue,
+  signIn,
+} from "./harness/console.mjs";
+import { directory, quorate, Server, until } from "./harness/processes.mjs";
+
+const screens = (page) => page.getByRole("navigation", { name: "Screens" }).getByRole("link").allTextContents();
+
+async function assertNoTokenIsStored(page) {
+  const stored = await page.evaluate(() => JSON.stringify([localStorage, sessionStorage, location.href]));
+  assert.doesNotMatch(stored, /eyJ|code=/);
+}
+
+test("a member of a tenant sees only its tenant, and scopes decide about screens and buttons", async (t) => {
+  const { args, mint } = ownIssuer(t);
+  const server = await Server.start(t, { args });
+  const operator = new Client(server.http, mint("olga", "super"));
+  await operator.send("POST", "tenants", { name: "shop" });
+  await operator.put({ "/outside": "", "/tenants/shop/color": "blue" });
+  const page = await openConsole(t, server.http, "#/tree/color");
+  await signIn(page, `Bearer ${mint("alice", "znode:read", "--tenant", "shop")}`);
+  await Promise.all([showsValue(page, "blue"), shows(page, "Tenant shop"), row(page, "color").waitFor()]);
+  assert.equal(await page.getByRole("treeitem").count(), 2);
+  assert.deepEqual(await screens(page), ["Tree", "Watch", "Tenants"]);
+  assert.equal(await button(page, "Edit").count(), 0);
+  await assertNoTokenIsStored(page);
+  await link(page, "Tenants").click();
+  await shows(page, "2 of 100,000");
+
+  await button(page, "local/alice").click();
+  await button(page, "Sign out").click();
+  await signIn(page, mint("carol", "tenant:admin", "--tenant", "shop"));
+  await link(page, "Locks and sessions").click();
+  await shows(page, "No open sessions");
+  await page.goto(`${server.http}/console/#/tree/color`);
+  await button(page, "Edit").waitFor();
+  await page.goto(`${server.http}/console/#/cluster`);
+  await shows(page, "No access");
+});
+
+test("an operator creates, limits, enters, suspends and deletes a tenant", async (t) => {
+  const { args, mint } = ownIssuer(t);
+  const server = await Server.start(t, { args });
+  const token = mint("olga", "super");
+  const tenant = () => new Client(server.http, token).send("GET", "tenants/shop");
+  const page = await openConsole(t, server.http, "#/tenants");
+  async function act(opener, label, fields = {}) {
+    await button(page, opener).click();
+    for (const [name, value] of Object.entries(fields))
+      await dialog(page)
+        .getByLabel(new RegExp(`^${name}`))
+        .fill(value);
+    await button(dialog(page), label).click();
+    await isGone(dialog(page));
+  }
+  await signIn(page, token);
+  await act("New tenant", "Create", { Name: "shop" });
+  await act("Limits shop", "Save", { Znodes: "50", Sessions: "" });
+  const { limits } = await tenant();
+  assert.deepEqual([limits.znodes, limits.sessions, limits.watches], [50, null, 10_000]);
+  await link(page, "shop").click();
+  await shows(page, "Tenant shop");
+  await act("New child", "Create", { Name: "inside" });
+  assert.equal((await tenant()).usage.znodes, 2);
+  await link(page, "Tenants").click();
+  await link(page, "Leave the tenant, and show all").click();
+  await act("Suspend shop", "Suspend");
+  await act("Resume shop", "Resume");
+  await button(page, "Suspend shop").waitFor();
+  await act("Delete shop", "Delete", { "Type its name": "shop" });
+  assert.match((await tenant()).state, /^delet/);
+});
+
+test("a draft survives the end of a token, and visitors without one may read", async (t) => {
+  const { args, mint } = ownIssuer(t, 'anonymous = ["znode:read"]');
+  const server = await Server.start(t, { args });
+  const token = mint("olga", "super");
+  const operator = new Client(server.http, token);
+  await operator.put({ "/a": "old" });
+  const page = await openConsole(t, server.http, "#/tree/a");
+  await showsValue(page, "old");
+  assert.equal(await button(page, "Edit").count(), 0);
+  await link(page, "Sign in").click();
+  await signIn(page, mint("alice", "znode:read,znode:write"));
+  await button(page, "Edit").click();
+  await page.getByRole("textbox", { name: "Value" }).fill("new");
+  quorate(["token", "revoke", "--subject", "local/alice", "--server", server.grpc], { env: { QUORATE_TOKEN: token } });
+  await shows(page.getByRole("alert"), "revoked");
+  await signIn(page, mint("bob", "znode:read,znode:write"));
+  await button(page, "Review and save").click();
+  await button(dialog(page), "Save").click();
+  await showsValue(page, "new");
+});
+
+/** Starts a provider and a server that trusts it. With `audience`, access tokens are JWTs; otherwise they are opaque. */
+async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
+  const grants = [];
+  const issuer = await listen(t, async (request, response) => {
+    if (!request.url.startsWith("/login")) return provider.callback()(request, response);
+    if (request.method === "GET") {
+      return response
+        .setHeader("content-type", "text/html")
+        .end("<form method=post><input name=user aria-label=User></form>");
+    }
+    const accountId = new URLSearchParams(await readText(request)).get("user");
+    const grant = new provider.Grant({ accountId, clientId: "console" });
+    grant.addOIDCScope("openid profile");
+    const result = accountId
+      ? { login: { accountId }, consent: { grantId: await grant.save() } }
+      : { error: "access_denied", error_description: "not in this team" };
+    return provider.interactionFinished(request, response, result);
+  });
+  const file = join(directory(t), "auth.toml");
+  writeFileSync(file, `[issuer.corp]\nissuer = "${issuer}"\nconsole_client_id = "console"\n${settings}\n`);
+  // The provider has to know the console's address, so it answers the server's first request only afterwards.
+  let provider = {
+    callback: () => (request, response) => ready.promise.then(() => provider.callback()(request, response)),
+  };
+  const ready = Promise.withResolvers();
+  const server = await Server.start(t, { args: ["--auth", file] });
+  const resource = { scope: "", audience, accessTokenFormat: "jwt", accessTokenTTL: lifetime };
+  provider = new Provider(issuer, {
+    clients: [
+      {
+        client_id: "console",
+        token_endpoint_auth_method: "none",
+        redirect_uris: [`${server.http}/console/`],
+        grant_types: ["authorization_code", "refresh_token"],
+      },
+    ],
+    jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
+    cookies: { keys: ["for tests"] },
+    claims: { openid: ["sub"], profile: ["name"] },
+    conformIdTokenClaims: false,
+    findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, name: `Dr. ${sub}` }) }),
+    interactions: { url: (_, { uid }) => `/login/${uid}` },
+    issueRefreshToken: () => true,
+    clientBasedCORS: (_, origin) => origin === server.http,
+    ttl: { IdToken: lifetime, AccessToken: lifetime, RefreshToken: 600, Grant: 600, Interaction: 600, Session: 600 },
+    features: {
+      devInteractions: { enabled: false },
+      resourceIndicators: {
+        enabled: !!audience,
+        defaultResource: () => "urn:quorate",
+        useGrantedResource: () => true,
+        getResourceServerInfo: () => resource,
+      },
+    },
+  });
+  provider.on("grant.success", ({ oidc }) => grants.push(oidc.params.grant_type));
+  ready.resolve();
+  await until(
+    "the server knows the provider",
+    async () => (await new Client(server.http).send("GET", "gateway")).providers[0].token_endpoint,
+  );
+  const page = await openConsole(t, server.http, "#/tree/zookeeper?tab=stat", { origins: [issuer] });
+  const sent = new Set();
+  page.on("request", (request) => request.headers().authorization && sent.add(request.headers().authorization));
+  async function logIn(user) {
+    await button(page, "Sign in with corp").click();
+    await page.getByLabel("User").fill(user);
+    await page.keyboard.press("Enter");
+  }
+  const audiences = () => [...sent].map((header) => JSON.parse(Buffer.from(header.split(".")[1], "base64url")).aud);
+  return { page, server, logIn, grants, audiences };
+}
+
+test("a provider's access token is used, renewed, and got again after a reload", async (t) => {
+  const { page, logIn, grants, audiences } = await startProvider(t, { audience: "quorate", lifetime: 4 });
+  await logIn("alice");
+  await Promise.all([button(page, "Dr. alice").waitFor(), shows(page, "The txn that wrote it")]);
+  await until("two renewed tokens are used", () => audiences().length >= 3);
+  assert.deepEqual(
+    [new Set(audiences()), grants.slice(0, 3)],
+    [new Set(["quorate"]), ["authorization_code", "refresh_token", "refresh_token"]],
+  );
+  await assertNoTokenIsStored(page);
+  await page.reload({ waitUntil: "commit" });
+  await Promise.all([button(page, "Dr. alice").waitFor(), shows(page, "The txn that wrote it")]);
+
+  await button(page, "Dr. alice").click();
+  await button(page, "Sign out").click();
+  await shows(page, "Sign in to Quorate");
+  await page.reload();
+  await logIn("alice");
+  await button(page, "Dr. alice").waitFor();
+});
+
+test("the ID token serves if the access token is opaque; refusals and foreign answers are explained", async (t) => {
+  const { page, server, logIn, audiences } = await startProvider(t, {});
+  await logIn("");
+  await shows(page.getByRole("alert"), "not in this team");
+  await page.goto(`${server.http}/console/?code=stolen&state=other`);
+  await shows(page.getByRole("alert"), "belongs to no sign-in of this tab");
+  await logIn("alice");
+  await row(page, "zookeeper").waitFor();
+  assert.deepEqual(audiences(), ["console"]);
+});
+
+test("with console_token = access, an ID token is not sent", async (t) => {
+  const { page, logIn, audiences } = await startProvider(t, { settings: 'console_token = "access"' });
+  await logIn("alice");
+  await shows(page.getByRole("alert"), "is not a JWT for the audience quorate");
+  assert.deepEqual(audiences(), []);
+});

@@ -1,0 +1,141 @@
+// Several znodes at once in the console: create, copy, move, delete, export and import.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import {
+  button,
+  changedLines,
+  Client,
+  dialog,
+  isGone,
+  openConsole,
+  row,
+  shows,
+  showsValue,
+} from "./harness/console.mjs";
+import { directory, quorate, Server } from "./harness/processes.mjs";
+
+const READ_ONLY = [{ scheme: "world", id: "anyone", perms: "r" }];
+
+async function start(t, address) {
+  const server = await Server.start(t);
+  const client = new Client(server.http);
+  await client.put({ "/app": "top", "/app/a/x": "1", "/app/b": Buffer.of(255), "/app/c": "3" });
+  const cli = (...args) => quorate([...args, "--server", server.grpc]);
+  return { client, cli, page: await openConsole(t, server.http, address) };
+}
+
+async function confirm(page, label) {
+  await button(dialog(page), label).click();
+  await isGone(dialog(page));
+}
+
+const moved = (tree, from, to) =>
+  Object.fromEntries(Object.entries(tree).map(([path, data]) => [path.replace(from, to), data]));
+
+test("a new znode gets its parents, and the tree shows it", async (t) => {
+  const { client, page } = await start(t, "#/tree/app");
+  await button(page, "New child").click();
+  await dialog(page).getByLabel(/^Name/).fill("jobs/job-");
+  await dialog(page).getByLabel("Value").fill("first");
+  await dialog(page).getByLabel("Kind").selectOption("sequential");
+  await confirm(page, "Create");
+  await page.getByRole("treeitem", { name: "job-0000000000", selected: true }).waitFor();
+  await showsValue(page, "first");
+  assert.equal(await client.get("/app/jobs/job-0000000000"), "first");
+});
+
+test("a copy keeps values and ACLs, and a move loses no write", async (t) => {
+  const { client, page } = await start(t, "#/tree/app");
+  await client.send("PUT", "acls/app/a", { acl: [{ ...READ_ONLY[0], perms: "dr" }] });
+  const original = await client.tree("/app");
+  await button(page, "Copy").click();
+  await page.getByLabel(/^New path/).fill("/new/copy");
+  await confirm(page, "Copy 5 znodes");
+  assert.deepEqual(await client.tree("/new/copy"), moved(original, "/app", "/new/copy"));
+  assert.equal((await client.send("GET", "acls/new/copy/a")).acl[0].perms, "dr");
+
+  await page.getByRole("heading", { name: "copy" }).waitFor();
+  await button(page, "Move").click();
+  await page.getByLabel(/^New path/).fill("/moved");
+  await client.put({ "/new/copy/c": "later" });
+  await button(page, "Move 5 znodes").click();
+  await shows(page, "nothing was moved");
+  assert.equal(await client.get("/moved"), undefined);
+  await confirm(page, "Cancel");
+  await button(page, "Move").click();
+  await page.getByLabel(/^New path/).fill("/moved");
+  await confirm(page, "Move 5 znodes");
+  assert.deepEqual([await client.get("/moved/c"), await client.get("/new/copy")], ["later", undefined]);
+});
+
+test("only confirmed znodes are deleted, however many", async (t) => {
+  const { client, page } = await start(t, "#/tree/app/a");
+  await button(page, "Delete").click();
+  await dialog(page).waitFor();
+  await client.put({ "/app/a/newer": "" });
+  await button(page, "Delete 2 znodes").click();
+  await dialog(page).getByRole("alert").waitFor();
+  assert.equal(await client.get("/app/a/x"), "1");
+  await confirm(page, "Cancel");
+
+  const create = { op: "create", path: "/app/a/n-", mode: "sequential" };
+  for (let step = 0; step < 3; step++) await client.multi(Array(4000).fill(create), { Prefer: "return=minimal" });
+  for (const name of ["a", "b"]) await row(page, name).click({ modifiers: ["Control"] });
+  await button(page, "Delete marked").click();
+  await dialog(page).waitFor();
+  await client.delete("/app/a/newer");
+  await confirm(page, "Delete 12,004 znodes");
+  assert.deepEqual(await client.tree("/app"), { "/app": "top", "/app/c": "3" });
+});
+
+test("the command line imports what the console exports", async (t) => {
+  const { client, cli, page } = await start(t, "#/tree/app/c");
+  await client.send("PUT", "acls/app/a", { acl: READ_ONLY });
+  const original = await client.tree("/app");
+  async function exportTo(label, target) {
+    const [download] = await Promise.all([page.waitForEvent("download"), button(page, label).click()]);
+    cli("import", await download.path(), "--to", target);
+    return client.tree(target);
+  }
+  for (const name of ["a", "c"]) await row(page, name).click({ modifiers: ["Control"] });
+  assert.deepEqual(Object.keys(await exportTo("Export marked", "/some")), ["/some", "/some/a", "/some/a/x", "/some/c"]);
+  await client.openSession({ "/app/a2/alive": "" });
+  await row(page, "app").click();
+  await showsValue(page, "top");
+  assert.deepEqual(await exportTo("Export", "/all"), { ...moved(original, "/app", "/all"), "/all/a2": "" });
+  assert.deepEqual((await client.send("GET", "acls/all/a")).acl, READ_ONLY);
+});
+
+test("an import writes nothing before its preview is confirmed", async (t) => {
+  const { client, cli, page } = await start(t, "#/tree");
+  const file = join(directory(t), "znodes.ndjson");
+  writeFileSync(file, cli("export", "/"));
+  const original = await client.tree("/app");
+  await client.delete("/app/a");
+  await client.put({ "/app/c": "changed", "/app/extra/y": "" });
+  const before = await client.tree("/app");
+  async function preview() {
+    await button(page, "Import").click();
+    await page.getByLabel(/^File/).setInputFiles(file);
+    await page.getByLabel("Delete znodes there").check();
+    await button(page, "Preview").click();
+    await shows(page, "2 new, 1 changed, 2 deleted");
+  }
+  await preview();
+  await dialog(page).getByText("/app/c").click();
+  assert.deepEqual(await changedLines(dialog(page)), ["-changed", "+3"]);
+  assert.deepEqual(await client.tree("/app"), before);
+
+  await client.put({ "/app/c": "changed again" });
+  await button(dialog(page), "Import").click();
+  await dialog(page).getByRole("alert").waitFor();
+  assert.equal(await client.get("/app/a"), undefined);
+  await confirm(page, "Cancel");
+  await preview();
+  await confirm(page, "Import");
+  assert.deepEqual(await client.tree("/app"), original);
+});
