@@ -6720,6 +6720,7 @@ components:
       - api
       - address
       - caller
+      - disconnected
       properties:
         address:
           type:
@@ -6737,6 +6738,9 @@ components:
           - 'null'
           description: An identity that the client has proven; null if there is none.
           example: jwt:corp/alice
+        disconnected:
+          type: boolean
+          description: Its connection has ended, and it has not returned. Always false for clients that keep no stream open.
         server_id:
           type: integer
           format: int64

@@ -680,7 +680,9 @@ type SessionClient struct {
 	// `IP:PORT` of the client, or of a proxy or gateway in between. Empty for `http`.
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// An identity that the client has proven, as `SCHEME:ID`; empty if there is none.
-	Caller        string `protobuf:"bytes,4,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller string `protobuf:"bytes,4,opt,name=caller,proto3" json:"caller,omitempty"`
+	// Its connection has ended, and it has not returned. Always false for clients that keep no stream open.
+	Disconnected  bool `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +743,13 @@ func (x *SessionClient) GetCaller() string {
 		return x.Caller
 	}
 	return ""
+}
+
+func (x *SessionClient) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
 }
 
 // See SessionService.EndSession.
@@ -1891,12 +1900,13 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"ephemerals\x18\t \x03(\tR\n" +
 	"ephemeralsB\x0f\n" +
 	"\r_remaining_msB\t\n" +
-	"\a_client\"p\n" +
+	"\a_client\"\x94\x01\n" +
 	"\rSessionClient\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x16\n" +
-	"\x06caller\x18\x04 \x01(\tR\x06caller\"2\n" +
+	"\x06caller\x18\x04 \x01(\tR\x06caller\x12\"\n" +
+	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\"2\n" +
 	"\x11EndSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x06R\tsessionId\"E\n" +

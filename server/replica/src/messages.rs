@@ -322,7 +322,7 @@ mod tests {
         let request = request.with(Forwarded::Propose(Proposal::Update(Update::CloseSession)));
         let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
         let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
-        let client = SessionClient { server: ServerId(2), api, address, caller };
+        let client = SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true };
         let to_leader = [
             ToLeader::Clients(vec![ClientReport { session: SessionId(8), idle_ms: 5, client }]),
             ToLeader::Request { outbox, tag, remaining_ms: u64::MAX, owns_session: true, request },

@@ -318,7 +318,7 @@ impl Replica {
 
     fn close_outbox(&mut self, outbox: OutboxId) {
         if let Some(session) = self.cx.pipeline.close(outbox) {
-            self.sessions.detach(session, outbox);
+            self.sessions.detach(session, outbox, &self.cx);
         }
         self.watches.on_closed(&mut self.cx.tree, outbox);
     }

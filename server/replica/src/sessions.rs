@@ -274,8 +274,11 @@ impl Sessions {
         Ok(Reply::Session { id, timeout_ms })
     }
 
-    pub(crate) fn detach(&mut self, session: SessionId, outbox: OutboxId) {
+    pub(crate) fn detach(&mut self, session: SessionId, outbox: OutboxId, cx: &Context) {
         self.table.detach(session, outbox);
+        if !self.table.is_attached(session) {
+            self.directory.on_disconnected(session, cx);
+        }
     }
 
     pub(crate) fn is_owner(&self, session: SessionId, outbox: OutboxId) -> bool {
@@ -440,8 +443,12 @@ impl Sessions {
 /// any secret serves: the leader decides whether the session has ended.
 ///
 /// # Errors
-/// To a caller in a tenant, the sessions of others do not exist.
+/// To a caller in a tenant, the sessions of others do not exist. Other callers need what a backup needs, which has the
+/// secrets: without an auth file, all callers have the scope, and only the ACL of the root can protect sessions.
 pub(crate) fn secret_for_operator(id: SessionId, caller: &Caller, tree: &Tree) -> Result<SessionSecret, Error> {
+    if caller.tenant.is_none() {
+        tree.check_full_access(caller)?;
+    }
     match tree.session(id) {
         None => Ok(SessionSecret::default()),
         Some(session) if may_use(&session, &session.secret, caller, SessionUse::Write, tree) => Ok(session.secret),

@@ -55,4 +55,6 @@ pub struct SessionClient {
     pub address: String,
     /// An identity that the client has proven, as `SCHEME:ID` without a secret; empty if there is none.
     pub caller: String,
+    /// The client's connection or stream has ended, and no request of the session has arrived since.
+    pub is_disconnected: bool,
 }

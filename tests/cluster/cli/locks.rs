@@ -89,9 +89,22 @@ fn waiting_client_names_the_holder_whose_session_an_operator_can_end() {
     assert!(cli.run_ok(&["sessions", id]).contains("\n/locks/a/_c_"));
     check_exit(cli.start(&["sessions", id, "--end"]), 2, "and deleting /locks/a/_c_");
     cli.run_ok(&["sessions", id, "--end", "--yes"]);
-    check_exit(holder, 8, "lost the lock");
+    check_exit(holder, 8, "was lost: the session was closed");
     assert_eq!(contenders(&cli, "/locks/a"), [""; 0]);
     check_exit(cli.start(&["sessions", id]), 1, "is not open");
+}
+
+#[test]
+fn acl_of_the_root_protects_sessions_from_other_clients() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let mut holder = cli.start(&["lock", "/a"]);
+    holder.next_line();
+    cli.run_ok(&["setAcl", "/", "world:anyone:cdrw"]);
+    let session = cli.json(&["sessions"]);
+    let end = cli.start(&["sessions", session["session_id"].as_str().unwrap(), "--end", "--yes"]);
+    check_exit(end, 5, "needs all permissions on /");
+    assert_eq!(contenders(&cli, "/a").len(), 1);
 }
 
 #[test]

@@ -97,9 +97,10 @@ fn print_table(sessions: &[ListedSession], printer: &mut Printer) -> Result<(), 
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     for session in sessions {
         let client = session.client.as_ref();
+        let is_gone = client.is_some_and(|client| client.is_disconnected);
         table.add_row([
             hex(session.id),
-            or_dash(client.and_then(|client| client.address.clone())),
+            or_dash(client.and_then(|client| client.address.clone())) + if is_gone { " (disconnected)" } else { "" },
             or_dash(client.map(|client| client.api.clone())),
             or_dash(client.map(|client| client.server_id.to_string())),
             or_dash(client.and_then(|client| Some(client.caller.as_ref()?.escape_debug().to_string()))),

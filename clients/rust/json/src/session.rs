@@ -56,6 +56,8 @@ struct ClientDocument<'a> {
     /// An identity that the client has proven; null if there is none.
     #[schema(required, example = "jwt:corp/alice")]
     caller: Option<&'a str>,
+    /// Its connection has ended, and it has not returned. Always false for clients that keep no stream open.
+    disconnected: bool,
 }
 
 impl<'a> From<&'a ListedSession> for SessionDocument<'a> {
@@ -78,6 +80,7 @@ impl<'a> From<&'a ListedSession> for SessionDocument<'a> {
 impl<'a> From<&'a SessionClient> for ClientDocument<'a> {
     fn from(client: &'a SessionClient) -> ClientDocument<'a> {
         let (address, caller) = (client.address.as_deref(), client.caller.as_deref());
-        ClientDocument { server_id: client.server_id, api: &client.api, address, caller }
+        let disconnected = client.is_disconnected;
+        ClientDocument { server_id: client.server_id, api: &client.api, address, caller, disconnected }
     }
 }

@@ -98,6 +98,8 @@ pub struct SessionClient {
     pub address: Option<String>,
     /// An identity that the client has proven, as `SCHEME:ID`.
     pub caller: Option<String>,
+    /// Its connection has ended, and it has not returned. It has probably died.
+    pub is_disconnected: bool,
 }
 
 impl RpcOperation for ListSessions {
@@ -124,7 +126,8 @@ impl RpcOperation for EndSession {
 
 fn listed_session(session: v1::ListedSession) -> ListedSession {
     let if_set = |text: String| Some(text).filter(|text| !text.is_empty());
-    let client = |v1::SessionClient { server_id, api, address, caller }| SessionClient {
+    let client = |v1::SessionClient { server_id, api, address, caller, disconnected }| SessionClient {
+        is_disconnected: disconnected,
         server_id,
         api,
         address: if_set(address),

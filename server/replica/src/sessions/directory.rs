@@ -91,6 +91,7 @@ impl Directory {
             && let Some((known_origin, known_caller)) = &known.source
             && (known_origin.api, known_origin.address) == (origin.api, origin.address)
             && known_caller == caller
+            && !known.client.is_disconnected
         {
             known.seen_ms = seen_ms;
             return;
@@ -101,9 +102,19 @@ impl Directory {
             api: origin.api.into(),
             address: origin.address.as_ref().map(ToString::to_string).unwrap_or_default(),
             caller: proven.map(masked_identity).unwrap_or_default(),
+            is_disconnected: false,
         };
         let source = Some((Arc::clone(origin), Arc::clone(caller)));
         self.clients.insert(id, KnownClient { client, seen_ms, source });
+        if cx.agreement.is_following() {
+            self.unreported.insert(id);
+        }
+    }
+
+    /// Notes that the last connection or stream of a session at this server has ended.
+    pub(super) fn on_disconnected(&mut self, id: SessionId, cx: &Context) {
+        let Some(known) = self.clients.get_mut(&id).filter(|known| known.source.is_some()) else { return };
+        known.client.is_disconnected = true;
         if cx.agreement.is_following() {
             self.unreported.insert(id);
         }
@@ -131,7 +142,9 @@ impl Directory {
     pub(super) fn on_reports(&mut self, reports: Vec<ClientReport>, cx: &Context) {
         for ClientReport { session, idle_ms, client } in reports {
             let seen_ms = cx.now_ms().cast_signed().saturating_sub_unsigned(idle_ms);
-            let is_later = self.clients.get(&session).is_none_or(|known| known.seen_ms <= seen_ms);
+            // The reports of one server arrive in order, but their delays make `seen_ms` inexact.
+            let known = self.clients.get(&session);
+            let is_later = known.is_none_or(|known| known.client.server == client.server || known.seen_ms <= seen_ms);
             if is_later && cx.pending.is_session_open(&cx.tree, session) {
                 self.clients.insert(session, KnownClient { client, seen_ms, source: None });
             }

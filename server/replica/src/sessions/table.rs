@@ -191,6 +191,11 @@ impl SessionTable {
         }
     }
 
+    /// Whether an outbox of this server owns the session or listens to it.
+    pub(crate) fn is_attached(&self, id: SessionId) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.owner.is_some() || !session.listeners.is_empty())
+    }
+
     /// Removes an outbox that was closed, or was attached to another session.
     pub(crate) fn detach(&mut self, id: SessionId, outbox: OutboxId) {
         if let Some(session) = self.sessions.get_mut(&id) {

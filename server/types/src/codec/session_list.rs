@@ -73,14 +73,17 @@ fn read_session(reader: &mut Reader) -> Result<ListedSession, DecodeError> {
     })
 }
 
-pub fn put_client(out: &mut Vec<u8>, SessionClient { server, api, address, caller }: &SessionClient) {
+pub fn put_client(out: &mut Vec<u8>, client: &SessionClient) {
+    let SessionClient { server, api, address, caller, is_disconnected } = client;
     out.put_u8(server.0);
+    out.put_u8(u8::from(*is_disconnected));
     [api, address, caller].into_iter().for_each(|text| put_text(out, text));
 }
 
 pub fn read_client(reader: &mut Reader) -> Result<SessionClient, DecodeError> {
     let server = decode_server_id(reader.u8()?)?;
-    Ok(SessionClient { server, api: reader.text()?, address: reader.text()?, caller: reader.text()? })
+    let is_disconnected = reader.u8()? != 0;
+    Ok(SessionClient { server, is_disconnected, api: reader.text()?, address: reader.text()?, caller: reader.text()? })
 }
 
 #[cfg(test)]
@@ -102,7 +105,7 @@ mod tests {
             age_ms: 60_000,
             is_age_exact: true,
             tenant: Some(TenantName::new("shop").unwrap()),
-            client: Some(SessionClient { server: ServerId(2), api, address, caller }),
+            client: Some(SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true }),
             ephemeral_count: 3,
             ephemerals: vec!["/a".into(), "/b".into()],
         };

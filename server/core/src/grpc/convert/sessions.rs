@@ -62,7 +62,8 @@ fn session(session: ListedSession) -> v1::ListedSession {
         ephemeral_count,
         ephemerals,
     } = session;
-    let wire_client = |SessionClient { server, api, address, caller }| v1::SessionClient {
+    let wire_client = |SessionClient { server, api, address, caller, is_disconnected }| v1::SessionClient {
+        disconnected: is_disconnected,
         server_id: server.0.into(),
         api,
         address,

@@ -68,6 +68,26 @@ fn each_leader_knows_the_last_client_of_a_session() {
 }
 
 #[test]
+fn client_is_disconnected_until_it_returns() {
+    let mut world = World::new(&[]);
+    let (follower, outbox) = (world.follower(), OutboxId(8));
+    let id = open_session(&mut world, follower, 1);
+    let is_disconnected = |world: &mut World| {
+        world.advance(500);
+        list(world, follower, SessionQuery::One(id)).pop().unwrap().client.unwrap().is_disconnected
+    };
+    let attach = Request::new(LocalOp::AttachSession { exclusive: false }, Arc::new(Caller::anonymous()));
+    let request = Request { session: Some((id, SECRET)), ..attach };
+    world.step(follower, Input::Client(ClientInput::Open { outbox, order: Order::None }));
+    world.step(follower, Input::Client(ClientInput::Request { outbox, tag: Tag(1_000), request }));
+    assert!(!is_disconnected(&mut world));
+    world.step(follower, Input::Client(ClientInput::Closed { outbox }));
+    assert!(is_disconnected(&mut world));
+    touch(&mut world, follower, id, 1);
+    assert!(!is_disconnected(&mut world));
+}
+
+#[test]
 fn server_lists_what_it_knows_if_its_leader_has_no_lists() {
     let mut world = world_where_two_lacks(Features::SESSION_LISTS, TWO);
     let id = open_session(&mut world, THREE, 1);
