@@ -8,10 +8,11 @@ import { sessionsScreen } from "./screens/sessions.js";
 import { tenantsScreen } from "./screens/tenants.js";
 import { watchScreen } from "./screens/watch.js";
 import { treeScreen } from "./tree/screen.js";
+import { actionsEnded } from "./ui/actions.js";
 import { draw, h } from "./ui/dom.js";
 import { icon } from "./ui/icons.js";
 import { badge, button, empty, failure, iconButton, manual, note, notices } from "./ui/parts.js";
-import { currentRoute, link, replaceRoute } from "./ui/route.js";
+import { currentRoute, link, linkWith, replaceRoute } from "./ui/route.js";
 import { showShortcuts } from "./ui/shortcuts.js";
 import { switchTheme } from "./ui/theme.js";
 import { Latest, sleep } from "./ui/timing.js";
@@ -36,23 +37,37 @@ const header = h.header();
 const outage = h.div({ id: "outage", role: "status" });
 const main = h.main({ tabindex: -1 });
 const screens = new Latest(forever);
+/** @type {Map<string, string>} The path at which the user has left each screen. */
+const lastPaths = new Map();
 /** @type {{ screen: Screen, update: (route: Route) => void } | undefined} */
 let shown;
 
-function onAddress() {
-  const tenant = currentRoute().parameters.get("tenant");
-  if (tenant === connection.tenant) return showRoute();
+let isEnteringTenant = false;
+
+async function onAddress() {
+  const tenant = () => currentRoute().parameters.get("tenant");
+  if (tenant() !== connection.tenant) await actionsEnded();
+  if (tenant() === connection.tenant) {
+    if (!isEnteringTenant) showRoute();
+    return;
+  }
   screens.start();
-  connection.tenant = tenant;
-  return identify();
+  isEnteringTenant = true;
+  main.replaceChildren();
+  connection.tenant = tenant();
+  await identify();
 }
 
 function showRoute() {
   const route = currentRoute();
   const allowed = SCREENS.filter(({ isAllowed }) => isAllowed());
   const named = SCREENS.find(({ name }) => name === route.screen);
-  const wantsSignIn = !account.caller || (route.screen === "sign-in" && !connection.token && account.gateway.tokens);
+  // A visitor who may read without a token returns to the same view.
+  const isAsked = route.parameters.has("sign-in");
+  const wantsSignIn = !account.caller || (isAsked && !connection.token && account.gateway.tokens);
+  if (isAsked && !wantsSignIn) return replaceRoute(linkWith({ "sign-in": null }));
   if (!wantsSignIn && !named && allowed[0]) return replaceRoute(link(allowed[0].name));
+  lastPaths.set(route.screen, route.path);
   drawHeader(allowed, route);
   document.title = named ? `${named.title} · Quorate` : "Quorate";
   const screen = wantsSignIn ? signInScreen : named?.isAllowed() ? named.show : deniedScreen;
@@ -84,13 +99,17 @@ function drawHeader(allowed, route) {
     // A narrow screen has room for one word.
     const [first, rest] = title.split(/(?= and )/);
     return h.a(
-      { href: link(name), "aria-current": name === route.screen && "page", "data-key": name },
+      {
+        href: link(name, name === route.screen ? "/" : lastPaths.get(name)),
+        "aria-current": name === route.screen && "page",
+        "data-key": name,
+      },
       h.span(first, rest && h.span({ class: "rest" }, rest)),
     );
   });
   const user = connection.token
     ? button([icon("user"), h.span(callerName() ?? "Account")], showAccount, { class: "quiet user" })
-    : gateway.tokens && h.a({ class: "button", href: link("sign-in") }, "Sign in");
+    : gateway.tokens && h.a({ class: "button", href: linkWith({ "sign-in": "yes" }) }, "Sign in");
   draw(
     header,
     button("Skip to the content", () => main.focus(), { class: "skip" }),
@@ -125,6 +144,8 @@ connection.onReached = (isReached) => {
   draw(outage, !isReached && note("bad", "The server does not answer, so this page may be out of date. Trying again…"));
 };
 account.onChange = () => {
+  isEnteringTenant = false;
+  lastPaths.clear();
   shown = undefined;
   showRoute();
 };

@@ -130,13 +130,13 @@ test("the holders of a lock follow from the numbers, not from the names", () => 
     const { kind, members } = recognize(names.map((name) => ({ name, stat: { ephemeral_owner: "0x1" } })));
     return [kind, ...members.map(({ name, role }) => `${name[0]} ${role}`)];
   };
-  assert.deepEqual(roles("a-lock-0000000009", "b__lock__0000000002"), ["Lock", "b Holder", "a Waits, no. 1"]);
+  assert.deepEqual(roles("a-lock-0000000009", "b__lock__0000000002"), ["Lock", "b Holder", "a Waiting #1"]);
   assert.deepEqual(roles("a__READ__0000000001", "b__rlock__0000000002", "c__WRIT__0000000003", "d__READ__0000000004"), [
     "Lock",
     "a Holder, shared",
     "b Holder, shared",
-    "c Waits, no. 1",
-    "d Waits, no. 2, shared",
+    "c Waiting #1",
+    "d Waiting #2, shared",
   ]);
   assert.deepEqual(roles("a-latch-0000000001"), ["Election", "a Leader"]);
   assert.deepEqual(roles("host:80"), ["Group", "h Member"]);

@@ -15,17 +15,20 @@ test("a lock shows its holder and its queue, and the next one gets it when the h
   const lock = (name) =>
     startQuorate(t, ["lock", "/locks/deploy", "--data", name, "--server", server.grpc, "--session-timeout", "60s"]);
   const holder = lock("host-1");
-  await tableRow(page, "Lock /locks/deploy", /Holder host-1 127\.0\.0\.1:\d+ gRPC/).waitFor();
-  lock("host-2");
-  await tableRow(page, "Lock /locks/deploy", /Waits, no. 1 host-2/).waitFor();
+  await tableRow(page, "Lock /locks/deploy", /Holder host-1 .* 127\.0\.0\.1:\d+ gRPC/).waitFor();
+  const next = lock("host-2");
+  await tableRow(page, "Lock /locks/deploy", /Waiting #1 host-2/).waitFor();
   const exit = once(holder, "exit");
   await button(page, /^End session 0x/)
     .first()
     .click();
+  await shows(dialog(page), "End the session of host-1?");
   await shows(dialog(page), /^\/locks\/deploy\/_c_/);
   await button(page, "End session").click();
   await tableRow(page, "Lock /locks/deploy", /Holder host-2/).waitFor();
   assert.equal((await exit)[0], 8, "the lock is lost");
+  next.kill("SIGKILL");
+  await tableRow(page, "Lock /locks/deploy", /Holder host-2 .* Disconnected/).waitFor();
 });
 
 test("a silent session stands out, and the filter finds a session by its znodes", async (t) => {
@@ -39,7 +42,7 @@ test("a silent session stands out, and the filter finds a session by its znodes"
   await tableRow(page, "Sessions", id).waitFor();
   await page.getByRole("searchbox").clear();
   const silent = await client.openSession({ "/services/api/host-9": "" }, 12_000);
-  await tableRow(page, "Sessions", new RegExp(`${silent}.*Silent for`)).waitFor();
+  await tableRow(page, "Sessions", new RegExp(`${silent}.*Silent`)).waitFor();
 });
 
 test("the watch lists changes, pauses and filters", async (t) => {
@@ -94,7 +97,7 @@ test("a read-only gateway shows everything, and has no button for a change", asy
     ["History", "Version 0"],
     ["ACL", "world:anyone"],
     ["Quota", "No quota"],
-    ["Locks and sessions", "Expires in"],
+    ["Locks and sessions", "Last heard"],
   ];
   for (const [name, text] of views) {
     await link(page, name).click();

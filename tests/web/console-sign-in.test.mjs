@@ -23,7 +23,7 @@ import {
   showsValue,
   signIn,
 } from "./harness/console.mjs";
-import { directory, quorate, Server, until } from "./harness/processes.mjs";
+import { directory, Server, until } from "./harness/processes.mjs";
 
 const screens = (page) => page.getByRole("navigation", { name: "Screens" }).getByRole("link").allTextContents();
 
@@ -92,7 +92,7 @@ test("an operator creates, limits, enters, suspends and deletes a tenant", async
   assert.match((await tenant()).state, /^delet/);
 });
 
-test("a draft survives the end of a token, and visitors without one may read", async (t) => {
+test("a draft survives the end of a token, but only for its author, and visitors without one may read", async (t) => {
   const { args, mint } = ownIssuer(t, 'anonymous = ["znode:read"]');
   const server = await Server.start(t, { args });
   const token = mint("olga", "super");
@@ -105,15 +105,55 @@ test("a draft survives the end of a token, and visitors without one may read", a
   await signIn(page, mint("alice", "znode:read,znode:write"));
   await button(page, "Edit").click();
   await page.getByRole("textbox", { name: "Value" }).fill("new");
-  quorate(["token", "revoke", "--subject", "local/alice", "--server", server.grpc], { env: { QUORATE_TOKEN: token } });
-  await shows(page.getByRole("alert"), "revoked");
+  async function revoke(name) {
+    await operator.send("POST", "revocations", { subject: `local/${name}` });
+    await shows(page.getByRole("alert"), "revoked");
+  }
+  await revoke("alice");
   await signIn(page, mint("bob", "znode:read,znode:write"));
+  await showsValue(page, "old");
+  await revoke("bob");
+  // A revocation includes the tokens of its own second.
+  const again = await until("a new token is accepted", async () => {
+    const fresh = mint("alice", "znode:read,znode:write");
+    return (await fetch(`${server.http}/v1/whoami`, { headers: { Authorization: `Bearer ${fresh}` } })).ok && fresh;
+  });
+  await signIn(page, again);
   await button(page, "Review and save").click();
   await button(dialog(page), "Save").click();
   await showsValue(page, "new");
 });
 
-/** Starts a provider and a server that trusts it. With `audience`, access tokens are JWTs; otherwise they are opaque. */
+test("an action stays in its tenant when the address changes to another one", async (t) => {
+  const { args, mint } = ownIssuer(t);
+  const server = await Server.start(t, { args });
+  const token = mint("olga", "super");
+  const operator = new Client(server.http, token);
+  for (const name of ["prod", "test"]) {
+    await operator.send("POST", "tenants", { name });
+    await operator.put({ [`/tenants/${name}/app`]: name });
+  }
+  const page = await openConsole(t, server.http, "#/tree/app?tenant=prod");
+  await signIn(page, token);
+  await showsValue(page, "prod");
+  await page.goto(`${server.http}/console/#/tree/app?tenant=test`);
+  await showsValue(page, "test");
+  const back = Promise.withResolvers();
+  await page.route("**/v1/tree/**", (route) => back.promise.then(() => route.continue()));
+  await button(page, "Delete").click();
+  await page.goBack();
+  back.resolve();
+  await button(page, "Delete 1 znode").click();
+  await shows(page, "Tenant prod");
+  assert.deepEqual(
+    [await operator.get("/tenants/prod/app"), await operator.get("/tenants/test/app")],
+    ["prod", undefined],
+  );
+});
+
+/**
+ * Starts a provider and a server that trusts it. With `audience`, access tokens are JWTs; otherwise they are opaque.
+ */
 async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
   const grants = [];
   const issuer = await listen(t, async (request, response) => {
@@ -216,6 +256,18 @@ test("the ID token serves if the access token is opaque; refusals and foreign an
   await logIn("alice");
   await row(page, "zookeeper").waitFor();
   assert.deepEqual(audiences(), ["console"]);
+});
+
+test("with no scopes for the issuer, only grants give any", async (t) => {
+  const settings = 'scopes = []\n[[grant]]\nto = "jwt:corp/olga"\nscopes = ["znode:read"]';
+  const { page, logIn } = await startProvider(t, { settings });
+  await logIn("stranger");
+  await shows(page, "No access");
+  await page.context().clearCookies();
+  await button(page, "Dr. stranger").click();
+  await button(page, "Sign out").click();
+  await logIn("olga");
+  await row(page, "zookeeper").waitFor();
 });
 
 test("with console_token = access, an ID token is not sent", async (t) => {

@@ -63,13 +63,57 @@ test("a copy keeps values and ACLs, and a move loses no write", async (t) => {
   await page.getByLabel(/^New path/).fill("/moved");
   await client.put({ "/new/copy/c": "later" });
   await button(page, "Move 5 znodes").click();
-  await shows(page, "nothing was moved");
+  await shows(page, "nothing was done");
   assert.equal(await client.get("/moved"), undefined);
   await confirm(page, "Cancel");
   await button(page, "Move").click();
   await page.getByLabel(/^New path/).fill("/moved");
   await confirm(page, "Move 5 znodes");
   assert.deepEqual([await client.get("/moved/c"), await client.get("/new/copy")], ["later", undefined]);
+});
+
+test("a move neither undoes a change of an ACL nor loses its digests", async (t) => {
+  const { client, page } = await start(t, "#/tree/app/c");
+  await button(page, "Move").click();
+  await page.getByLabel(/^New path/).fill("/moved");
+  const owner = { scheme: "digest", id: "alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E=", perms: "cdrwa" };
+  await client.send("PUT", "acls/app/c", { acl: [owner, ...READ_ONLY] });
+  await button(page, "Move 1 znode").click();
+  await shows(page, "nothing was done");
+  await confirm(page, "Cancel");
+  await button(page, "Move").click();
+  await shows(page, "has digests that you may not see");
+  await button(page, "Export").click();
+  await shows(page, "The file lacks the digests in 1 ACL");
+  assert.equal(await client.get("/moved"), undefined);
+});
+
+test("a repeated import protects the parents that an interrupted one has left open", async (t) => {
+  const { client, page } = await start(t, "#/tree");
+  const children = Array.from({ length: 4094 }, (_, at) => ({ path: `/new/${at}` }));
+  const znodes = [
+    { path: "/new", data: "secret", acl: [{ scheme: "ip", id: "10.0.0.1", perms: "cdrwa" }] },
+    ...children,
+  ];
+  const file = join(directory(t), "znodes.json");
+  writeFileSync(file, JSON.stringify({ quorate_export: 1, path: "/new", znodes }));
+  async function importFile() {
+    await button(page, "Import").click();
+    await page.getByLabel(/^File/).setInputFiles(file);
+    await button(page, "Preview").click();
+    await button(dialog(page), "Import").click();
+  }
+  await page.route("**/v1/multi", (route) =>
+    route.request().postData().includes("set_acl") ? route.abort() : route.continue(),
+  );
+  await importFile();
+  await shows(dialog(page), "4,095 of 4,097 changes were made");
+  assert.equal(await client.get("/new"), "");
+  await confirm(page, "Cancel");
+  await page.unroute("**/v1/multi");
+  await importFile();
+  await shows(page, "Imported to /new: 1 new");
+  assert.equal((await fetch(`${client.base}/v1/znodes/new`)).status, 403);
 });
 
 test("only confirmed znodes are deleted, however many", async (t) => {
@@ -81,14 +125,25 @@ test("only confirmed znodes are deleted, however many", async (t) => {
   await dialog(page).getByRole("alert").waitFor();
   assert.equal(await client.get("/app/a/x"), "1");
   await confirm(page, "Cancel");
+  await button(page, "Delete").click();
+  await dialog(page).waitFor();
+  await client.put({ "/app/a/x": "2" });
+  await button(page, "Delete 3 znodes").click();
+  await shows(dialog(page), "Another client has changed /app/a/x");
+  await confirm(page, "Cancel");
 
   const create = { op: "create", path: "/app/a/n-", mode: "sequential" };
   for (let step = 0; step < 3; step++) await client.multi(Array(4000).fill(create), { Prefer: "return=minimal" });
   for (const name of ["a", "b"]) await row(page, name).click({ modifiers: ["Control"] });
   await button(page, "Delete marked").click();
   await dialog(page).waitFor();
-  await client.delete("/app/a/newer");
+  await client.multi(
+    Array.from({ length: 2000 }, (_, at) => ({ op: "delete", path: `/app/a/n-${String(at + 9).padStart(10, "0")}` })),
+  );
+  let requests = 0;
+  page.on("request", (request) => (requests += Number(request.postData()?.includes('"delete"') ?? 0)));
   await confirm(page, "Delete 12,004 znodes");
+  assert.ok(requests <= 5, `${requests} txns`);
   assert.deepEqual(await client.tree("/app"), { "/app": "top", "/app/c": "3" });
 });
 

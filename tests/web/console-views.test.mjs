@@ -24,6 +24,7 @@ async function check(page, name, text) {
   for (const { name: look, colorScheme, width, runOnly } of LOOKS) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 760 });
+    await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
     const { violations } = await page.evaluate((options) => globalThis.axe.run(options), {
       runOnly,
       preload: false,
@@ -173,7 +174,7 @@ test("views of an ensemble", async (t) => {
   await client.delete("/tmp");
   await check(page, "watch", "deleted");
   await link(page, "Locks and sessions").click();
-  await check(page, "sessions", "Waits, no. 1");
+  await check(page, "sessions", "Waiting #1");
   await checkDialog(page, button(page, /^End session/).nth(1), "end-session", "This deletes");
   await link(page, "Tenants").click();
   await check(page, "tenants-without-auth", "Tenants need an auth file");

@@ -1,6 +1,7 @@
 // Who uses the console, and what this caller may do. The servers decide: the console only leaves out buttons.
 
 import { connection, isProblem, requestJson } from "../api/request.js";
+import { actionsEnded } from "../ui/actions.js";
 import { finishSignIn, forgetProvider, rememberedProvider, renew, startSignIn } from "./openid.js";
 
 /** @import { Problem } from "../api/request.js" */
@@ -67,13 +68,18 @@ export async function start() {
 /** Asks the servers who the caller is. */
 export async function identify() {
   const hadToken = connection.token !== undefined;
+  const { tenant } = connection;
   account.caller = undefined;
-  try {
-    account.caller = await requestJson("v1/whoami");
+  /** @type {[PromiseSettledResult<Api.WhoAmI>]} */
+  const [answer] = await Promise.allSettled([requestJson("v1/whoami")]);
+  // The answer for the new tenant follows.
+  if (tenant !== connection.tenant) return;
+  if (answer.status === "fulfilled") {
+    account.caller = answer.value;
     if (hadToken) account.problem = undefined;
-  } catch (error) {
+  } else if (hadToken || !isProblem(answer.reason, "AUTH_FAILED")) {
     // A visitor who has not signed in yet has done nothing wrong.
-    if (hadToken || !isProblem(error, "AUTH_FAILED")) account.problem = error;
+    account.problem = answer.reason;
   }
   account.onChange();
 }
@@ -83,6 +89,7 @@ export async function signInWithToken(pasted) {
   // Terminals break long lines, and headers are copied with their scheme.
   const token = pasted.replace(/^\s*(Authorization:\s*)?Bearer\s/i, "").replace(/\s/g, "");
   if (!/^[\w.~+/=-]+$/.test(token)) throw new Error("this is not a token: paste the output of `quorate token mint`");
+  await actionsEnded();
   dropToken();
   connection.token = token;
   await identify();

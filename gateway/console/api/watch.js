@@ -1,5 +1,5 @@
-// `Watch`: one stream of changes for a set of paths. It resumes without a gap after a lost connection, after a change of
-// the set, and when a hidden tab, which closes its stream, is shown again.
+// `Watch`: one stream of changes for a set of paths. It resumes without a gap after a lost connection, after a change
+// of the set, and when a hidden tab, which closes its stream, is shown again.
 
 import { Latest, sleep } from "../ui/timing.js";
 import { isProblem, noteZxid, Problem, requestLines } from "./request.js";

@@ -47,7 +47,10 @@ export function getHistory(path, query, signal) {
   return requestJson(`v1/history${encodePath(path)}`, { query, signal });
 }
 
-/** The caller's permissions by the ACL, as letters; none if there is no znode. @param {string} path @param {AbortSignal} signal */
+/**
+ * The caller's permissions by the ACL, as letters; none if there is no znode.
+ * @param {string} path @param {AbortSignal} signal
+ */
 export async function getPermissions(path, signal) {
   try {
     /** @type {Api.AccessAnswer} */
@@ -64,7 +67,10 @@ export async function getPermissions(path, signal) {
   }
 }
 
-/** Makes several reads of one state. Each may fail by itself. @param {Api.Operation[]} operations @param {AbortSignal} [signal] */
+/**
+ * Makes several reads of one state. Each may fail by itself.
+ * @param {Api.Operation[]} operations @param {AbortSignal} [signal]
+ */
 export async function readAll(operations, signal) {
   if (operations.length === 0) return [];
   /** @type {Api.MultiResults} */
@@ -96,12 +102,16 @@ export function toTransactions(operations) {
   /** @type {Api.Operation[][]} */
   const transactions = [];
   let bytes = 0;
-  for (const operation of operations) {
-    const own = new TextEncoder().encode(JSON.stringify(operation)).length + 1;
+  for (const [at, operation] of operations.entries()) {
+    // Data is never written without the ACL that follows it.
+    const [previous, next] = [operations[at - 1], operations[at + 1]];
+    if (previous?.op === "set" && operation.op === "set_acl") continue;
+    const group = operation.op === "set" && next?.op === "set_acl" ? [operation, next] : [operation];
+    const own = new TextEncoder().encode(JSON.stringify(group)).length;
     const last = transactions.at(-1);
-    const fits = last && last.length < OPERATIONS_MAX && bytes + own <= BODY_BYTES_MAX;
-    if (fits) last.push(operation);
-    else transactions.push([operation]);
+    const fits = last && last.length + group.length <= OPERATIONS_MAX && bytes + own <= BODY_BYTES_MAX;
+    if (fits) last.push(...group);
+    else transactions.push(group);
     bytes = fits ? bytes + own : own;
   }
   return transactions;

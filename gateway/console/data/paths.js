@@ -43,8 +43,8 @@ export const isPermanent = (path) => ["/", "/zookeeper", "/zookeeper/config", "/
 export const typedPath = (text) => `/${namesOf(text.trim()).join("/")}`;
 
 /**
- * A path as a part of a URL. A browser would resolve the names `.` and `..`, which no znode has, so they get a character
- * that servers refuse.
+ * A path as a part of a URL. A browser would resolve the names `.` and `..`, which no znode has, so they get a
+ * character that servers refuse.
  * @param {string} path
  */
 export function encodePath(path) {

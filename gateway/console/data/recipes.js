@@ -1,5 +1,5 @@
-// Recognizes locks, elections and groups by the names of their ephemeral znodes, as Quorate's clients, Curator and kazoo
-// make them.
+// Recognizes locks, elections and groups by the names of their ephemeral znodes, as Quorate's clients, Curator and
+// kazoo make them.
 
 /** @typedef {Api.Child & { stat: Api.Stat, role: string, isWaiting: boolean }} Member */
 /** @typedef {{ kind: "Lock" | "Election" | "Group", members: Member[] }} Recipe */
@@ -31,7 +31,7 @@ export function recognize(children) {
   const byName = new Map(ephemerals.map((child) => [child.name, child]));
   const members = queue.flatMap(({ name, marker }, at) => {
     const child = byName.get(name);
-    const role = at >= holders ? `Waits, no. ${at - holders + 1}` : isElection ? "Leader" : "Holder";
+    const role = at >= holders ? `Waiting #${at - holders + 1}` : isElection ? "Leader" : "Holder";
     return child
       ? [{ ...child, role: SHARED.includes(marker) ? `${role}, shared` : role, isWaiting: at >= holders }]
       : [];

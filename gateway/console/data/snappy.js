@@ -8,7 +8,10 @@ const JAVA = [0x82, ...new TextEncoder().encode("SNAPPY"), 0x00];
 /** Whether the bytes begin with the mark of a stream. The bare format has none. @param {Bytes} bytes */
 export const isSnappyStream = (bytes) => startsWith(bytes, FRAMED) || startsWith(bytes, JAVA);
 
-/** Throws if the bytes are not Snappy, or expand to more than `sizeMax`. @param {Bytes} bytes @param {number} sizeMax */
+/**
+ * Throws if the bytes are not Snappy, or expand to more than `sizeMax`.
+ * @param {Bytes} bytes @param {number} sizeMax
+ */
 export function openSnappy(bytes, sizeMax) {
   const input = new Input(bytes);
   /** @type {Bytes[]} */

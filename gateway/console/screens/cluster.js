@@ -18,7 +18,7 @@ const SAMPLES_MAX = 60;
 
 const CHARTS = /** @type {const} */ ([
   { name: "requests", title: "Requests/s", show: format.rounded, idle: "measuring" },
-  { name: "commit", title: "Commit time, p99", show: format.duration, idle: "no writes" },
+  { name: "commit", title: "Commit time, p99", show: format.duration, idle: "no writes right now" },
   { name: "sessions", title: "Sessions", show: format.number, idle: "" },
   { name: "znodes", title: "Znodes", show: format.number, idle: "" },
 ]);
@@ -27,7 +27,10 @@ const CHARTS = /** @type {const} */ ([
 export function clusterScreen(root, signal) {
   /** @type {Sample[]} */
   const samples = [];
-  /** The last metrics of each process: a proxy may send each request to another server. @type {Map<unknown, Metrics>} */
+  /**
+   * The last metrics of each process: a proxy may send each request to another server.
+   * @type {Map<unknown, Metrics>}
+   */
   const earlier = new Map();
 
   async function read() {
@@ -46,9 +49,7 @@ export function clusterScreen(root, signal) {
     );
     const size = ensemble.members.length;
     const well =
-      size === 1
-        ? "All is well. This is a single server: no other one takes over if it fails."
-        : `All is well. All ${size} servers are up to date.`;
+      size === 1 ? "All is well with this single server." : `All is well. All ${size} servers are up to date.`;
     const headings = ["Server", "Role", "Address", "Behind", "Latency", "Last zxid", ""];
     return [
       h.div(
@@ -68,7 +69,7 @@ export function clusterScreen(root, signal) {
           ensemble.members.map((member) => memberRow(member, ensemble, refresh)),
         ),
       ),
-      h.h2(`Server ${cluster.server_id} `, muted("answers this page")),
+      h.h2(`Server ${cluster.server_id} `, muted("serves this page")),
       h.div({ class: "card columns" }, serverFacts(cluster, metrics)),
     ];
   }

@@ -1,6 +1,7 @@
 // Shows who holds a lock, leads an election or is in a group, and who waits.
 
 import { may } from "../account/account.js";
+import { ignore } from "../api/request.js";
 import { getChildren, readAll } from "../api/znodes.js";
 import { childOf } from "../data/paths.js";
 import { recognize } from "../data/recipes.js";
@@ -8,7 +9,7 @@ import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { badge, muted, table } from "../ui/parts.js";
 import { link } from "../ui/route.js";
-import { clientOf, endButton, getSession, silenceOf } from "./session.js";
+import { clientOf, endButton, getSession, lastHeard, troubleOf } from "./session.js";
 
 /** @import { Recipe } from "../data/recipes.js" */
 /** @import { Session } from "./session.js" */
@@ -38,7 +39,7 @@ export async function readRecipe(path, signal) {
 
 /**
  * @param {string} path @param {Recipe} recipe @param {Map<string, Session | undefined>} sessions
- * @param {() => void} onEnded
+ * @param {(id: string) => void} onEnded
  */
 export function recipeView(path, { kind, members }, sessions, onEnded) {
   const rows = members.slice(0, MEMBERS_SHOWN).map(({ name, role, isWaiting, data, stat }) => {
@@ -46,18 +47,18 @@ export function recipeView(path, { kind, members }, sessions, onEnded) {
     const session = sessions.get(id);
     const label = format.clip(data || name, 80);
     const cells = [
-      badge(role, isWaiting ? "plain" : "good"),
+      badge(role, session && troubleOf(session) ? "warn" : isWaiting ? "plain" : "good"),
       h.a({ href: link("tree", childOf(path, name)), title: name }, kind === "Group" ? name : label),
-      [may.listSessions() && clientOf(session), h.div(session && silenceOf(session))].flat(),
       h.span({ title: format.time(stat.ctime_ms) }, format.ago(stat.ctime_ms)),
-      may.listSessions() ? h.a({ href: link("sessions", "/", { filter: id }) }, h.code(id)) : h.code(id),
+      ...(may.listSessions() ? [clientOf(session), lastHeard(session)] : [h.code(id)]),
       endButton(id, onEnded),
     ];
     return { key: name, cells };
   });
   const waiting = members.filter(({ isWaiting }) => isWaiting).length;
   const summary = kind === "Group" ? format.count(members.length, "member") : `${format.number(waiting)} waiting`;
-  const headings = ["State", "Who", "Client", kind === "Group" ? "Joined" : "Queued", "Session", ""];
+  const details = may.listSessions() ? ["Client", "Last heard"] : ["Session"];
+  const headings = ["State", "Who", kind === "Group" ? "Joined" : "Queued", ...details, ""];
   const rest = members.length - rows.length;
   return h.section(
     { class: "card recipe", "data-key": path },
@@ -97,7 +98,9 @@ export class RecipeCard {
       }
       const recipe = this.#known?.recipe;
       const shown = (may.listSessions() && recipe?.members.slice(0, MEMBERS_SHOWN)) || [];
-      const sessions = await Promise.all(shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal)));
+      const sessions = await Promise.all(
+        shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal).catch(ignore("UNIMPLEMENTED"))),
+      );
       const byId = new Map(sessions.map((session) => [session?.session_id ?? "", session]));
       draw(this.element, recipe && recipeView(this.#path, recipe, byId, this.#onEnded));
     } catch {

@@ -10,7 +10,7 @@ import { badge, empty, filterField, manual, muted, note, table } from "../ui/par
 import { link, linkWith, replaceRoute } from "../ui/route.js";
 import { page } from "./page.js";
 import { readRecipe, recipeView } from "./recipe-card.js";
-import { ageOf, clientOf, endButton, getSession, silenceOf } from "./session.js";
+import { ageOf, clientOf, endButton, getSession, lastHeard, troubleOf } from "./session.js";
 
 /** @import { Session } from "./session.js" */
 
@@ -38,8 +38,8 @@ export function sessionsScreen(root, signal) {
       has([id, tenant, client?.address, client?.caller]);
     const matching = [...sessions.values()].filter((session) => isNamed(session) || has(session.ephemerals));
     const owned = matching.flatMap((session) => session.ephemerals.filter((path) => isNamed(session) || has([path])));
-    // Silent sessions are the ones that people look for.
-    matching.sort((one, other) => Number(!!silenceOf(other)) - Number(!!silenceOf(one)));
+    // Dead sessions are the ones that people look for.
+    matching.sort((one, other) => Number(!!troubleOf(other)) - Number(!!troubleOf(one)));
     const advice = [
       "A client opens one when it needs ephemeral znodes, as for a lock. See ",
       manual("sessions.md", "sessions"),
@@ -47,10 +47,10 @@ export function sessionsScreen(root, signal) {
     ];
     if (total === 0) return empty("No open sessions", advice);
     if (matching.length === 0)
-      return empty("No session passes the filter", `${format.count(total, "session is", "sessions are")} open.`);
+      return empty("No session matches", h.a({ href: linkWith({ filter: null }) }, "Show all"));
     const number =
       matching.length === total ? format.number(total) : `${format.number(matching.length)} of ${format.number(total)}`;
-    const headings = ["Session", "Client", "Open for", "Expires in", "Ephemeral znodes", ""];
+    const headings = ["Session", "Client", "Open for", "Last heard", "Ephemeral znodes", ""];
     return [
       isIncomplete &&
         note("plain", `Only the first ${format.number(READ_MAX)} sessions are read. Others are found by their id.`),
@@ -70,7 +70,7 @@ export function sessionsScreen(root, signal) {
     const views = await Promise.all(
       paths.slice(0, RECIPES_SHOWN).map(async (path) => {
         const recipe = await readRecipe(path, signal).catch(ignore("NO_NODE", "NO_AUTH"));
-        return recipe && recipeView(path, recipe, sessions, refresh);
+        return recipe && recipeView(path, recipe, sessions, onEnded);
       }),
     );
     return views.some(Boolean)
@@ -80,14 +80,7 @@ export function sessionsScreen(root, signal) {
 
   /** @param {Session} session */
   function row(session) {
-    const {
-      session_id: id,
-      tenant,
-      ephemerals,
-      ephemeral_count: owned,
-      remaining_ms: left,
-      timeout_ms: timeout,
-    } = session;
+    const { session_id: id, tenant, ephemerals, ephemeral_count: owned } = session;
     const links = ephemerals.slice(0, EPHEMERALS_SHOWN).map((path) => {
       const short = isContender(path) ? `${parentOf(path)}/…${nameOf(path).slice(-10)}` : path;
       return h.div(h.a({ href: link("tree", path), title: path }, short));
@@ -97,19 +90,19 @@ export function sessionsScreen(root, signal) {
       [h.div(h.code(id)), tenant && badge(`Tenant ${tenant}`)],
       clientOf(session),
       ageOf(session),
-      [
-        h.div(
-          left === null ? "unknown" : format.duration(Math.max(left, 1000)),
-          muted(` of ${format.duration(timeout)}`),
-        ),
-        silenceOf(session),
-      ],
+      lastHeard(session),
       owned === 0
         ? muted("none")
         : [...links, rest > 0 && muted(links.length > 0 ? `and ${format.number(rest)} more` : format.number(rest))],
-      endButton(id, refresh),
+      endButton(id, onEnded),
     ];
     return { key: id, cells };
+  }
+
+  /** @param {string} id */
+  function onEnded(id) {
+    if (filter.input.value === id) replaceRoute(linkWith({ filter: null }));
+    refresh();
   }
 
   const refresh = page(root, [h.h1({ class: "grow" }, "Locks and sessions"), filter.element], read, signal);

@@ -50,7 +50,7 @@ export function tenantsScreen(root, signal) {
     if (!all) return empty("Tenants need an auth file", about);
     if (all.length === 0) return empty("No tenants yet", about);
     const tenants = all.filter(({ name }) => name.includes(filter.input.value.trim().toLowerCase()));
-    if (tenants.length === 0) return empty("No tenant passes the filter");
+    if (tenants.length === 0) return empty("No tenant matches");
     const headings = ["Tenant", "State", "Znodes", "Data", "Sessions", "Rates", ""];
     return [
       h.div({ class: "card" }, table("Tenants", headings, tenants.slice(0, SHOWN_MAX).map(row))),

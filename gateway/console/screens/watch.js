@@ -31,7 +31,7 @@ const VALUE_CHARACTERS_MAX = 200;
 export function watchScreen(root, signal) {
   const path = nameInput({ "aria-label": "Path", class: "mono grow" });
   const recursive = h.input({ type: "checkbox", onchange: () => form.requestSubmit() });
-  const form = h.form({ class: "row toolbar" }, path, checkbox("With all below it", recursive), h.button("Watch"));
+  const form = h.form({ class: "row toolbar" }, path, checkbox("With all below it", recursive), h.button("Apply"));
   const filter = filterField("Filter by path, value or kind", (text) => replaceRoute(linkWith({ filter: text })));
   const live = liveBadge();
   const [controls, list] = [h.div({ class: "row" }), h.div({ class: "stack" })];
@@ -79,8 +79,11 @@ export function watchScreen(root, signal) {
       });
     const none =
       all.length > 0
-        ? empty("No change passes the filter")
-        : empty("Waiting for changes", "They appear here as clients make them.");
+        ? empty("No change matches")
+        : empty(
+            "Waiting for changes",
+            "They appear here as clients make them. Earlier ones are in the History of each znode.",
+          );
     draw(
       list,
       problem !== undefined && !isProblem(problem, "UNREACHABLE") && failure(problem),

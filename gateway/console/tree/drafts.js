@@ -1,6 +1,6 @@
 // Edits that are not saved yet. They stay while the user looks at other znodes or signs in again.
 
-import { connection } from "../api/request.js";
+import { account } from "../account/account.js";
 
 /** @import { Znode } from "../api/znodes.js" */
 /** @import { Editable } from "../data/content.js" */
@@ -15,8 +15,11 @@ import { connection } from "../api/request.js";
 /** @type {Map<string, Draft>} */
 const drafts = new Map();
 
-/** @param {string} path */
-const keyOf = (path) => `${connection.tenant ?? ""} ${path}`;
+/** A draft belongs to one user in one tenant. @param {string} path */
+function keyOf(path) {
+  const { tenant, identities = [] } = account.caller ?? {};
+  return JSON.stringify([tenant, identities.find(({ scheme }) => scheme === "jwt")?.id, path]);
+}
 
 /** @param {Draft} draft */
 export const isChanged = (draft) => draft.text !== draft.original.text || draft.replaced !== undefined;

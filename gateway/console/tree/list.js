@@ -1,4 +1,5 @@
-// `TreeList`: shows a tree as one flat list with rows of a fixed height, of which only those on the screen are elements.
+// `TreeList`: shows a tree as one flat list with rows of a fixed height, of which only those on the screen are
+// elements.
 
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";

@@ -207,7 +207,7 @@ export class ZnodePanel {
         button(
           "Copy",
           show(() => copyZnodes([path], "Copy")),
-          { "data-key": "copy" },
+          { "data-key": "copy", title: "Copy it, with all below it, to another path" },
         ),
       isCopyable &&
         isRemovable &&
@@ -216,12 +216,15 @@ export class ZnodePanel {
           show(() => copyZnodes([path], "Move")),
           { "data-key": "move" },
         ),
-      button("Export", () => exportZnodes([path]), { "data-key": "export" }),
+      button("Export", () => exportZnodes([path]), {
+        "data-key": "export",
+        title: "Save it, with all below it, as a file",
+      }),
       isParent &&
         button(
           "Import",
           show(() => importZnodes(path)),
-          { "data-key": "import" },
+          { "data-key": "import", title: "Create znodes from an exported file" },
         ),
       h.a({ class: "button", href: link("watch", path) }, "Watch"),
       isRemovable && button([icon("trash"), "Delete"], remove, { class: "risky", "aria-keyshortcuts": "Delete" }),

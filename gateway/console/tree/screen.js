@@ -90,9 +90,10 @@ export function treeScreen(root, signal) {
   drawFavourites();
   return (route) => {
     const wasSearching = list.element.hidden;
-    list.element.hidden = search.update(route);
+    // The results of a search do not follow changes.
+    list.element.hidden = live.element.hidden = search.update(route);
     if (panel?.path !== route.path) {
-      const onChange = () => (tree.refresh(), list.drawSoon());
+      const onChange = () => (tree.refresh(), search.refresh(), list.drawSoon());
       panel = new ZnodePanel(route.path, favourites, onChange, panels.start());
       const hadFocus = details.contains(document.activeElement);
       details.replaceChildren(panel.element);

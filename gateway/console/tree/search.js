@@ -1,10 +1,10 @@
 // `Search`: the search field, and its results, which appear while the server finds them.
 
 import { streamZnodes } from "../api/znodes.js";
-import { typedPath } from "../data/paths.js";
+import { nameOf, typedPath } from "../data/paths.js";
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
-import { button, empty, failure, filterField, muted } from "../ui/parts.js";
+import { button, empty, failure, filterField } from "../ui/parts.js";
 import { go, linkWith, replaceRoute } from "../ui/route.js";
 import { Latest, oncePerFrame } from "../ui/timing.js";
 
@@ -60,6 +60,11 @@ export class Search {
     return text !== "";
   }
 
+  /** Repeats the search, because the user has changed something. */
+  refresh() {
+    this.#run(this.#found.text, this.#found.top);
+  }
+
   #submit() {
     const search = this.#input.value;
     if (search !== this.#found.text) replaceRoute(linkWith(search ? { search } : { search, in: null }));
@@ -94,7 +99,7 @@ export class Search {
       ? `The first ${matches.length} matches`
       : format.count(matches.length, "match", "matches");
     const other = top === "/" ? this.#selected : "/";
-    const label = other === "/" ? "Search everywhere" : `Search only in ${other}`;
+    const label = other === "/" ? "Search everywhere" : `Only in ${nameOf(other)}`;
     const isPath = text.startsWith("/");
     const summary = h.div(
       { class: "summary" },
@@ -110,7 +115,7 @@ export class Search {
       end &&
         matches.length === 0 &&
         !isPath &&
-        empty("Nothing found", "No name and no value that you may read has this text."),
+        empty("Nothing found", "No single name or value that you may read contains this whole text."),
       matches.map((match) => this.#result(match)),
     );
   }
@@ -127,7 +132,7 @@ export class Search {
     const binary = `in ${format.size(stat.data_length)} of binary data`;
     return h.a(
       { href: linkWith({ tab: null }, path), "aria-current": path === this.#selected && "true", "data-key": path },
-      h.div({ class: "path" }, muted(path.slice(0, cut)), name),
+      h.div({ class: "path" }, path.slice(0, cut), name),
       excerpt && h.div({ class: "excerpt mono" }, excerpt.encoding === "utf8" ? quote : binary),
     );
   }

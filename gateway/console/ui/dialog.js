@@ -1,7 +1,7 @@
 // Modal dialogs. Enter confirms, Escape cancels, and a failure is shown in the dialog, which keeps the input.
 
 import { draw, h } from "./dom.js";
-import { failure } from "./parts.js";
+import { failure, notifyFailure } from "./parts.js";
 
 /** @import { Child } from "./dom.js" */
 /**
@@ -23,11 +23,16 @@ export function ask({ title, body, choices = [], isWide = false }) {
   /** @type {T | undefined} */
   let result;
   let isBusy = false;
+  let work = Promise.resolve();
   const status = h.div({ class: "status", "aria-live": "polite" });
 
   /** @param {Choice<T> | undefined} choice */
-  async function choose(choice) {
-    if (isBusy) return;
+  function choose(choice) {
+    if (!isBusy) work = run(choice);
+  }
+
+  /** @param {Choice<T> | undefined} choice */
+  async function run(choice) {
     isBusy = true;
     form.ariaBusy = "true";
     draw(status);
@@ -35,7 +40,8 @@ export function ask({ title, body, choices = [], isWide = false }) {
       result = await choice?.run((text) => draw(status, h.p({ class: "muted" }, text)));
       dialog.close();
     } catch (error) {
-      draw(status, failure(error));
+      if (dialog.open) draw(status, failure(error));
+      else notifyFailure(error);
     }
     isBusy = false;
     form.ariaBusy = null;
@@ -73,7 +79,8 @@ export function ask({ title, body, choices = [], isWide = false }) {
     dialog.onclose = () => {
       dialog.remove();
       if (!opener?.isConnected) document.querySelector("main")?.focus();
-      resolve(result);
+      // A browser lets its user close even a busy dialog.
+      resolve(work.then(() => result));
     };
   });
 }

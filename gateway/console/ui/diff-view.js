@@ -3,6 +3,7 @@
 import { toHex } from "../data/bytes.js";
 import { START_BYTES } from "../data/content.js";
 import { commonEnds, diffLines } from "../data/diff.js";
+import { indentJson, syntaxOf } from "../data/syntax.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 
@@ -10,6 +11,8 @@ import * as format from "./format.js";
 /** @import { Line } from "../data/diff.js" */
 
 const CONTEXT_LINES = 3;
+/** JSON on one line of more characters is hard to read. */
+const DENSE_CHARACTERS = 60;
 /** Of a long line, this many characters are shown before and after its change. */
 const CONTEXT_CHARACTERS = 120;
 /** Limits that keep the page responsive. The view says what it leaves out. */
@@ -20,7 +23,19 @@ const CHARACTERS_MAX = 2 * START_BYTES;
 export function contentDiff(before, after) {
   const [was, is] = [before.compression, after.compression].map((name) => name ?? "not compressed");
   const remark = was !== is && before.bytes.length > 0 && after.bytes.length > 0 ? `Before: ${was}. After: ${is}.` : "";
-  if (before.text !== undefined && after.text !== undefined) return textDiff(before.text, after.text, remark);
+  if (before.text !== undefined && after.text !== undefined) {
+    const texts = [before.text, after.text];
+    const isDense = texts.every(
+      (text) =>
+        text.length > DENSE_CHARACTERS &&
+        text.length <= START_BYTES &&
+        !text.includes("\n") &&
+        syntaxOf(text) === "json",
+    );
+    const [old = "", next = ""] = isDense ? texts.map(indentJson) : [];
+    if (old !== next) return textDiff(old, next, `Shown indented. The value is one line. ${remark}`);
+    return textDiff(before.text, after.text, remark);
+  }
   // The dumps begin shortly before the first difference.
   const start = Math.max(0, (commonEnds(before.bytes, after.bytes)[0] & ~15) - 16 * CONTEXT_LINES);
   const dump = (/** @type {Content} */ { bytes }) => toHex(bytes.subarray(start, start + START_BYTES));

@@ -56,8 +56,8 @@ function toNodes(children) {
 
 /**
  * Makes the content of `parent` equal to `children`, and keeps the present elements where it can. So a view that is
- * drawn again keeps the focus, selected text and scroll positions. Elements are matched by `data-key`, or else by order.
- * The given elements may be only patterns for the present ones: do not use them afterwards.
+ * drawn again keeps the focus, selected text and scroll positions. Elements are matched by `data-key`, or else by
+ * order. The given elements may be only patterns for the present ones: do not use them afterwards.
  * @param {Element} parent
  * @param {Child[]} children
  */

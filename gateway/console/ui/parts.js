@@ -1,6 +1,7 @@
 // Small parts that all screens share.
 
 import { Problem } from "../api/request.js";
+import { runAction } from "./actions.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { icon } from "./icons.js";
@@ -16,7 +17,7 @@ const MANUAL = "https://github.com/quorate/quorate/blob/main/docs/";
  * @param {Child} label @param {() => unknown} action @param {Properties} [properties]
  */
 export function button(label, action, properties = {}) {
-  const onclick = () => Promise.resolve().then(action).catch(notifyFailure);
+  const onclick = () => runAction(action).catch(notifyFailure);
   return h.button({ type: "button", onclick, ...properties }, label);
 }
 
@@ -112,7 +113,10 @@ export function nameInput(properties) {
   return h.input({ class: "mono", autocomplete: "off", autocapitalize: "off", spellcheck: "false", ...properties });
 }
 
-/** A field that searches or filters while the user types. @param {string} label @param {(text: string) => void} onText */
+/**
+ * A field that searches or filters while the user types.
+ * @param {string} label @param {(text: string) => void} onText
+ */
 export function filterField(label, onText) {
   const input = nameInput({
     type: "search",

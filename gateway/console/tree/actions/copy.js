@@ -1,15 +1,18 @@
 // Copies or moves subtrees, in one txn.
 
 import { isProblem } from "../../api/request.js";
-import { ancestorCreations, toTransactions, transact } from "../../api/znodes.js";
+import { ancestorCreations, readAll, toTransactions, transact } from "../../api/znodes.js";
 import { childOf, commonTopOf, isPermanent, isWithin, nameOf, parentOf, rebase, typedPath } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
-import { creations, readSubtrees } from "./subtrees.js";
+import { creations, hasHiddenDigest, readSubtrees } from "./subtrees.js";
 
-/** Returns the path of the copy, or of the parent of several copies. @param {string[]} tops @param {"Copy" | "Move"} verb */
+/**
+ * Returns the path of the copy, or of the parent of several copies.
+ * @param {string[]} tops @param {"Copy" | "Move"} verb
+ */
 export async function copyZnodes(tops, verb) {
   const isMove = verb === "Move";
   const permanent = tops.find((top) => top === "/" || (isMove && isPermanent(top)));
@@ -23,6 +26,8 @@ export async function copyZnodes(tops, verb) {
     .filter(Boolean)
     .join(" and ");
   if (isMove && omissions) throw new Error(`nothing is moved, because a move would lose ${omissions}`);
+  const masked = znodes.find(hasHiddenDigest);
+  if (masked) throw new Error(`the ACL of ${masked.path} has digests that you may not see, so it cannot be kept`);
   if (znodes.length === 0) throw new Error("there is nothing to copy");
   const [single] = tops.length === 1 ? tops : [];
   const target = nameInput({ required: true, autofocus: true, value: single ?? commonTopOf(tops.map(parentOf)) });
@@ -43,9 +48,15 @@ export async function copyZnodes(tops, verb) {
     for (const { path, stat } of isMove ? znodes.toReversed() : [])
       operations.push({ op: "delete", path, mzxid: stat.mzxid });
     if (toTransactions(operations).length > 1) throw new Error("this is too much for one txn: use Export and Import");
+    // A txn has no condition for an ACL that it does not change.
+    const present = await readAll(znodes.map(({ path }) => ({ op: "exists", path })));
+    const changed = new Error("another client has changed these znodes, and nothing was done: cancel, and start again");
+    const isSame = (/** @type {Api.TreeNode} */ { stat }, /** @type {number} */ at) => {
+      return present[at]?.stat?.mzxid === stat.mzxid && present[at].stat.aversion === stat.aversion;
+    };
+    if (!znodes.every(isSame)) throw changed;
     await transact(operations).catch((error) => {
-      if (!isProblem(error, "BAD_VERSION", "NOT_EMPTY", "NO_NODE")) throw error;
-      throw new Error("another client has changed these znodes, and nothing was moved: cancel, and start again");
+      throw isProblem(error, "BAD_VERSION", "NOT_EMPTY", "NO_NODE") ? changed : error;
     });
     notify(`${isMove ? "Moved" : "Copied"} ${number} to ${typed}.`);
     return typed;

@@ -1,4 +1,4 @@
-// Deletes subtrees. Only the znodes that the user has confirmed are deleted: a newer child stops it.
+// Deletes subtrees. Only the znodes that the user has confirmed are deleted: a newer child or value stops it.
 
 import { isPermanent } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
@@ -26,7 +26,7 @@ export async function deleteZnodes(tops) {
     h.p({ class: "muted" }, "Deleting cannot be undone. To keep a copy, export the znodes first."),
   ];
   /** @type {Api.Operation[]} */
-  const operations = znodes.toReversed().map(({ path }) => ({ op: "delete", path }));
+  const operations = znodes.toReversed().map(({ path, stat }) => ({ op: "delete", path, mzxid: stat.mzxid }));
   /** @param {(text: string) => void} progress */
   async function run(progress) {
     await applyInSteps(operations, progress);

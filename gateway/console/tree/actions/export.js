@@ -6,7 +6,7 @@ import { commonTopOf, isWithin, lineageOf, nameOf, parentOf } from "../../data/p
 import { download } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { notify, notifyFailure } from "../../ui/parts.js";
-import { isOpen, readSubtrees } from "./subtrees.js";
+import { hasHiddenDigest, isOpen, readSubtrees } from "./subtrees.js";
 
 /** @param {string[]} tops */
 export async function exportZnodes(tops) {
@@ -33,8 +33,12 @@ export async function exportZnodes(tops) {
   );
   const ephemerals = frame.length + found.length - znodes.length;
   const done = `Exported ${format.count(znodes.length, "znode")}${ephemerals > 0 ? `, without ${format.number(ephemerals)} ephemeral` : ""}.`;
-  if (hidden > 0)
-    notifyFailure(`${done} The file lacks ${format.count(hidden, "znode")} that you may not read, and all below.`);
+  const masked = znodes.filter(hasHiddenDigest).length;
+  const gaps = [
+    hidden > 0 && `${format.count(hidden, "znode")} that you may not read, with all below`,
+    masked > 0 && `the digests in ${format.count(masked, "ACL")}, which you may not see`,
+  ].filter(Boolean);
+  if (gaps.length > 0) notifyFailure(`${done} The file lacks ${gaps.join(", and ")}.`);
   else notify(done);
   return true;
 }

@@ -10,7 +10,7 @@ import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
-import { applyInSteps, creations, readSubtrees } from "./subtrees.js";
+import { applyInSteps, creations, hasHiddenDigest, isOpen, readSubtrees } from "./subtrees.js";
 
 /** @import { Copy } from "./subtrees.js" */
 /** @typedef {{ path: string, before?: Api.TreeNode, after?: Copy }} Change */
@@ -47,12 +47,24 @@ export async function importZnodes(selected) {
 
 /** @param {string} top @param {Copy[]} wanted @param {boolean} deletesOthers */
 async function compare(top, wanted, deletesOthers) {
-  const { znodes, hidden } = await readSubtrees([top], "data");
+  const { znodes, hidden } = await readSubtrees([top], "data,acl");
   if (hidden > 0 && deletesOthers) throw new Error(`you may not read ${format.count(hidden, "znode")} in ${top}`);
   const present = new Map(znodes.map((znode) => [znode.path, znode]));
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
-  const created = pairs.filter(({ before }) => !before);
-  const changed = pairs.filter(({ before, after }) => before && !areEqual(decode(before), decode(after)));
+  const opened = pairs.filter(({ before, after }) => before && isOpen(before.acl) && !isOpen(after.acl));
+  // An interrupted import leaves its protected parents as it has created them.
+  const isUntouched = (/** @type {Change} */ { before }) =>
+    before?.data === null && before.stat.version + before.stat.aversion === 0;
+  const unfinished = new Set(opened.filter(isUntouched).map(({ path }) => path));
+  const isNew = (/** @type {Change} */ { path, before }) => !before || unfinished.has(path);
+  const created = pairs.filter(isNew);
+  const changed = pairs.filter((pair) => !isNew(pair) && !areEqual(decode(pair.before ?? {}), decode(pair.after)));
+  const masked = created.filter(({ after }) => hasHiddenDigest(after)).length;
+  const warnings = [
+    opened.length > unfinished.size &&
+      `The file protects ${format.count(opened.length - unfinished.size, "znode")} by an ACL that all clients can read and change here.`,
+    masked > 0 && `The file lacks the digests in ${format.count(masked, "ACL")}. Their users will have no access.`,
+  ];
   // Ephemeral znodes are never in a file. They stay, with their ancestors.
   const ephemerals = znodes.filter(({ stat }) => stat.ephemeral_owner).flatMap(({ path }) => lineageOf(path));
   const kept = new Set([top, ...wanted.map(({ path }) => path), ...ephemerals]);
@@ -60,17 +72,31 @@ async function compare(top, wanted, deletesOthers) {
     .filter(({ path }) => deletesOthers && !kept.has(path))
     .map((before) => ({ path: before.path, before }));
   const ancestors = created.length > 0 ? await ancestorCreations(top) : [];
-  const operations = [...ancestors, ...creations(created.map(({ after }) => after))];
+  const operations = [
+    ...ancestors,
+    ...creations(
+      created.map(({ after }) => after),
+      unfinished,
+    ),
+  ];
   for (const { path, before, after } of changed) {
     operations.push({ op: "set", path, data: after.data ?? null, encoding: after.encoding, mzxid: before?.stat.mzxid });
   }
   for (const { path, before } of deleted.toReversed())
     operations.push({ op: "delete", path, mzxid: before.stat.mzxid });
-  return { top, created, changed, deleted, unchanged: wanted.length - created.length - changed.length, operations };
+  return {
+    top,
+    created,
+    changed,
+    deleted,
+    unchanged: wanted.length - created.length - changed.length,
+    operations,
+    warnings,
+  };
 }
 
 /** @param {Awaited<ReturnType<typeof compare>>} plan */
-function confirm({ top, created, changed, deleted, unchanged, operations }) {
+function confirm({ top, created, changed, deleted, unchanged, operations, warnings }) {
   const kinds = /** @type {const} */ ([
     ["new", "good", created],
     ["changed", "accent", changed],
@@ -85,7 +111,8 @@ function confirm({ top, created, changed, deleted, unchanged, operations }) {
   ]);
   const body = [
     h.p(h.strong(counts), `, ${format.number(unchanged)} unchanged. Existing znodes keep their ACLs.`),
-    steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay.`),
+    ...warnings.map((text) => text && note("warn", text)),
+    steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay: repeat the import then.`),
     steps > 0 ? h.div({ class: "changes" }, lists) : empty("Nothing to import", "The znodes are as in the file."),
   ];
   /** @param {(text: string) => void} progress */

@@ -38,7 +38,7 @@ export async function save(path, base, data, options = {}) {
   const result = await ask({ title: `Save ${path}?`, body, choices: [{ label: "Save", run }], isWide: true });
   if (result === undefined) return undefined;
   if (result === "saved") {
-    notify(`Saved ${path}.`);
+    notify(`Saved ${path}.${base ? " History has the value before." : ""}`);
     return "done";
   }
   const { theirs } = result;

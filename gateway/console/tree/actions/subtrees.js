@@ -1,7 +1,7 @@
 // What the actions on whole subtrees share: reading them, and changing them in several txns.
 
 import { ignore, isProblem, Problem } from "../../api/request.js";
-import { getTree, toTransactions, transact } from "../../api/znodes.js";
+import { getTree, readAll, toTransactions, transact } from "../../api/znodes.js";
 import { isReserved, parentOf } from "../../data/paths.js";
 import * as format from "../../ui/format.js";
 import { inform } from "../../ui/parts.js";
@@ -45,20 +45,27 @@ export async function readSubtrees(tops, details) {
 /** @param {Api.AclEntry[] | undefined} acl */
 export const isOpen = (acl) => !acl || (acl.length === 1 && acl[0]?.scheme === "world" && acl[0].perms.length === 5);
 
+/** Callers who may not change an ACL see `x` instead of its digests. @param {Copy} znode */
+export const hasHiddenDigest = ({ acl }) => !!acl?.some(({ scheme, id }) => scheme === "digest" && id?.endsWith(":x"));
+
 /**
  * The changes that create znodes. An ACL could deny the creation of children, so a parent gets it after them, together
  * with its data.
- * @param {Copy[]} znodes Parents first. @returns {Api.Operation[]}
+ * @param {Copy[]} znodes Parents first.
+ * @param {Set<string>} [unfinished] Those of them that exist, but lack their data and ACL.
+ * @returns {Api.Operation[]}
  */
-export function creations(znodes) {
+export function creations(znodes, unfinished = new Set()) {
   const parents = new Set(znodes.map(({ path }) => parentOf(path)));
-  const isDeferred = (/** @type {Copy} */ { path, acl }) => !isOpen(acl) && parents.has(path);
+  const isDeferred = (/** @type {Copy} */ { path, acl }) => unfinished.has(path) || (!isOpen(acl) && parents.has(path));
   /** @type {Api.Operation[]} */
-  const operations = znodes.map((znode) => {
-    const { path, data, encoding, mode, ttl_ms, acl } = znode;
-    const content = isDeferred(znode) ? {} : { data, encoding, acl: isOpen(acl) ? undefined : acl };
-    return { op: "create", path, mode, ttl_ms, ...content };
-  });
+  const operations = znodes
+    .filter(({ path }) => !unfinished.has(path))
+    .map((znode) => {
+      const { path, data, encoding, mode, ttl_ms, acl } = znode;
+      const content = isDeferred(znode) ? {} : { data, encoding, acl: isOpen(acl) ? undefined : acl };
+      return { op: "create", path, mode, ttl_ms, ...content };
+    });
   for (const { path, data = null, encoding, acl = [] } of znodes.filter(isDeferred).reverse()) {
     operations.push({ op: "set", path, data, encoding }, { op: "set_acl", path, acl });
   }
@@ -73,7 +80,7 @@ export function creations(znodes) {
 export async function applyInSteps(operations, progress) {
   const total = operations.length;
   const done = () => `${format.number(total - operations.length)} of ${format.count(total, "change")}`;
-  for (const step of toTransactions(operations)) {
+  for (let step of toTransactions(operations)) {
     const length = step.length;
     if (length < total) progress(`${done()} are made…`);
     while (step.length > 0) {
@@ -83,8 +90,12 @@ export async function applyInSteps(operations, progress) {
       } catch (error) {
         const failed = error instanceof Problem ? (error.operation ?? -1) : -1;
         if (isProblem(error, "NO_NODE") && step[failed]?.op === "delete") {
-          step.splice(failed, 1);
+          progress("Some znodes are gone already. Deleting the others…");
+          step = await withoutMissing(step.toSpliced(failed, 1));
           continue;
+        }
+        if (isProblem(error, "BAD_VERSION", "NOT_EMPTY", "NODE_EXISTS")) {
+          error.message = `another client has changed ${step[failed]?.path}: cancel, and start again`;
         }
         if (error instanceof Problem && operations.length < total)
           error.message += `. Before that, ${done()} were made`;
@@ -93,4 +104,10 @@ export async function applyInSteps(operations, progress) {
     }
     operations.splice(0, length);
   }
+}
+
+/** Leaves out the deletions of znodes that do not exist. @param {Api.Operation[]} operations */
+async function withoutMissing(operations) {
+  const results = await readAll(operations.map(({ path }) => ({ op: "exists", path })));
+  return operations.filter(({ op }, at) => op !== "delete" || results[at]?.stat || results[at]?.error);
 }

@@ -74,7 +74,8 @@ export function editor(root, subject, draft, close) {
   };
   const hint = isHex
     ? muted("Bytes in hex")
-    : syntaxOf(draft.original.text) === "json" && button("Indent JSON", formatJson);
+    : syntaxOf(draft.original.text) === "json" &&
+      button("Indent JSON", formatJson, { title: "Adds line breaks and spaces to the value that you save" });
   const toolbar = h.div({ class: "row toolbar" }, hint, h.span({ class: "grow" }), cancelButton, reviewButton);
   const wantsFocus = root.contains(document.activeElement);
   root.replaceChildren(status, merging, area, toolbar);

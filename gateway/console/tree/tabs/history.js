@@ -31,8 +31,8 @@ export function historyTab(root, subject, signal) {
       const items = await Promise.all(changes.map((change, at) => item(change, changes[at + 1], hasMore)));
       const more = button("Show older changes", () => ((wanted += STEP), update()), { "data-key": "more" });
       const limit = [
-        "Servers keep the newest changes of all znodes, up to ",
-        manual("configuration.md", "history_bytes"),
+        "Servers keep only the newest changes of all znodes together, so a busy ensemble ",
+        manual("search.md#history-of-a-znode", "forgets sooner"),
         ".",
       ];
       if (signal.aborted) return;
@@ -67,7 +67,7 @@ export function historyTab(root, subject, signal) {
       { class: "row" },
       changeBadge(type),
       !isDeletion && [h.strong(`Version ${stat.version}`), h.span(format.time(stat.mtime_ms))],
-      muted(h.code(zxid)),
+      muted("zxid ", h.code(zxid)),
       h.span({ class: "grow" }),
       !older && !hasMore && before && restore("Restore the value before", before),
       !isDeletion && restore(`Restore version ${stat.version}`, after),
@@ -81,7 +81,10 @@ export function historyTab(root, subject, signal) {
   return update;
 }
 
-/** A page may be empty although older changes follow. @param {string} path @param {number} wanted @param {AbortSignal} signal */
+/**
+ * A page may be empty although older changes follow.
+ * @param {string} path @param {number} wanted @param {AbortSignal} signal
+ */
 async function read(path, wanted, signal) {
   /** @type {Api.PastChange[]} */
   const changes = [];

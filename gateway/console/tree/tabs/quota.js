@@ -60,7 +60,10 @@ function rowsOf({ path, limits, used }) {
   });
 }
 
-/** The quotas of a znode and of its ancestors. @param {string} path @param {AbortSignal} signal @returns {Promise<Quota[]>} */
+/**
+ * The quotas of a znode and of its ancestors.
+ * @param {string} path @param {AbortSignal} signal @returns {Promise<Quota[]>}
+ */
 async function readQuotas(path, signal) {
   const paths = lineageOf(path).reverse();
   const znodes = paths.flatMap((one) => [limitsPath(one), statsPath(one)]);

@@ -88,8 +88,17 @@ export function valueTab(root, subject, signal) {
       content.compression && badge(`${content.compression}, ${format.size(content.bytes.length)} opened`),
       h.span({ class: "grow" }),
       hasData &&
-        button("Download", () => download(nameOf(path), [znode.data ?? ""]), { class: "quiet", "data-key": "get" }),
-      subject.allows("w") && button("Upload", () => upload(znode), { class: "quiet", "data-key": "put" }),
+        button("Download", () => download(nameOf(path), [znode.data ?? ""]), {
+          class: "quiet",
+          "data-key": "get",
+          title: "Save this value as a file",
+        }),
+      subject.allows("w") &&
+        button("Upload", () => upload(znode), {
+          class: "quiet",
+          "data-key": "put",
+          title: "Replace this value by a file",
+        }),
       original &&
         button([icon("edit"), "Edit"], edit, { class: "primary", "aria-keyshortcuts": "F2", "data-key": "edit" }),
     );
