@@ -21,7 +21,7 @@ use quorate_simulation::report;
 use quorate_tests::harness::Proxy;
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::sleep;
 
 use program::Program;
@@ -78,7 +78,11 @@ async fn clients_of_all_languages_work_through_a_proxy_that_buffers_channels() {
     check(Some("envoy-buffering")).await;
 }
 
+/// Each test runs ten processes. Too many of them would delay each other until sessions expire.
+static RUNNING: Semaphore = Semaphore::const_new(1);
+
 async fn check(proxy_kind: Option<&str>) {
+    let _turn = RUNNING.acquire().await;
     let mut servers = Servers::start().await;
     let proxy = proxy_kind.map(|kind| Proxy::start(kind, servers.addresses()));
     let addresses = proxy.as_ref().map_or_else(|| servers.addresses().to_vec(), |proxy| vec![proxy.address().into()]);

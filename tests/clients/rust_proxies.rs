@@ -24,6 +24,20 @@ async fn makes_unary_calls_if_a_proxy_buffers_channels() {
     check("envoy-buffering", false).await;
 }
 
+#[tokio::test]
+async fn unary_calls_continue_if_a_proxy_also_chooses_a_dead_server() {
+    let [mut dead, live] = [Server::start(), Server::start()];
+    dead.kill();
+    let proxy = Proxy::start("envoy-buffering", &[live.address("grpc"), dead.address("grpc")]);
+    let client = Client::builder().addresses([proxy.address()]).build();
+    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let create = |_| session.create("/j-", "").mode(CreateMode::EphemeralSequential).into_future();
+    try_join_all((0..WRITES).map(create)).await.unwrap();
+    let read = try_join_all((0..WRITES).map(|_| client.get("/").into_future())).await.unwrap();
+    assert!(read.iter().all(|root| u64::from(root.stat.num_children) == WRITES + 1), "each write is applied once");
+    assert_eq!(session.state(), SessionState::Connected);
+}
+
 async fn check(kind: &str, passes_channels: bool) {
     let server = Server::start();
     let proxy = Proxy::start(kind, &[server.address("grpc")]);

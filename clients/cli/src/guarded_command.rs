@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_client::recipes::{Guard, Lock};
-use quorate_client::{Client, Error, Session, Znode};
+use quorate_client::{Client, Error, Reason, Session, Znode};
 use quorate_json::Timestamp;
 use serde::Serialize;
 
@@ -230,7 +230,10 @@ pub(crate) async fn close_session(session: Session) {
     if session.state().is_final() {
         return;
     }
-    if let Err(error) = session.close().await {
+    // An operator may have ended it just now.
+    if let Err(error) = session.close().await
+        && error.reason() != Reason::Closed
+    {
         print_message(format_args!("quorate: cannot close the session, it will expire: {error}"));
     }
 }

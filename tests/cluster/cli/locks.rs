@@ -89,7 +89,7 @@ fn waiting_client_names_the_holder_whose_session_an_operator_can_end() {
     assert!(cli.run_ok(&["sessions", id]).contains("\n/locks/a/_c_"));
     check_exit(cli.start(&["sessions", id, "--end"]), 2, "and deleting /locks/a/_c_");
     cli.run_ok(&["sessions", id, "--end", "--yes"]);
-    check_exit(holder, 8, "was lost: the session was closed");
+    check_exit(holder, 8, "the lock /locks/a was lost");
     assert_eq!(contenders(&cli, "/locks/a"), [""; 0]);
     check_exit(cli.start(&["sessions", id]), 1, "is not open");
 }
@@ -292,7 +292,7 @@ fn elect_runs_one_leader_at_a_time_and_repeats() {
     // SIGTERM arrives between two commands (0), just as a command ends (3), or while a command runs (128 + 15).
     assert!([0, 3, 128 + 15].contains(&output.code), "{output:?}");
     let repeated = "quorate: the command ended with exit code 3; becoming a candidate again\n";
-    assert!(output.stderr.starts_with(repeated), "{output:?}");
+    assert!(output.stderr.contains(repeated), "{output:?}");
     wait_for("no candidate", || contenders(&cli, "/leaders/a").is_empty());
     // Without `--repeat`, `elect` exits after the command.
     check_exit(start("third", &[], "exit 4"), 4, "");

@@ -22,6 +22,10 @@ use crate::transport::request::no_reply_error;
 use crate::transport::unary;
 use crate::{Error, Header, Reason, SessionState, Timeline};
 
+/// Number of times that a repeatable call is sent at once. A proxy that takes its servers in turn passes some calls to
+/// dead ones. To end the stream for each would repeat all other calls, and take so long that sessions expire.
+const ATTEMPTS_MAX: usize = 8;
+
 /// The zxid of a reply and the reply, or the error of a call.
 type Outcome = Result<(u64, WireReply), Error>;
 
@@ -72,7 +76,8 @@ impl<'a> UnaryCalls<'a> {
         let Some(attachment) = &self.shared.attachment else { return Ok(()) };
         let request = v1::KeepAliveRequest { session: Some(attachment.credential.clone()), token: None };
         let limit = self.shared.stall_timeout.normal;
-        let reply = timeout(limit, self.send(&WireOperation::KeepAlive(request), Instant::now() + limit)).await;
+        let reply =
+            timeout(limit, self.send_until_passed(WireOperation::KeepAlive(request), Instant::now() + limit)).await;
         let reply = reply.map_err(|_| Error::new(Reason::ConnectionLost, "the server stopped replying"))?;
         let (_, WireReply::KeepAlive(kept)) = reply? else { return Err(Error::unexpected_reply()) };
         let state = SessionState::from_wire(kept.state());
@@ -100,7 +105,7 @@ impl<'a> UnaryCalls<'a> {
             Reason::Unavailable => is_write && !error.states_not_applied(),
             reason => is_of_session && SessionState::from_error(reason).is_some(),
         };
-        match self.send(&operation, deadline).await {
+        match self.send_until_passed(operation, deadline).await {
             // Even if this call was not applied, other calls in flight may have been.
             Err(error) if ends_stream(&error) => Err(Error::new(error.reason(), error.message())),
             outcome => Ok((call.id, outcome)),
@@ -117,6 +122,28 @@ impl<'a> UnaryCalls<'a> {
         let Some(session) = session.filter(|session| session.is_none()) else { return false };
         *session = Some(attachment.credential.clone());
         true
+    }
+
+    /// Makes a unary call, and repeats it if that is harmless and the proxy has reached no server.
+    async fn send_until_passed(&self, mut operation: WireOperation, deadline: Instant) -> Outcome {
+        let is_write = operation::changes_znodes(&operation);
+        let options = operation::options_mut(&mut operation).and_then(|options| options.as_ref());
+        let is_repeatable = !is_write || options.is_some_and(|options| options.request_id.is_some());
+        let is_lost = |outcome: &Outcome| outcome.as_ref().is_err_and(|error| error.reason() == Reason::ConnectionLost);
+        let mut outcome = self.send(&operation, deadline).await;
+        for _ in 1..ATTEMPTS_MAX {
+            if !is_repeatable || !is_lost(&outcome) {
+                break;
+            }
+            let next = self.send(&operation, deadline).await;
+            // Such an error says nothing about the earlier attempt. The end of the stream records that doubt.
+            if is_write && !is_lost(&next) && next.as_ref().is_err_and(|error| error.clone().in_doubt().maybe_applied())
+            {
+                break;
+            }
+            outcome = next;
+        }
+        outcome
     }
 
     /// Makes a unary call. Makes it once more if the server rejects the token, and there is a newer one.
