@@ -64,7 +64,9 @@ export function sessionsScreen(root, signal) {
   /** @param {string[]} ephemerals @param {Map<string, Session>} sessions */
   async function recipes(ephemerals, sessions) {
     const parents = (/** @type {string[]} */ paths) => paths.map(parentOf).sort();
-    const paths = [...new Set([...parents(ephemerals.filter(isContender)), ...parents(ephemerals)])].filter(
+    const dead = new Set([...sessions.values()].filter(troubleOf).flatMap((session) => session.ephemerals));
+    const troubled = ephemerals.filter((path) => dead.has(path));
+    const paths = [...new Set([troubled, ephemerals.filter(isContender), ephemerals].flatMap(parents))].filter(
       (path) => path !== "/",
     );
     const views = await Promise.all(

@@ -33,12 +33,13 @@ export async function save(path, base, data, options = {}) {
     error && note("warn", `The value was JSON, but the new one is not: ${error}`),
     !base && note("warn", "The znode does not exist. It is created as a persistent znode that is open to all clients."),
     contentDiff(before, after),
+    base && h.p({ class: "muted" }, "It is saved only if no other client has changed the value meanwhile."),
   ];
   const run = () => write(path, base, data);
   const result = await ask({ title: `Save ${path}?`, body, choices: [{ label: "Save", run }], isWide: true });
   if (result === undefined) return undefined;
   if (result === "saved") {
-    notify(`Saved ${path}.${base ? " History has the value before." : ""}`);
+    notify(`Saved ${path}.${base ? " To undo this, see History." : ""}`);
     return "done";
   }
   const { theirs } = result;
