@@ -151,6 +151,7 @@ groups:
           max by (job, tenant) (
             quorate_tenant_znodes / quorate_tenant_znodes_limit > 0.9
             or quorate_tenant_data_bytes / quorate_tenant_data_limit_bytes > 0.9
+            or quorate_tenant_overhead_bytes / quorate_tenant_overhead_limit_bytes > 0.9
             or quorate_tenant_sessions / quorate_tenant_sessions_limit > 0.9
           )
         for: 5m

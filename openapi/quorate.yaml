@@ -6978,6 +6978,9 @@ components:
           type: string
           description: The name.
           example: shop
+        overhead:
+          $ref: '#/components/schemas/TenantOverhead'
+          description: The memory that it takes besides its data. Missing if the server has an earlier release.
         state:
           type: string
           description: |-
@@ -7070,6 +7073,26 @@ components:
           default: 100000
           minimum: 1
       additionalProperties: false
+    TenantOverhead:
+      type: object
+      description: The estimated memory of a tenant's znodes, names, ACLs, sessions and stored results, without the data.
+      required:
+      - bytes
+      - limit
+      properties:
+        bytes:
+          type: integer
+          format: int64
+          description: Its size in bytes.
+          example: 2000
+          minimum: 0
+        limit:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Its present limit in bytes, which follows from the limits and the usage of the tenant; null for no limit.
+          minimum: 0
     TenantRevocation:
       type: object
       description: Selects tokens of a tenant.

@@ -68,7 +68,7 @@ pub use self::client::Client;
 pub use self::cluster::members::{
     Digest, Member, MemberAddress, MemberSpec, MemberState, Members, Membership, Reconfigured,
 };
-pub use self::cluster::tenant::{Tenant, TenantLimits, TenantPage, TenantState, TenantUsage};
+pub use self::cluster::tenant::{Tenant, TenantLimits, TenantOverhead, TenantPage, TenantState, TenantUsage};
 pub use self::cluster::who_am_i::{Caller, Identity, WhoAmI};
 pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};

@@ -4,15 +4,30 @@
 //! The age of a znode is that of the txn that last changed it. Every server measures the ages of txns with its own
 //! monotonic clock, from when it has applied them. So any server can become the leader and delete expired znodes. The
 //! wall clock does not decide what expires: it is only the time in the txn that deletes the znode.
+//!
+//! At each interval the leader looks for expired znodes, and deletes them in the following turns, tenant by tenant.
+//! Each turn has a budget, and the txns in flight have a limit. Clients may create znodes faster than that allows, so
+//! each created znode pays for the deletion of two in the same turn, outside of the budget and the limit.
 
-use quorate_tree::CONTAINER_GRACE_MS;
+use alloc::collections::VecDeque;
+
+use quorate_tree::{CONTAINER_GRACE_MS, ExpirySweep};
+use quorate_types::Zxid;
 
 use crate::context::Context;
 use crate::effect::SnapshotOp;
-use crate::limits::{EXPIRY_BATCH_MAX, EXPIRY_INTERVAL_MS, SAVE_AGES_MS};
+use crate::limits::{
+    EXPIRY_IN_FLIGHT_BYTES, EXPIRY_INTERVAL_MS, EXPIRY_TURN_BYTES, EXPIRY_TXN_BYTES, IN_FLIGHT_BYTES_MAX, SAVE_AGES_MS,
+};
+
+/// Minimum charge of a batch, for the work that does not depend on its size.
+const BATCH_BYTES_MIN: usize = 512;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Expiry {
+    sweep: ExpirySweep,
+    /// The zxids and the bytes of the txns that count towards [`EXPIRY_IN_FLIGHT_BYTES`], oldest first.
+    in_flight: VecDeque<(Zxid, usize)>,
     next_check_ms: u64,
     next_save_ms: u64,
     /// Monotonic time of the last [`Expiry::advance_clock`].
@@ -27,25 +42,58 @@ impl Expiry {
         cx.tree.advance_clock(now_ms.saturating_sub(before_ms));
     }
 
-    /// Proposes to delete expired znodes that no pending txn has changed.
-    pub(crate) fn delete_expired(&mut self, cx: &mut Context) {
+    /// On a leader: looks for expired znodes, if the interval has passed.
+    pub(crate) fn find_expired(&mut self, cx: &Context) {
         if cx.now_ms() < self.next_check_ms {
             return;
         }
         let configured_ms = cx.config.expiry_interval_ms;
-        let (wall_ms, grace_ms) = (cx.now.wall_ms, configured_ms.unwrap_or(CONTAINER_GRACE_MS));
-        let expired = cx.tree.expired_with_grace(EXPIRY_BATCH_MAX, grace_ms.min(CONTAINER_GRACE_MS));
-        let interval_ms = match configured_ms {
-            // After a full batch, more expired znodes may be left. With a long interval, znodes could expire faster
-            // than they are deleted.
-            Some(configured_ms) if expired.len() == EXPIRY_BATCH_MAX => configured_ms.min(EXPIRY_INTERVAL_MS),
-            Some(configured_ms) => configured_ms,
-            None => EXPIRY_INTERVAL_MS,
-        };
-        self.next_check_ms = cx.now_ms().saturating_add(interval_ms);
-        for znode in expired {
-            cx.propose_internal(|pending, tree, zxid| pending.prepare_expiry(tree, &znode, zxid, wall_ms));
+        self.sweep.add_expired(&cx.tree, configured_ms.unwrap_or(CONTAINER_GRACE_MS));
+        self.next_check_ms = cx.now_ms().saturating_add(configured_ms.unwrap_or(EXPIRY_INTERVAL_MS));
+    }
+
+    /// Proposes to delete some of the znodes that were found. Call it once in each turn; `may_delete` is whether this
+    /// server leads and can write. Returns whether the next turn can delete more without waiting for anything.
+    pub(crate) fn delete_expired(&mut self, may_delete: bool, cx: &mut Context) -> bool {
+        let mut paid_bytes = cx.tree.take_expiring_bytes().saturating_mul(2).min(IN_FLIGHT_BYTES_MAX);
+        if !may_delete {
+            // A leader may send another state, with another clock.
+            self.sweep = ExpirySweep::default();
+            self.in_flight.clear();
         }
+        if self.sweep.is_complete() {
+            return false;
+        }
+        self.in_flight.retain(|(zxid, _)| *zxid > cx.tree.applied());
+        let mut in_flight_bytes: usize = self.in_flight.iter().map(|(_, bytes)| bytes).sum();
+        let (mut turn_bytes, wall_ms) = (0, cx.now.wall_ms);
+        while !self.sweep.is_complete() {
+            let is_paid = paid_bytes > 0;
+            if !is_paid && (in_flight_bytes >= EXPIRY_IN_FLIGHT_BYTES || turn_bytes >= EXPIRY_TURN_BYTES) {
+                return in_flight_bytes < EXPIRY_IN_FLIGHT_BYTES;
+            }
+            let bytes_max = if is_paid { paid_bytes.min(EXPIRY_TXN_BYTES) } else { EXPIRY_TXN_BYTES };
+            let (mut bytes, last) = (0, cx.agreement.zab.history().last());
+            let can_propose = cx.propose_internal(|pending, tree, zxid| {
+                let batch = self.sweep.next_batch(tree, bytes_max)?;
+                bytes = batch.bytes.max(BATCH_BYTES_MIN);
+                Some(pending.prepare_expiry(tree, &batch.znodes, zxid, wall_ms))
+            });
+            if !can_propose {
+                return false;
+            }
+            if is_paid {
+                paid_bytes = paid_bytes.saturating_sub(bytes);
+                continue;
+            }
+            turn_bytes += bytes;
+            let proposed = cx.agreement.zab.history().last();
+            if proposed > last {
+                self.in_flight.push_back((proposed, bytes));
+                in_flight_bytes += bytes;
+            }
+        }
+        false
     }
 
     /// Saves the ages of txns every [`SAVE_AGES_MS`], so that they survive a restart.

@@ -133,8 +133,15 @@ pub const DISK_FULL_TRANSFER_MS: u64 = 1_000;
 /// Default interval at which the leader deletes empty containers and expired TTL znodes, in milliseconds.
 pub const EXPIRY_INTERVAL_MS: u64 = 1_000;
 
-/// Maximum number of znodes that expire per interval, so that mass expiry leaves time for clients.
-pub const EXPIRY_BATCH_MAX: usize = 1_000;
+/// Bytes of a txn that deletes expired znodes, after which no more are added: some 200 znodes. Then it is the turn of
+/// the next tenant.
+pub const EXPIRY_TXN_BYTES: usize = 32 * 1024;
+
+/// Bytes of such txns that one turn proposes: some milliseconds of work, so that mass expiry leaves time for clients.
+pub const EXPIRY_TURN_BYTES: usize = 4 * EXPIRY_TXN_BYTES;
+
+/// Bytes of such txns that are not applied yet, after which no more are proposed. The writes of clients wait for them.
+pub const EXPIRY_IN_FLIGHT_BYTES: usize = 4 * EXPIRY_TURN_BYTES;
 
 /// Interval for saving the ages of txns, in milliseconds. Containers and TTL znodes expire by the age of the txn that
 /// last changed them. When the server restarts, the time since the last save does not count.

@@ -4,13 +4,17 @@
 
 use alloc::format;
 
+use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{Code, Error, Path, Restore, Update, WriteOp};
+use quorate_types::{AclEntry, Code, Error, Restore, Update, WriteOp};
 
 use crate::tenants::is_accepted_when_full;
 
 /// Approximate memory of a znode besides its name and data.
 const ZNODE_BYTES: usize = 150;
+
+/// Memory of an ACL with a few ordinary entries.
+const SHORT_ACL_BYTES: usize = 512;
 
 /// Memory of the state at the last measurement.
 #[derive(Clone, Copy, Debug, Default)]
@@ -61,14 +65,27 @@ fn growth(op: &Update, tree: &Tree) -> isize {
 }
 
 fn growth_of_write(write: &WriteOp, tree: &Tree) -> isize {
-    let size = |path: &Path| tree.stat(path.as_str()).map(|stat| ZNODE_BYTES + stat.data_length as usize);
+    let (path, stat) = (write.path(), tree.stat(write.path().as_str()));
+    let size = |data_bytes: usize| ZNODE_BYTES + path.name().len() + data_bytes;
+    let present = stat.map_or(0, |stat| size(stat.data_length as usize));
+    let data_bytes = |data: &Option<Bytes>| data.as_ref().map_or(0, Bytes::len);
     let (before, after) = match write {
-        WriteOp::Create { data, .. } => (0, ZNODE_BYTES + data.as_ref().map_or(0, |data| data.len())),
-        WriteOp::SetData { path, data, .. } => {
-            (size(path).unwrap_or(0), ZNODE_BYTES + data.as_ref().map_or(0, |data| data.len()))
+        WriteOp::Create { data, acl, .. } => (0, size(data_bytes(data)) + acl_bytes(acl)),
+        WriteOp::SetData { data, create, .. } => {
+            let acl = create.as_deref().filter(|_| stat.is_none());
+            (present, size(data_bytes(data)) + acl.map_or(0, acl_bytes))
         }
-        WriteOp::Delete { path, .. } => (size(path).unwrap_or(0), 0),
-        WriteOp::SetAcl { .. } | WriteOp::Check { .. } => (0, 0),
+        WriteOp::Delete { .. } => (present, 0),
+        WriteOp::SetAcl { acl, .. } => {
+            (tree.acl(path.as_str()).map_or(0, |present| acl_bytes(&present.entries())), acl_bytes(acl))
+        }
+        WriteOp::Check { .. } => (0, 0),
     };
     after as isize - before as isize
+}
+
+/// Approximate memory of an ACL. Short ones count as none, so that operators can restrict access on a full server.
+fn acl_bytes(acl: &[AclEntry]) -> usize {
+    let bytes = acl.iter().map(|entry| size_of::<AclEntry>() + entry.scheme.len() + entry.id.len()).sum::<usize>();
+    bytes.saturating_sub(SHORT_ACL_BYTES)
 }

@@ -28,10 +28,11 @@ use crate::sessions::Sessions;
 use crate::snapshots::Snapshots;
 use crate::staleness::Staleness;
 use crate::takeover::{self, TakeoverControl};
+use crate::tenants::TenantCleanup;
 use crate::timeline::TimelineNaming;
 use crate::watch::Watches;
 use crate::work_budget::WorkBudget;
-use crate::{limits, tenants, writes};
+use crate::{limits, writes};
 
 /// The deterministic core of one server.
 ///
@@ -56,6 +57,7 @@ pub struct Replica {
     pub(crate) takeover: TakeoverControl,
     timeline: TimelineNaming,
     pub(crate) expiry: Expiry,
+    tenant_cleanup: TenantCleanup,
     pub(crate) disk_space: DiskSpace,
     pub(crate) memory: MemoryUsage,
     pub(crate) in_flight: InFlightWrites,
@@ -91,6 +93,7 @@ impl Replica {
             takeover: TakeoverControl::default(),
             timeline: TimelineNaming::default(),
             expiry: Expiry::default(),
+            tenant_cleanup: TenantCleanup::default(),
             disk_space: DiskSpace::default(),
             memory: MemoryUsage::default(),
             in_flight: InFlightWrites::default(),
@@ -135,10 +138,11 @@ impl Replica {
 
     /// Ends a batch of steps: executes one slice of each long-running task, and updates the hints for the log.
     pub fn flush(&mut self, now: Now) {
-        let mut has_watch_work = false;
+        let (mut has_watch_work, mut has_deletions) = (false, false);
         self.run(now, |replica| {
             replica.interleave_tenants();
             replica.work_on_backlog();
+            has_deletions = replica.delete_unused();
             has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
             let digest = Digest { zxid: replica.cx.tree.applied(), value: replica.cx.tree.digest() };
@@ -152,7 +156,7 @@ impl Replica {
         });
         self.cx.pipeline.budget = WorkBudget::default();
         self.request_budget = WorkBudget::default();
-        self.has_work = has_watch_work || self.has_backlog();
+        self.has_work = has_watch_work || has_deletions || self.has_backlog();
         let tree = &self.cx.tree;
         self.cx.effects.hints =
             LogHints { commit: self.cx.agreement.zab.commit(), digest: tree.digest(), digest_zxid: tree.applied() };
@@ -203,6 +207,21 @@ impl Replica {
         self.settle();
     }
 
+    /// Proposes to delete some expired znodes, and data of deleted tenants. Returns whether the next turn can go on.
+    fn delete_unused(&mut self) -> bool {
+        let may_delete = self.may_delete();
+        if may_delete {
+            self.tenant_cleanup.delete_data(&mut self.cx);
+        }
+        self.expiry.delete_expired(may_delete, &mut self.cx)
+    }
+
+    fn may_delete(&self) -> bool {
+        self.cx.agreement.is_established_leader()
+            && takeover::decides(&self.cx)
+            && self.disk_space.level() < SpaceLevel::Exhausted
+    }
+
     /// Interleaves the work that earlier flushes have left, so that tenants take turns.
     fn interleave_tenants(&mut self) {
         if self.has_work && !self.cx.tree.tenants().is_empty() {
@@ -250,13 +269,12 @@ impl Replica {
         self.allow_decreasing_times_if_supported();
         writes::update_limits(&mut self.cx);
         self.takeover.advance(&mut self.cx);
-        let decides = takeover::decides(&self.cx);
-        if decides {
+        if takeover::decides(&self.cx) {
             self.sessions.expire(backlog_ms, &mut self.cx);
         }
-        if decides && self.disk_space.level() < SpaceLevel::Exhausted {
-            self.expiry.delete_expired(&mut self.cx);
-            tenants::delete_data(&mut self.cx);
+        if self.may_delete() {
+            self.expiry.find_expired(&self.cx);
+            self.tenant_cleanup.find_work(&self.cx);
         }
         self.disk_space.transfer_if_full(&mut self.cx);
         self.restores.abort_idle(&mut self.cx);

@@ -47,10 +47,27 @@ pub(crate) fn is_accepted_when_full(change: &TenantChange) -> bool {
     }
 }
 
-/// On a leader: proposes the next step of deleting the data of tenants, unless the last step is pending.
-pub(crate) fn delete_data(cx: &mut Context) {
-    let wall_ms = cx.now.wall_ms;
-    if cx.tree.has_tenant_cleanup(wall_ms) {
-        cx.propose_internal(|pending, tree, zxid| pending.prepare_tenant_cleanup(tree, zxid, wall_ms));
+/// The deletion of the data of deleted tenants. Each step follows as soon as the last one is applied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct TenantCleanup {
+    /// Whether there may be a further step. Only ticks look for new work, because that visits all tenants.
+    is_due: bool,
+}
+
+impl TenantCleanup {
+    pub(crate) fn find_work(&mut self, cx: &Context) {
+        self.is_due = cx.tree.has_tenant_cleanup(cx.now.wall_ms);
+    }
+
+    /// On a leader: proposes the next step, unless the last one is pending.
+    pub(crate) fn delete_data(&mut self, cx: &mut Context) {
+        if self.is_due && !cx.pending.is_cleaning_up() {
+            let wall_ms = cx.now.wall_ms;
+            self.find_work(cx);
+            if self.is_due {
+                cx.propose_internal(|pending, tree, zxid| pending.prepare_tenant_cleanup(tree, zxid, wall_ms));
+            }
+            self.is_due = cx.pending.is_cleaning_up();
+        }
     }
 }

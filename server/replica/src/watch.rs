@@ -215,9 +215,8 @@ impl Watches {
     /// The number of watches that the caller may add before its tenant reaches its limit.
     fn allowance(&self, tree: &Tree, caller: &Caller) -> WatchAllowance {
         let Some(tenant) = &caller.tenant else { return WatchAllowance::default() };
-        let max = tree.tenants().get(tenant).and_then(|record| record.limits.watches);
         let used = self.streaming_by_tenant.of(tenant) + self.zookeeper.tables().paths_of_tenant(tenant);
-        WatchAllowance { max, used }
+        tree.tenants().get(tenant).map(|record| WatchAllowance::new(&record.limits, used)).unwrap_or_default()
     }
 
     /// Begins to stream a tree. [`Watches::work`] emits its content, or an error.

@@ -5,11 +5,11 @@ use core::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
-use quorate_types::{Acl, codec};
+use quorate_types::{Acl, AclEntry, codec};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Index in the table. Ids are local to one server and reused, so they are never part of the replicated state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct AclId(u32);
 
 impl AclId {
@@ -32,6 +32,8 @@ pub(crate) struct AclTable {
     free: Vec<AclId>,
     by_content: HashTable<AclId>,
     hasher: FixedState,
+    /// See [`AclTable::memory`].
+    memory: usize,
 }
 
 impl AclTable {
@@ -41,6 +43,7 @@ impl AclTable {
             free: Vec::new(),
             by_content: HashTable::new(),
             hasher: FixedState::with_seed(hash_seed),
+            memory: 0,
         }
     }
 
@@ -50,6 +53,11 @@ impl AclTable {
 
     pub(crate) fn content_hash(&self, id: AclId) -> u128 {
         self.slots[id.0 as usize].content_hash
+    }
+
+    /// The id of a stored ACL that is not the open one.
+    pub(crate) fn find(&self, acl: &Acl) -> Option<AclId> {
+        self.by_content.find(self.hasher.hash_one(acl), |id| self.acl(*id) == acl).copied()
     }
 
     /// Returns the id of an ACL and adds a reference to it.
@@ -63,6 +71,7 @@ impl AclTable {
             slots[id.0 as usize].references += 1;
             return *id;
         }
+        self.memory += memory_of(acl);
         let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1 };
         let id = match self.free.pop() {
             Some(id) => {
@@ -99,6 +108,7 @@ impl AclTable {
                 panic!("ACL {} is not in the index by content", id.0)
             };
             entry.remove();
+            self.memory -= memory_of(&acl);
             self.free.push(id);
         }
     }
@@ -107,6 +117,27 @@ impl AclTable {
     pub(crate) fn len(&self) -> usize {
         self.slots.len() - self.free.len()
     }
+
+    /// Estimated memory of all ACLs.
+    pub(crate) fn memory(&self) -> usize {
+        self.memory
+    }
+
+    /// The memory of an ACL, divided by the number of its references.
+    pub(crate) fn share_of_memory(&self, id: AclId) -> u32 {
+        let slot = &self.slots[id.0 as usize];
+        memory_of(&slot.acl) as u32 / slot.references
+    }
+}
+
+/// Estimated memory of an ACL in the table; 0 for the open one.
+pub(crate) fn memory_of(acl: &Acl) -> usize {
+    // The slot, the entries in the indexes, and the head of the list.
+    const ACL_BYTES: usize = 96;
+    // The allocator rounds up the lengths of the scheme and the id.
+    const ENTRY_BYTES: usize = size_of::<AclEntry>() + 16;
+    let entry_bytes = |entry: &AclEntry| ENTRY_BYTES + entry.scheme.len() + entry.id.len();
+    acl.restricted().map_or(0, |entries| ACL_BYTES + entries.iter().map(entry_bytes).sum::<usize>())
 }
 
 fn content_hash(acl: &Acl) -> u128 {

@@ -119,7 +119,8 @@ impl Tree {
             tree.slab[parent].set_creations_and_pzxid(creations, zxid);
         });
         self.deadlines.update(parent, &self.slab[parent]);
-        self.deadlines.update(id, &self.slab[id]);
+        self.begin_lifetime(id, path);
+        self.count_overhead(id, path, 1);
         if let NodeKind::Ephemeral(session) = kind {
             self.sessions.add_ephemeral(session, id);
         }
@@ -151,6 +152,7 @@ impl Tree {
         self.update_digest(id, path, Digest::subtract);
         self.subtract_usage(id, path);
         self.save_version(id);
+        self.count_overhead(id, path, -1);
         self.deadlines.remove(id);
         if let NodeKind::Ephemeral(session) = self.slab[id].kind() {
             self.sessions.remove_ephemeral(session, id);
@@ -218,11 +220,8 @@ impl Tree {
         let aversion = znode::next_version(self.slab[id].aversion);
         assert!(aversion == decided, "the new ACL version of {path} is {aversion}, but {decided} in the txn");
         self.update_stat(id, path, |tree| {
-            let new = tree.acls.acquire(acl);
-            let znode = &mut tree.slab[id];
-            let old = core::mem::replace(&mut znode.acl, new);
-            znode.aversion = aversion;
-            tree.acls.release(old);
+            tree.replace_acl(id, path, acl);
+            tree.slab[id].aversion = aversion;
         });
     }
 
@@ -236,6 +235,7 @@ impl Tree {
         let Session { timeout_ms, secret, .. } = session;
         self.digest.subtract(sessions::digest_term(id, timeout_ms, secret, TenantId::NONE));
         self.sessions.bind(id, tenant);
+        self.sessions.set_result_bytes(id, || self.results.bytes_of(ClientKey::of_session(id)));
         self.digest.add(sessions::digest_term(id, timeout_ms, secret, tenant));
     }
 
@@ -272,6 +272,8 @@ impl Tree {
             operation: fingerprint.operation,
             reply: reply.into_boxed_slice(),
         };
-        self.results.store(&mut self.digest, ClientKey::new(txn.session, fingerprint), fingerprint, result);
+        let key = ClientKey::new(txn.session, fingerprint);
+        self.results.store(&mut self.digest, key, fingerprint, result);
+        self.sessions.set_result_bytes(txn.session, || self.results.bytes_of(key));
     }
 }

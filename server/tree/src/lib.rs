@@ -43,6 +43,7 @@ mod tree;
 pub mod acl;
 mod apply;
 mod count;
+mod expiry_sweep;
 mod import;
 mod pending;
 mod read;
@@ -60,8 +61,9 @@ pub(crate) mod tests;
 
 pub use ages::TxnAges;
 pub use count::DescendantCount;
+pub use expiry_sweep::{ExpiredBatch, ExpiredZnode, ExpirySweep};
 pub use import::{Import, ImportError, ImportedZnode};
-pub use lifetimes::{CONTAINER_GRACE_MS, ExpiredZnode};
+pub use lifetimes::CONTAINER_GRACE_MS;
 pub use pending::{CLOCK_SKEW_MAX_MS, Pending, PrepareRequest, Prepared};
 pub use quotas::{Quota, QuotaLimits, Usage};
 pub use reply::reply;

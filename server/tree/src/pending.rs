@@ -9,11 +9,13 @@ mod change;
 mod create;
 mod delete;
 mod expiry;
+mod overhead;
 mod overlay;
 mod preparation;
 mod request_ids;
 mod restore;
 mod session;
+mod sums;
 mod tenant;
 
 use alloc::collections::VecDeque;
@@ -23,8 +25,8 @@ use alloc::sync::Arc;
 use quorate_types::limits::{HIGHEST_TXN_BYTES, WriteLimits};
 use quorate_types::txn::{RequestKind, Route};
 use quorate_types::{
-    Caller, Code, Error, RequestId, Response, SessionId, TakeoverStep, TimelineId, Txn, TxnBody, TxnOp, Update,
-    WriteOp, Zxid,
+    Caller, Code, Error, RequestId, Response, SessionId, TakeoverStep, TenantName, TimelineId, Txn, TxnBody, TxnOp,
+    Update, WriteOp, Zxid,
 };
 use smallvec::SmallVec;
 
@@ -86,6 +88,8 @@ pub struct Pending {
     phase_change: Option<Zxid>,
     /// The pending step of deleting tenants.
     tenant_cleanup: Option<Zxid>,
+    /// The tenant of the last such step. Deleted tenants take turns.
+    last_cleaned: Option<TenantName>,
     policy: Policy,
 }
 
@@ -123,6 +127,7 @@ impl Pending {
             limits_change: None,
             phase_change: None,
             tenant_cleanup: None,
+            last_cleaned: None,
             policy: Policy { enforces_quotas: true, limits: WriteLimits::FIRST_RELEASE },
         }
     }
@@ -329,6 +334,7 @@ impl Pending {
             let detail = format!("the txn would have {bytes} bytes; the maximum is {max}");
             return Err(Error::new(Code::TooLarge, detail));
         }
+        self.check_result(tree, request, &txn).inspect_err(|_| self.overlay.roll_back())?;
         self.add_in_flight(request.zxid, &txn);
         Ok(Prepared::Txn(txn))
     }

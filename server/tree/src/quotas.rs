@@ -176,7 +176,7 @@ impl Tree {
         }
     }
 
-    pub(crate) fn subtree_usage(&self, top: &str) -> Usage {
+    fn subtree_usage(&self, top: &str) -> Usage {
         let mut usage = Usage::default();
         let mut found: Vec<_> = self.lookup(top).into_iter().collect();
         while let Some(id) = found.pop() {

@@ -27,6 +27,8 @@ struct SessionState {
     secret: SessionSecret,
     ephemerals: BTreeSet<ZnodeId>,
     tenant: TenantId,
+    /// Memory of its stored results; 0 without a tenant.
+    result_bytes: u64,
 }
 
 #[derive(Debug, Default)]
@@ -35,11 +37,13 @@ pub(crate) struct Sessions {
     ephemeral_count: usize,
     /// Number of open sessions of each tenant.
     by_tenant: BTreeMap<TenantId, u64>,
+    /// Memory of the stored results of each tenant's sessions. Contains only tenants with open sessions.
+    result_bytes: BTreeMap<TenantId, u64>,
 }
 
 impl Sessions {
     pub(crate) fn open(&mut self, id: SessionId, timeout_ms: u32, secret: SessionSecret, tenant: TenantId) {
-        let state = SessionState { timeout_ms, secret, ephemerals: BTreeSet::new(), tenant };
+        let state = SessionState { timeout_ms, secret, ephemerals: BTreeSet::new(), tenant, result_bytes: 0 };
         let before = self.by_id.insert(id, state);
         assert!(before.is_none(), "the new session {id} exists already");
         self.add_to_tenant(tenant);
@@ -64,7 +68,24 @@ impl Sessions {
         self.by_tenant.get(&tenant).copied().unwrap_or_default()
     }
 
+    /// Notes the memory of a session's stored results, if the session belongs to a tenant.
+    pub(crate) fn set_result_bytes(&mut self, id: SessionId, bytes: impl FnOnce() -> usize) {
+        if !self.by_tenant.is_empty()
+            && let Some(state) = self.by_id.get_mut(&id).filter(|state| state.tenant.is_some())
+        {
+            let before = core::mem::replace(&mut state.result_bytes, bytes() as u64);
+            let sum = self.result_bytes.entry(state.tenant).or_default();
+            *sum = *sum - before + state.result_bytes;
+        }
+    }
+
+    /// Memory of the stored results of a tenant's sessions.
+    pub(crate) fn result_bytes_of(&self, tenant: TenantId) -> u64 {
+        self.result_bytes.get(&tenant).copied().unwrap_or_default()
+    }
+
     pub(crate) fn close(&mut self, id: SessionId) {
+        self.set_result_bytes(id, || 0);
         let state =
             self.by_id.remove(&id).unwrap_or_else(|| panic!("session {id}, which is to be closed, does not exist"));
         let left = state.ephemerals.len();
@@ -73,6 +94,7 @@ impl Sessions {
             *count -= 1;
             if *count == 0 {
                 self.by_tenant.remove(&state.tenant);
+                self.result_bytes.remove(&state.tenant);
             }
         }
     }

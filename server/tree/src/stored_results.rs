@@ -51,10 +51,14 @@ pub(crate) struct ClientKey {
 impl ClientKey {
     pub(crate) fn new(session: SessionId, fingerprint: &RequestFingerprint) -> ClientKey {
         if session.is_some() {
-            ClientKey { session, caller: 0, client: 0 }
+            ClientKey::of_session(session)
         } else {
             ClientKey { session, caller: fingerprint.caller, client: fingerprint.id.client }
         }
+    }
+
+    pub(crate) fn of_session(session: SessionId) -> ClientKey {
+        ClientKey { session, caller: 0, client: 0 }
     }
 
     fn to_bytes(self) -> [u8; 32] {
@@ -76,9 +80,14 @@ pub(crate) struct StoredResult {
     pub(crate) reply: Box<[u8]>,
 }
 
+/// The bytes that count for a result with this encoded reply.
+pub(crate) fn memory_of(reply: &[u8]) -> usize {
+    size_of::<StoredResult>() + reply.len()
+}
+
 impl StoredResult {
     fn bytes(&self) -> usize {
-        size_of::<StoredResult>() + self.reply.len()
+        memory_of(&self.reply)
     }
 
     fn digest_term(&self, key: ClientKey) -> u128 {
@@ -181,6 +190,17 @@ impl StoredResults {
         self.clients.get(&key).map_or(0, |client| client.forgotten_through)
     }
 
+    /// The bytes of a client's results.
+    pub(crate) fn bytes_of(&self, key: ClientKey) -> usize {
+        self.clients.get(&key).map_or(0, |client| client.bytes)
+    }
+
+    /// The bytes of a client's results whose sequences are greater than `after`, and at most `through`.
+    pub(crate) fn bytes_in(&self, key: ClientKey, after: u64, through: u64) -> usize {
+        let results = self.clients.get(&key).into_iter().flat_map(|client| &client.results);
+        results.filter(|result| after < result.sequence && result.sequence <= through).map(StoredResult::bytes).sum()
+    }
+
     /// Stores the result of an applied request, and deletes results by the rules above.
     pub(crate) fn store(
         &mut self,
@@ -223,7 +243,7 @@ impl StoredResults {
     }
 
     pub(crate) fn close_session(&mut self, digest: &mut Digest, session: SessionId) {
-        let key = ClientKey { session, caller: 0, client: 0 };
+        let key = ClientKey::of_session(session);
         let Some(client) = self.clients.remove(&key) else { return };
         client.results.iter().for_each(|result| digest.subtract(result.digest_term(key)));
         digest.subtract(client.digest_term(key));
@@ -323,6 +343,10 @@ impl StoredResults {
         let result =
             index(client).and_then(|at| client.results.remove(at)).expect("only results that exist are removed");
         client.bytes -= result.bytes();
+        // The limits count only the results, so the room for deleted ones must not stay.
+        if client.results.capacity() > 4 * (client.results.len() + 2) {
+            client.results.shrink_to(2 * (client.results.len() + 2));
+        }
         let is_empty = client.results.is_empty();
         digest.subtract(result.digest_term(key));
         self.count -= 1;

@@ -15,6 +15,7 @@
 mod read;
 mod record;
 mod restored;
+mod usage;
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -26,8 +27,8 @@ use quorate_types::{Caller, Code, Error, TenantId, TenantLimits, TenantName, Ten
 
 pub(crate) use self::read::unknown_tenant;
 pub(crate) use self::record::{REVOCATION, RecordData, revocation_text};
+pub(crate) use self::usage::{TenantUsages, covered_sessions, znode_overhead};
 use crate::acl::{is_super, tenant_hash};
-use crate::quotas::Usage;
 use crate::znode::{Znode, ZnodeId};
 use crate::{Tree, reserved};
 
@@ -168,25 +169,6 @@ pub(crate) fn is_record(path: &str) -> bool {
     path::parent(path) == Some(reserved::TENANT_REGISTRY)
 }
 
-/// What the tenants use of the tree, by their roots.
-#[derive(Debug, Default)]
-pub(crate) struct TenantUsages(BTreeMap<Arc<str>, Usage>);
-
-impl TenantUsages {
-    /// Adds a change of the znode at `path` to the usage of its tenant.
-    pub(crate) fn add(&mut self, path: &str, change: Usage) {
-        if !self.0.is_empty()
-            && let Some(usage) = root_in(path).and_then(|root| self.0.get_mut(root))
-        {
-            *usage = *usage + change;
-        }
-    }
-
-    pub(crate) fn of(&self, root: &str) -> Usage {
-        self.0.get(root).copied().unwrap_or_default()
-    }
-}
-
 impl Tree {
     /// The registered tenants. They are unchanged as long as the [`Arc`] is the same.
     #[must_use]
@@ -226,19 +208,17 @@ impl Tree {
         let znode = found.map(|id| &self.slab[id]);
         let parsed = znode.and_then(|znode| Some((znode, RecordData::parse(znode.bytes())?)));
         let Some((znode, RecordData { id, state, limits })) = parsed else {
-            self.tenant_usages.0.remove(name.root());
+            self.tenant_usages.remove(name.root());
             self.results.remove_tenant(tenant_hash(&name));
             return;
         };
-        let (root, hash): (Arc<str>, u64) = (name.root().into(), tenant_hash(&name));
         let revocations = before.map(|record| record.revocations).unwrap_or_default();
         let (mzxid, mtime_ms) = (znode.mzxid, znode.mtime_ms);
-        let record = TenantRecord { name, id, state, limits, mzxid, mtime_ms, revocations };
-        tenants.by_root.insert(Arc::clone(&root), record);
-        if !self.tenant_usages.0.contains_key(&root) {
-            let usage = self.subtree_usage(&root);
-            self.tenant_usages.0.insert(root, usage);
-            self.results.add_tenant(hash);
+        let record = TenantRecord { name: name.clone(), id, state, limits, mzxid, mtime_ms, revocations };
+        tenants.by_root.insert(name.root().into(), record);
+        if !self.tenant_usages.contains(name.root()) {
+            self.add_tenant_usage(&name);
+            self.results.add_tenant(tenant_hash(&name));
         }
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod fixture;
 mod imports;
 mod lifetimes;
 mod multi;
+mod overhead;
 mod properties;
 mod quotas;
 mod reads;

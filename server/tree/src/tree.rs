@@ -17,7 +17,7 @@ use crate::acl_table::{AclId, AclTable};
 use crate::ages::TxnAges;
 use crate::digest::{self, Digest, PathHash};
 use crate::index::Index;
-use crate::lifetimes::{CONTAINER_GRACE_MS, Deadlines, ExpiredZnode};
+use crate::lifetimes::Deadlines;
 use crate::quotas::{Quotas, Usage};
 use crate::reserved;
 use crate::restore::ActiveRestore;
@@ -32,11 +32,6 @@ use crate::znode::{NewZnode, Znode, ZnodeId};
 /// Maximum number of znode versions of closed views that each txn frees. This is more than a txn usually creates, and
 /// few enough to take no noticeable time.
 const SWEEP_PER_TXN: usize = 64;
-
-/// Maximum number of expired TTL znodes, and of expired containers, that [`Tree::expired_with_grace`] visits. During a
-/// restore into a tenant, each call passes over the tenant's expired znodes, and millions of them would stop the leader
-/// for too long.
-const EXPIRED_VISITED_MAX: usize = 100_000;
 
 /// Estimated memory of a session, including what a server stores about it outside of the tree.
 const SESSION_BYTES: usize = 256;
@@ -84,6 +79,7 @@ pub(crate) struct Sizes {
 /// Estimated memory of the state, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
+    /// Including their ACLs.
     pub znodes: usize,
     pub index: usize,
     pub results: usize,
@@ -208,7 +204,8 @@ impl Tree {
         self.index.insert(&self.slab, id);
         self.update_stat(parent, parent_path, |tree| tree.link(parent, id));
         self.deadlines.update(parent, &self.slab[parent]);
-        self.deadlines.update(id, &self.slab[id]);
+        self.begin_lifetime(id, path);
+        self.count_overhead(id, path, 1);
         if let NodeKind::Ephemeral(session) = self.slab[id].kind() {
             self.sessions.add_ephemeral(session, id);
         }
@@ -228,9 +225,7 @@ impl Tree {
         self.save_version(id);
         self.update_digest(id, path, Digest::subtract);
         self.subtract_usage(id, path);
-        let acl = self.acls.acquire(acl);
-        let old = core::mem::replace(&mut self.slab[id].acl, acl);
-        self.acls.release(old);
+        self.replace_acl(id, path, acl);
         let znode = &mut self.slab[id];
         znode.replace_data(data);
         set_stat(znode);
@@ -239,11 +234,20 @@ impl Tree {
         self.update_digest(id, path, Digest::add);
     }
 
+    /// The caller updates the digest.
+    pub(crate) fn replace_acl(&mut self, id: ZnodeId, path: &str, acl: &Acl) {
+        self.count_overhead(id, path, -1);
+        let acl = self.acls.acquire(acl);
+        let old = core::mem::replace(&mut self.slab[id].acl, acl);
+        self.acls.release(old);
+        self.count_overhead(id, path, 1);
+    }
+
     /// Saves the znode for open views before it changes.
     pub(crate) fn save_version(&mut self, id: ZnodeId) {
         let znode = &mut self.slab[id];
         let (acls, acl) = (&self.acls, znode.acl);
-        self.views.save_version(id, znode, || acls.acl(acl).clone());
+        self.views.save_version(id, znode, || (acls.acl(acl).clone(), acls.share_of_memory(acl)));
     }
 
     /// Changes the stat, the ACL or the children of a znode by `change`, and updates the digest. The data must not
@@ -322,14 +326,6 @@ impl Tree {
         path
     }
 
-    /// Whether the znode `id` is in the subtree at `top`.
-    fn is_at_or_below(&self, mut id: ZnodeId, top: ZnodeId) -> bool {
-        while id != top && id != ZnodeId::ROOT {
-            id = self.slab[id].parent;
-        }
-        id == top
-    }
-
     pub(crate) fn acl_of(&self, id: ZnodeId) -> &Acl {
         self.acls.acl(self.slab[id].acl)
     }
@@ -383,39 +379,6 @@ impl Tree {
     #[must_use]
     pub fn data(&self, path: &Path) -> Option<Option<Bytes>> {
         self.lookup(path.as_str()).map(|id| self.slab[id].data_copy())
-    }
-
-    /// At most `max` expired containers and TTL znodes, sorted by deadline, then by path. The order must not depend on
-    /// their ids, which the writes of other tenants affect. Excludes the znodes of a tenant into which a backup is
-    /// being restored, because they cannot be deleted before the restore ends.
-    #[must_use]
-    pub fn expired_znodes(&self, max: usize) -> Vec<ExpiredZnode> {
-        self.expired_with_grace(max, CONTAINER_GRACE_MS)
-    }
-
-    /// As [`Tree::expired_znodes`], but containers expire `grace_ms` after the deletion of their last child. `grace_ms`
-    /// must be at most [`CONTAINER_GRACE_MS`].
-    #[must_use]
-    pub fn expired_with_grace(&self, max: usize, grace_ms: u64) -> Vec<ExpiredZnode> {
-        let describe = |(due_ms, id)| {
-            let znode: &Znode = &self.slab[id];
-            (due_ms, ExpiredZnode { path: self.path_of(id), mzxid: znode.mzxid, kind: znode.kind() })
-        };
-        let restored = self.restore_target().and_then(|target| self.lookup(target.tenant.root()));
-        let can_be_deleted = |(_, id): &(u64, ZnodeId)| restored.is_none_or(|root| !self.is_at_or_below(*id, root));
-        let mut expired: Vec<(u64, ExpiredZnode)> = Vec::new();
-        for due in self.deadlines.expired(CONTAINER_GRACE_MS.saturating_sub(grace_ms)) {
-            expired.extend(due.take(EXPIRED_VISITED_MAX).filter(can_be_deleted).take(max).map(describe));
-        }
-        expired.sort_unstable_by(|(due_a, a), (due_b, b)| (due_a, &a.path).cmp(&(due_b, &b.path)));
-        expired.truncate(max);
-        expired.into_iter().map(|(_, znode)| znode).collect()
-    }
-
-    /// The time, by the clock of [`Tree::ages`], at which the next znode expires if nothing changes.
-    #[must_use]
-    pub fn next_expiry_ms(&self) -> Option<u64> {
-        self.deadlines.next_expiry_ms()
     }
 
     /// Advances the clock that measures the lifetimes of znodes.
@@ -493,6 +456,7 @@ impl Tree {
         Memory {
             znodes: self.slab.allocated_bytes()
                 + self.sizes.body_bytes
+                + self.acls.memory()
                 + self.slab.len() * (BODY_OVERHEAD + CHILD_BYTES),
             index: self.index.allocated_bytes(),
             results: self.results.allocated_bytes(),

@@ -31,12 +31,14 @@ struct OldVersion {
     last_view: u32,
     znode: Znode,
     acl: Acl,
+    /// The part of the ACL's memory that counts for this version.
+    acl_bytes: u32,
 }
 
 impl OldVersion {
     fn bytes(&self) -> usize {
         let children = self.znode.children().map_or(0, |children| children.allocated_bytes());
-        size_of::<OldVersion>() + self.znode.body_len() + children
+        size_of::<OldVersion>() + self.znode.body_len() + children + self.acl_bytes as usize
     }
 }
 
@@ -114,12 +116,14 @@ impl Views {
     }
 
     /// Saves the version of a znode that is about to change, if a view needs this version and it is not saved yet.
-    pub(crate) fn save_version(&mut self, id: ZnodeId, znode: &mut Znode, acl: impl FnOnce() -> Acl) {
+    pub(crate) fn save_version(&mut self, id: ZnodeId, znode: &mut Znode, acl: impl FnOnce() -> (Acl, u32)) {
         let Some(newest) = self.layers.last_mut() else { return };
         if znode.last_view >= newest.view {
             return;
         }
-        newest.insert(&self.hasher, OldVersion { id, last_view: znode.last_view, znode: znode.clone(), acl: acl() });
+        let (acl, acl_bytes) = acl();
+        newest
+            .insert(&self.hasher, OldVersion { id, last_view: znode.last_view, znode: znode.clone(), acl, acl_bytes });
         znode.last_view = self.last_view;
     }
 

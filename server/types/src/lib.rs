@@ -69,7 +69,9 @@ pub use search::{Search, SearchTarget};
 pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};
-pub use tenant::{Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantQuery, TenantState, TenantUsage};
+pub use tenant::{
+    Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage,
+};
 pub use time::Now;
 pub use timeline::{Timeline, TimelineClaim, TimelineId};
 pub use txn::{Route, Txn, TxnBody, TxnOp};

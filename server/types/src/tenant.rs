@@ -146,6 +146,14 @@ pub struct TenantUsage {
     pub sessions: u64,
 }
 
+/// The estimated memory of a tenant's state besides the data of its znodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TenantOverhead {
+    pub bytes: u64,
+    /// Follows from the tenant's limits and usage. `None` for a tenant without a limit of data.
+    pub limit: Option<u64>,
+}
+
 /// A tenant, as shown to its callers and to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenant {
@@ -153,6 +161,7 @@ pub struct Tenant {
     pub state: TenantState,
     pub limits: TenantLimits,
     pub usage: TenantUsage,
+    pub overhead: TenantOverhead,
     /// The last change of the state or the limits.
     pub mzxid: Zxid,
 }

@@ -309,11 +309,15 @@ fn details(tenant: &Tenant) -> Table {
     };
     let [znodes, data, sessions] = usage(tenant);
     let limits = &tenant.limits;
+    // Servers of earlier releases do not report it.
+    let overhead =
+        tenant.overhead.map_or("unknown".to_owned(), |overhead| compare(overhead.bytes, overhead.limit, size::format));
     let rows = [
         ("tenant", tenant.name.clone()),
         ("state", tenant.state.as_str().to_owned()),
         ("znodes", znodes),
         ("data", data),
+        ("overhead", overhead),
         ("sessions", sessions),
         ("watches", at_each_server(count(limits.watches), "")),
         ("streams", at_each_server(count(limits.streams), "")),
@@ -331,16 +335,19 @@ fn details(tenant: &Tenant) -> Table {
 /// Returns the number of znodes, the size of their data and the number of sessions, each with its limit.
 fn usage(tenant: &Tenant) -> [String; 3] {
     let (limits, usage) = (&tenant.limits, &tenant.usage);
-    let compare = |used: u64, limit: Option<u64>, format: fn(u64) -> String| match limit {
-        Some(limit) => format!("{} of {}", format(used), format(limit)),
-        None => format!("{}, no limit", format(used)),
-    };
     let count = |count: u64| count.to_string();
     [
         compare(usage.znodes, limits.znodes, count),
         compare(usage.bytes, limits.bytes, size::format),
         compare(usage.sessions, limits.sessions, count),
     ]
+}
+
+fn compare(used: u64, limit: Option<u64>, format: fn(u64) -> String) -> String {
+    match limit {
+        Some(limit) => format!("{} of {}", format(used), format(limit)),
+        None => format!("{}, no limit", format(used)),
+    }
 }
 
 fn print_table(table: &Table, printer: &mut Printer) -> Result<(), Failure> {

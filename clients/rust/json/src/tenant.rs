@@ -21,6 +21,10 @@ pub struct TenantDocument<'a> {
     limits: LimitsDocument,
     /// What it uses.
     usage: UsageDocument,
+    /// The memory that it takes besides its data. Missing if the server has an earlier release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    overhead: Option<OverheadDocument>,
     /// The txn that last changed the state or the limits. The ETag has the same zxid, for `If-Match`.
     #[schema(value_type = String, example = "0x100000002", pattern = "^0x[0-9a-f]{1,16}$")]
     mzxid: Hex,
@@ -66,6 +70,18 @@ pub struct UsageDocument {
     sessions: u64,
 }
 
+/// The estimated memory of a tenant's znodes, names, ACLs, sessions and stored results, without the data.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TenantOverhead)]
+struct OverheadDocument {
+    /// Its size in bytes.
+    #[schema(example = 2000)]
+    bytes: u64,
+    /// Its present limit in bytes, which follows from the limits and the usage of the tenant; null for no limit.
+    #[schema(required)]
+    limit: Option<u64>,
+}
+
 impl<'a> From<&'a Tenant> for TenantDocument<'a> {
     fn from(tenant: &'a Tenant) -> TenantDocument<'a> {
         let TenantUsage { znodes, bytes, sessions, .. } = tenant.usage;
@@ -74,6 +90,7 @@ impl<'a> From<&'a Tenant> for TenantDocument<'a> {
             state: tenant.state.as_str(),
             limits: tenant.limits.into(),
             usage: UsageDocument { znodes, bytes, sessions },
+            overhead: tenant.overhead.map(|overhead| OverheadDocument { bytes: overhead.bytes, limit: overhead.limit }),
             mzxid: Hex(tenant.mzxid),
         }
     }

@@ -14,6 +14,8 @@ pub struct Tenant {
     pub limits: TenantLimits,
     /// What the tenant uses.
     pub usage: TenantUsage,
+    /// The memory that the tenant takes besides its data. `None` if the server has an earlier release.
+    pub overhead: Option<TenantOverhead>,
     /// The txn that last changed the state or the limits.
     pub mzxid: u64,
     /// The missing setting, if the auth file of the server puts no caller into the tenant. Only in the result of
@@ -113,6 +115,17 @@ pub struct TenantUsage {
     pub sessions: u64,
 }
 
+/// The estimated memory of a tenant's znodes, names, ACLs, sessions and stored results of request ids, without the
+/// data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TenantOverhead {
+    /// Its size in bytes.
+    pub bytes: u64,
+    /// Its present limit in bytes, which follows from the limits and the usage of the tenant; `None` for no limit.
+    pub limit: Option<u64>,
+}
+
 /// Result of [`crate::Client::tenants`]: a page of tenants.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -130,6 +143,7 @@ impl From<v1::Tenant> for Tenant {
             name: tenant.name,
             limits: tenant.limits.unwrap_or_default().into(),
             usage: tenant.usage.unwrap_or_default().into(),
+            overhead: tenant.overhead.map(|v1::TenantOverhead { bytes, limit }| TenantOverhead { bytes, limit }),
             mzxid: tenant.mzxid,
             warning: None,
         }

@@ -43,6 +43,7 @@ fn tenant(name: &str) -> v1::Tenant {
         state: v1::TenantState::Active.into(),
         limits: Some(v1::TenantLimits { znodes: Some(500), request_rate: Some(20), ..Default::default() }),
         usage: Some(v1::TenantUsage { znodes: 7, bytes: 50, sessions: 1 }),
+        overhead: None,
         mzxid: TENANT_MZXID,
     }
 }

@@ -323,6 +323,7 @@ impl Driver {
         let samples = existing.map(|record| TenantSample {
             name: record.name.clone(),
             usage: tree.tenant_usage(&record.name),
+            overhead: tree.tenant_overhead(record),
             limits: record.limits,
             traffic: traffic.counts_of(&record.name),
         });

@@ -1,5 +1,6 @@
 //! Tests of a single replica, which leads alone. Each test decides when the disk reports operations as durable.
 
+mod expiry;
 mod quotas;
 mod restores;
 mod tenants;
@@ -370,23 +371,6 @@ fn only_writes_that_a_disk_stores_are_measured() {
     server.send(1, 2, Update::Multi([check].into()));
     assert_eq!(server.take_replies(), [(1, None), (2, None)]);
     assert_eq!(server.replica.cx.pipeline.load.queue_ms(), queue_ms);
-}
-
-#[test]
-fn full_expiry_batch_is_soon_followed_by_the_next_despite_a_long_interval() {
-    let config = Config { expiry_interval_ms: Some(60_000), ..config() };
-    let mut server = Server::start(config, Vec::new(), Promise::default(), Zxid::ZERO);
-    server.sync_all();
-    server.advance(limits::TICK_MS);
-    server.open(1, Order::None);
-    let paths: Vec<_> = (0..=limits::EXPIRY_BATCH_MAX).map(|number| std::format!("/{number}")).collect();
-    for (tag, path) in (0..).zip(&paths) {
-        server.send(1, tag, create(path, CreateMode::Ttl { ttl_ms: 1_000 }));
-    }
-    server.sync_all();
-    assert!(paths.iter().all(|path| server.replica.tree().stat(path).is_some()));
-    server.advance(62_000);
-    assert!(paths.iter().all(|path| server.replica.tree().stat(path).is_none()));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::initial::InitialState;
 use super::job::{Job, JobKind};
 use super::registry::GroupKey;
 use super::streams::{Streams, WatchProgress};
+use super::tenant_counts;
 use crate::{Delivery, Effects, WatchItem};
 
 /// Minimum interval of progress markers, in milliseconds.
@@ -83,7 +84,8 @@ impl Watches {
             let detail = format!("a connection may have at most {streaming_max} watches; cancel one first");
             return Err(refuse(Error::new(Code::QuotaExceeded, detail)));
         }
-        self.allowance(tree, caller).check(1).map_err(refuse)?;
+        let weight = tenant_counts::weight(watch.path.as_str());
+        self.allowance(tree, caller).check(weight).map_err(refuse)?;
         let key = GroupKey::new(outbox, watch, progress_ms, caller);
         let progress = match start_point {
             StartPoint::Now => {
@@ -100,8 +102,9 @@ impl Watches {
             StartPoint::After(start) => self.resume(tree, &key, watch.id, start, out)?,
         };
         let streams = self.streams.get_mut(&outbox).expect("`streams_of` has created the streams of the outbox");
-        self.streaming_by_tenant.assign(&mut streams.tenant, caller.tenant.as_ref(), streams.watches.len());
-        self.streaming_by_tenant.add(streams.tenant.as_ref(), 1);
+        self.streaming_by_tenant.assign(&mut streams.tenant, caller.tenant.as_ref(), streams.weight);
+        self.streaming_by_tenant.add(streams.tenant.as_ref(), weight);
+        streams.add_weight(watch.id, weight);
         self.streaming += 1;
         streams.watches.insert(watch.id, progress);
         Ok(())
@@ -171,7 +174,8 @@ impl Watches {
         let streams = self.streams.get_mut(&outbox)?;
         let progress = streams.watches.remove(&watch)?;
         self.streaming -= 1;
-        self.streaming_by_tenant.subtract(streams.tenant.as_ref(), 1);
+        let weight = streams.subtract_weight(&[watch]);
+        self.streaming_by_tenant.subtract(streams.tenant.as_ref(), weight);
         Some(match progress {
             WatchProgress::Live(member) => {
                 let moved = self.live.remove(member);
@@ -203,7 +207,7 @@ impl Watches {
     pub(super) fn close_streams(&mut self, outbox: OutboxId) {
         let Some(mut streams) = self.streams.remove(&outbox) else { return };
         self.streaming -= streams.watches.len();
-        self.streaming_by_tenant.subtract(streams.tenant.as_ref(), streams.watches.len());
+        self.streaming_by_tenant.subtract(streams.tenant.as_ref(), streams.weight);
         while let Some((_, progress)) = streams.watches.pop_last() {
             if let WatchProgress::Live(member) = progress {
                 let moved = self.live.remove(member);

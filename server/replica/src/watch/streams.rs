@@ -18,6 +18,10 @@ pub(super) struct Streams {
     pub(super) watches: BTreeMap<WatchId, WatchProgress>,
     /// The tenant whose limit includes these watches.
     pub(super) tenant: Option<TenantName>,
+    /// The sum of the [weights](super::tenant_counts::weight) of these watches.
+    pub(super) weight: usize,
+    /// The weights that are not 1.
+    heavy: BTreeMap<WatchId, usize>,
     /// The cohorts that are behind the end of the history.
     pub(super) catch_up: CatchUp,
     /// Jobs by their id, in the order of their requests. Only the first job may have an open view.
@@ -48,6 +52,8 @@ impl Streams {
         Streams {
             watches: BTreeMap::new(),
             tenant: None,
+            weight: 0,
+            heavy: BTreeMap::new(),
             catch_up: CatchUp::new(hash_seed),
             jobs: BTreeMap::new(),
             last_job: 0,
@@ -55,6 +61,20 @@ impl Streams {
             free_outbox_bytes,
             is_queued: false,
         }
+    }
+
+    pub(super) fn add_weight(&mut self, watch: WatchId, weight: usize) {
+        self.weight += weight;
+        if weight != 1 {
+            self.heavy.insert(watch, weight);
+        }
+    }
+
+    /// Subtracts the weight of removed watches, and returns it.
+    pub(super) fn subtract_weight(&mut self, watches: &[WatchId]) -> usize {
+        let weight = watches.iter().map(|watch| self.heavy.remove(watch).unwrap_or(1)).sum();
+        self.weight -= weight;
+        weight
     }
 
     pub(super) fn has_work(&self) -> bool {

@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use hashbrown::HashSet;
 use quorate_types::{OutboxId, TenantName, path};
 
-use super::tenant_counts::TenantCounts;
+use super::tenant_counts::{TenantCounts, weight};
 use crate::Map;
 
 /// The modes of a connection's watches in one table at one path: a set of `STANDARD` and `PERSISTENT`.
@@ -87,6 +87,8 @@ impl PathTables {
 #[derive(Debug)]
 struct WatchedPaths {
     paths: HashSet<Arc<str>, FixedState>,
+    /// The sum of their weights.
+    weight: usize,
     /// The tenant whose limit includes these paths.
     tenant: Option<TenantName>,
 }
@@ -95,7 +97,7 @@ struct WatchedPaths {
 pub(super) struct Tables {
     by_path: Map<Arc<str>, PathTables>,
     by_outbox: Map<OutboxId, WatchedPaths>,
-    /// Number of watched paths of each tenant: those of its connections together.
+    /// Weight of the watched paths of each tenant: those of its connections together.
     paths_by_tenant: TenantCounts,
     hasher: FixedState,
     /// Number of watches in the recursive table. If 0, the ancestors of a changed znode are not looked up.
@@ -138,7 +140,7 @@ impl Tables {
         self.by_outbox.get(&outbox).map_or(0, |watched| watched.paths.len())
     }
 
-    /// The number of watched paths of a tenant. If several connections watch a path, it counts for each.
+    /// The weight of the watched paths of a tenant. If several connections watch a path, it counts for each.
     pub(super) fn paths_of_tenant(&self, tenant: &TenantName) -> usize {
         self.paths_by_tenant.of(tenant)
     }
@@ -146,7 +148,7 @@ impl Tables {
     /// Counts the watched paths of a connection towards the limit of `tenant`.
     pub(super) fn set_tenant(&mut self, outbox: OutboxId, tenant: &TenantName) {
         if let Some(watched) = self.by_outbox.get_mut(&outbox) {
-            self.paths_by_tenant.assign(&mut watched.tenant, Some(tenant), watched.paths.len());
+            self.paths_by_tenant.assign(&mut watched.tenant, Some(tenant), watched.weight);
         }
     }
 
@@ -172,10 +174,11 @@ impl Tables {
         *current = current.with(modes);
         self.count += added;
         self.recursive += if table == Table::Recursive { added } else { 0 };
-        let new = || WatchedPaths { paths: HashSet::with_hasher(self.hasher.clone()), tenant: None };
+        let new = || WatchedPaths { paths: HashSet::with_hasher(self.hasher.clone()), weight: 0, tenant: None };
         let watched = self.by_outbox.entry(outbox).or_insert_with(new);
         if watched.paths.insert(shared) {
-            self.paths_by_tenant.add(watched.tenant.as_ref(), 1);
+            watched.weight += weight(path);
+            self.paths_by_tenant.add(watched.tenant.as_ref(), weight(path));
         }
     }
 
@@ -196,8 +199,8 @@ impl Tables {
 
     /// Removes all watches of a connection.
     pub(super) fn close(&mut self, outbox: OutboxId) {
-        let Some(WatchedPaths { paths, tenant }) = self.by_outbox.remove(&outbox) else { return };
-        self.paths_by_tenant.subtract(tenant.as_ref(), paths.len());
+        let Some(WatchedPaths { paths, weight, tenant }) = self.by_outbox.remove(&outbox) else { return };
+        self.paths_by_tenant.subtract(tenant.as_ref(), weight);
         for path in paths {
             for table in [Table::Data, Table::Child, Table::Recursive] {
                 self.remove(outbox, &path, table, Modes::ALL);
@@ -272,7 +275,8 @@ impl Tables {
         }
         if let Some(watched) = self.by_outbox.get_mut(&outbox) {
             if watched.paths.remove(path) {
-                self.paths_by_tenant.subtract(watched.tenant.as_ref(), 1);
+                watched.weight -= weight(path);
+                self.paths_by_tenant.subtract(watched.tenant.as_ref(), weight(path));
             }
             if watched.paths.is_empty() {
                 self.by_outbox.remove(&outbox);

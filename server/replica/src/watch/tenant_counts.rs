@@ -1,10 +1,24 @@
 //! `TenantCounts`: the number of watches of each tenant at this server. The watches of callers without a tenant are not
-//! counted.
+//! counted. A watch with a long path counts as several, so that the number bounds the memory.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 
-use quorate_types::{Code, Error, TenantName};
+use quorate_types::{Code, Error, TenantLimits, TenantName};
+
+/// A watch counts once for each started part of its path of this length.
+const PATH_BYTES_PER_WATCH: usize = 1024;
+
+/// A tenant that has a limit of data, but none of watches, may have one watch for this many bytes of data.
+const DATA_BYTES_PER_WATCH: u64 = 256;
+
+/// Such a tenant may have this many watches, however low its limit of data is.
+const DERIVED_MAX_MIN: u64 = 100_000;
+
+/// The number of watches as which a watch at this path counts.
+pub(super) fn weight(path: &str) -> usize {
+    path.len().div_ceil(PATH_BYTES_PER_WATCH)
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TenantCounts(BTreeMap<TenantName, usize>);
@@ -45,19 +59,26 @@ impl TenantCounts {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct WatchAllowance {
     /// The limit of the caller's tenant; `None` for no limit.
-    pub(super) max: Option<u64>,
+    max: Option<u64>,
     /// The watches that count towards the limit.
-    pub(super) used: usize,
+    used: usize,
 }
 
 impl WatchAllowance {
+    pub(super) fn new(limits: &TenantLimits, used: usize) -> WatchAllowance {
+        let derived = limits.bytes.map(|bytes| (bytes / DATA_BYTES_PER_WATCH).max(DERIVED_MAX_MIN));
+        WatchAllowance { max: limits.watches.or(derived), used }
+    }
+
     /// # Errors
     /// [`Code::QuotaExceeded`] if the caller may not add `new` watches.
     pub(super) fn check(self, new: usize) -> Result<(), Error> {
         match self.max {
             Some(max) if new > 0 && (self.used + new) as u64 > max => {
                 let detail = format!(
-                    "the limit `watches` of your tenant allows {max} watches at each server; remove some watches first"
+                    "your tenant may have {max} watches at each server, and a watch counts once for each \
+                     {PATH_BYTES_PER_WATCH} bytes of its path; remove some watches first, or ask the operators of this \
+                     service for a higher limit `watches`"
                 );
                 Err(Error::new(Code::QuotaExceeded, detail))
             }

@@ -128,7 +128,8 @@ impl Watches {
             Outcome::Lost { groups, sent_zxid } => {
                 let watches = streams.remove_all(&groups);
                 self.streaming -= watches.len();
-                self.streaming_by_tenant.subtract(streams.tenant.as_ref(), watches.len());
+                let weight = streams.subtract_weight(&watches);
+                self.streaming_by_tenant.subtract(streams.tenant.as_ref(), weight);
                 let item = WatchItem::Canceled { error: Some(history_lost()), resume: sent_zxid, compacted: None };
                 out.outbox.push((outbox, Delivery::Watch { watches: watches.into(), item }));
             }

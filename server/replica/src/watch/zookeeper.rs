@@ -17,7 +17,7 @@ use quorate_types::{
 use smallvec::SmallVec;
 
 use super::tables::{Modes, Table, Tables};
-use super::tenant_counts::WatchAllowance;
+use super::tenant_counts::{WatchAllowance, weight};
 use super::visibility::Visibility;
 use crate::{Delivery, Effects, Map, ZkEvent};
 
@@ -202,7 +202,7 @@ impl ZooKeeperWatches {
             let detail = format!("a connection may watch at most {max} paths; remove watches first");
             return Err(Error::new(Code::QuotaExceeded, detail));
         }
-        allowance.check(new.len())
+        allowance.check(new.iter().map(|path| weight(path)).sum())
     }
 
     /// Counts the watches of the connection for the caller's tenant.

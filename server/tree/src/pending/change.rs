@@ -52,7 +52,7 @@ impl Preparation<'_> {
         state.stat.aversion = znode::next_version(state.stat.aversion);
         state.acl = acl.clone();
         let stat = state.stat;
-        self.set(path, Some(state));
+        self.set_within_overhead(path, state)?;
         self.ops.push(TxnOp::SetAcl { path: String::from(path), acl, stat });
         Ok(())
     }

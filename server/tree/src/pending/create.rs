@@ -97,7 +97,7 @@ impl Preparation<'_> {
         self.check_quota(&path, Usage { znodes: 1, bytes: data.as_ref().map_or(0, |data| data.len() as i64) })?;
 
         let stat = txn::initial_stat(self.zxid, self.time_ms, data.as_ref(), kind);
-        self.set(&path, Some(ZnodeState { stat, creations: 0, kind, acl: acl.clone() }));
+        self.set_within_overhead(&path, ZnodeState { stat, creations: 0, kind, acl: acl.clone() })?;
         if let NodeKind::Ephemeral(session) = kind {
             self.overlay.add_ephemeral(self.zxid, self.tree, session, &path);
         }

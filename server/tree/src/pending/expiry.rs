@@ -1,5 +1,7 @@
 //! Preparation of the deletion of expired containers and TTL znodes.
 
+use alloc::vec::Vec;
+
 use quorate_types::txn::RequestKind;
 use quorate_types::{Code, Error, NodeKind, Precondition, Zxid};
 
@@ -7,16 +9,25 @@ use super::{Pending, Prepared};
 use crate::{ExpiredZnode, Tree};
 
 impl Pending {
-    /// Prepares the deletion of a znode that has expired in the applied state, unless a pending txn changes the znode.
-    /// An answer instead of a txn means that the znode stays.
-    pub fn prepare_expiry(&mut self, tree: &Tree, expired: &ExpiredZnode, zxid: Zxid, wall_ms: i64) -> Prepared {
-        let path = expired.path.as_str();
-        if !self.may_expire(tree, expired) {
-            return Prepared::Answer(Err(Error::at(Code::BadVersion, path, "the znode has changed since it expired")));
-        }
-        self.prepare_changes(tree, zxid, wall_ms, RequestKind::Single, |preparation| {
-            tree.check_not_restoring(path)?;
-            preparation.delete(path, Precondition::Mzxid(expired.mzxid))
+    /// Prepares one txn that deletes znodes of one tenant which have expired in the applied state, except those that a
+    /// pending txn changes. An answer instead of a txn means that all of them stay.
+    pub fn prepare_expiry(&mut self, tree: &Tree, expired: &[ExpiredZnode], zxid: Zxid, wall_ms: i64) -> Prepared {
+        let unchanged: Vec<_> = expired.iter().filter(|znode| self.may_expire(tree, znode)).collect();
+        let kind = match unchanged.len() {
+            0 => {
+                return Prepared::Answer(Err(Error::new(
+                    Code::BadVersion,
+                    "the znodes have changed since they expired",
+                )));
+            }
+            1 => RequestKind::Single,
+            _ => RequestKind::Multi,
+        };
+        self.prepare_changes(tree, zxid, wall_ms, kind, |preparation| {
+            unchanged.into_iter().try_for_each(|znode| {
+                tree.check_not_restoring(&znode.path)?;
+                preparation.delete(&znode.path, Precondition::Mzxid(znode.mzxid))
+            })
         })
     }
 

@@ -1,6 +1,6 @@
 //! `Overlay`: the differences between the applied tree and the state after all pending txns.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -9,8 +9,10 @@ use hashbrown::HashMap;
 use quorate_types::{Acl, NodeKind, SessionId, Stat, TenantId, Zxid};
 use smallvec::SmallVec;
 
-use crate::Tree;
+use super::sums::PendingSums;
 use crate::quotas::Usage;
+use crate::tenants::znode_overhead;
+use crate::{Tree, acl_table};
 
 /// The metadata of a znode, which all decisions depend on; its data is not needed.
 #[derive(Clone, Debug, PartialEq)]
@@ -67,7 +69,12 @@ enum Undo {
 pub(super) struct Overlay {
     znodes: HashMap<Arc<str>, PendingZnode, FixedState>,
     sessions: HashMap<SessionId, PendingSession, FixedState>,
-    usage: PendingUsage,
+    /// The usage of subtrees that have a quota or belong to a tenant, by their tops.
+    usage: PendingSums<Arc<str>, Usage>,
+    /// The overhead of the znodes and ACLs of tenants, by their roots.
+    overhead: PendingSums<Arc<str>, i64>,
+    /// The number of znodes with an ACL, by the root of their tenant and the ACL.
+    acls: PendingSums<(Arc<str>, Acl), i64>,
     /// Changes since the savepoint, oldest first.
     undo: Vec<Undo>,
 }
@@ -76,7 +83,8 @@ impl Overlay {
     pub(super) fn new(hash_seed: u64) -> Overlay {
         let hasher = FixedState::with_seed(hash_seed);
         let (znodes, sessions) = (HashMap::with_hasher(hasher.clone()), HashMap::with_hasher(hasher));
-        Overlay { znodes, sessions, usage: PendingUsage::default(), undo: Vec::new() }
+        let (overhead, acls) = (PendingSums::new(hash_seed), PendingSums::new(hash_seed));
+        Overlay { znodes, sessions, usage: PendingSums::new(hash_seed), overhead, acls, undo: Vec::new() }
     }
 
     pub(super) fn znode(&self, tree: &Tree, path: &str) -> Option<ZnodeState> {
@@ -101,8 +109,16 @@ impl Overlay {
     }
 
     pub(super) fn set(&mut self, zxid: Zxid, tree: &Tree, path: &str, state: Option<ZnodeState>) {
-        if !tree.quotas.is_empty() || tree.tenants.owner_of(path).is_some() {
-            let change = ZnodeState::usage(state.as_ref()) - ZnodeState::usage(self.znode(tree, path).as_ref());
+        let root = tree.tenants.owner_with_root(path).map(|(root, _)| root);
+        if !tree.quotas.is_empty() || root.is_some() {
+            let before = self.znode(tree, path);
+            if let Some(root) = root
+                && before.as_ref().map(|before| &before.acl) != state.as_ref().map(|state| &state.acl)
+            {
+                before.iter().for_each(|before| self.count_overhead(zxid, tree, root, path, before, -1));
+                state.iter().for_each(|state| self.count_overhead(zxid, tree, root, path, state, 1));
+            }
+            let change = ZnodeState::usage(state.as_ref()) - ZnodeState::usage(before.as_ref());
             if change != Usage::default() {
                 self.add_usage(zxid, tree, path, change);
             }
@@ -126,12 +142,32 @@ impl Overlay {
         // If the root of the tenant has a quota, `quotas` contains the root already.
         let tenant = tree.tenants.owner_with_root(path).map(|(root, _)| root);
         let tenant = tenant.filter(|root| !tree.quotas.contains(root));
-        quotas.chain(tenant).for_each(|top| self.usage.add(zxid, top, change));
+        quotas.chain(tenant).for_each(|top| self.usage.add(zxid, Arc::clone(top), change));
     }
 
     /// The change of a subtree's usage by pending txns. `top` has a quota, or is the root of a tenant.
     pub(super) fn usage(&self, top: &str) -> Usage {
         self.usage.of(top)
+    }
+
+    /// As [`Tree::count_overhead`], for a znode of the tenant at `root`.
+    fn count_overhead(&mut self, zxid: Zxid, tree: &Tree, root: &Arc<str>, path: &str, znode: &ZnodeState, sign: i64) {
+        let mut bytes = znode_overhead(quorate_types::path::name(path).len(), znode.kind);
+        if !znode.acl.is_open() {
+            let key = (Arc::clone(root), znode.acl.clone());
+            let applied = tree.acls.find(&znode.acl).map_or(0, |acl| tree.tenant_usages.znodes_with(root, acl));
+            let before = applied + self.acls.of(&key);
+            if before == 0 || before + sign == 0 {
+                bytes += acl_table::memory_of(&znode.acl) as i64;
+            }
+            self.acls.add(zxid, key, sign);
+        }
+        self.overhead.add(zxid, Arc::clone(root), sign * bytes);
+    }
+
+    /// The change of a tenant's overhead by the znodes and ACLs of pending txns.
+    pub(super) fn overhead(&self, root: &str) -> i64 {
+        self.overhead.of(root)
     }
 
     /// Changed paths at or below `top` that will exist.
@@ -246,6 +282,8 @@ impl Overlay {
     /// Reverts all changes since the savepoint.
     pub(super) fn roll_back(&mut self) {
         self.usage.roll_back();
+        self.overhead.roll_back();
+        self.acls.roll_back();
         while let Some(undo) = self.undo.pop() {
             match undo {
                 Undo::Znode(path, Some(before)) => {
@@ -270,6 +308,8 @@ impl Overlay {
     /// Sets a savepoint. Returns the znodes and sessions that were changed since the last savepoint.
     pub(super) fn set_savepoint(&mut self) -> (SmallVec<[Arc<str>; 2]>, SmallVec<[SessionId; 1]>) {
         self.usage.set_savepoint();
+        self.overhead.set_savepoint();
+        self.acls.set_savepoint();
         let (mut paths, mut sessions) = (SmallVec::new(), SmallVec::new());
         for undo in self.undo.drain(..) {
             match undo {
@@ -283,6 +323,8 @@ impl Overlay {
     /// Removes the entries that no txn after `zxid` has changed, because the tree now contains their state.
     pub(super) fn remove_applied(&mut self, zxid: Zxid, paths: &[Arc<str>], sessions: &[SessionId]) {
         self.usage.remove_applied(zxid);
+        self.overhead.remove_applied(zxid);
+        self.acls.remove_applied(zxid);
         for path in paths {
             if self.znodes.get(path).is_some_and(|pending| pending.zxid <= zxid) {
                 self.znodes.remove(path);
@@ -305,94 +347,15 @@ impl Overlay {
         self.znodes.clear();
         self.sessions.clear();
         self.usage.clear();
+        self.overhead.clear();
+        self.acls.clear();
         self.undo.clear();
     }
 
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
-        self.znodes.is_empty() && self.sessions.is_empty() && self.usage.is_empty() && self.undo.is_empty()
-    }
-}
-
-/// How pending txns change the usage of subtrees that have a quota or belong to a tenant.
-#[derive(Debug, Default)]
-#[cfg_attr(test, derive(Clone, PartialEq))]
-pub(super) struct PendingUsage {
-    /// Oldest first.
-    changes: VecDeque<UsageChange>,
-    /// Number of changes since the savepoint.
-    new: usize,
-    /// Sums of the changes, by the top of the subtree.
-    sums: BTreeMap<Arc<str>, Sum>,
-}
-
-#[derive(Debug)]
-#[cfg_attr(test, derive(Clone, PartialEq))]
-struct UsageChange {
-    zxid: Zxid,
-    /// The top of the subtree.
-    top: Arc<str>,
-    usage: Usage,
-}
-
-#[derive(Debug, Default)]
-#[cfg_attr(test, derive(Clone, PartialEq))]
-struct Sum {
-    usage: Usage,
-    /// Number of changes in the sum.
-    changes: usize,
-}
-
-impl PendingUsage {
-    pub(super) fn of(&self, top: &str) -> Usage {
-        self.sums.get(top).map_or(Usage::default(), |sum| sum.usage)
-    }
-
-    pub(super) fn add(&mut self, zxid: Zxid, top: &Arc<str>, usage: Usage) {
-        let sum = self.sums.entry(Arc::clone(top)).or_default();
-        (sum.usage, sum.changes) = (sum.usage + usage, sum.changes + 1);
-        self.changes.push_back(UsageChange { zxid, top: Arc::clone(top), usage });
-        self.new += 1;
-    }
-
-    /// Reverts all changes since the savepoint.
-    pub(super) fn roll_back(&mut self) {
-        let kept = self.changes.len() - core::mem::take(&mut self.new);
-        while self.changes.len() > kept
-            && let Some(change) = self.changes.pop_back()
-        {
-            self.subtract(&change);
-        }
-    }
-
-    pub(super) fn set_savepoint(&mut self) {
-        self.new = 0;
-    }
-
-    /// Removes the changes of txns up to `zxid`, which the tree now contains.
-    pub(super) fn remove_applied(&mut self, zxid: Zxid) {
-        while self.changes.front().is_some_and(|change| change.zxid <= zxid)
-            && let Some(change) = self.changes.pop_front()
-        {
-            self.subtract(&change);
-        }
-    }
-
-    fn subtract(&mut self, change: &UsageChange) {
-        let sum = self.sums.get_mut(&change.top).expect("a change is part of a sum");
-        (sum.usage, sum.changes) = (sum.usage - change.usage, sum.changes - 1);
-        if sum.changes == 0 {
-            self.sums.remove(&change.top);
-        }
-    }
-
-    pub(super) fn clear(&mut self) {
-        *self = PendingUsage::default();
-    }
-
-    #[cfg(test)]
-    pub(super) fn is_empty(&self) -> bool {
-        self.changes.is_empty() && self.sums.is_empty()
+        let has_no_sums = self.usage.is_empty() && self.overhead.is_empty() && self.acls.is_empty();
+        has_no_sums && self.znodes.is_empty() && self.sessions.is_empty() && self.undo.is_empty()
     }
 }
 

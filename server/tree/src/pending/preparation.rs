@@ -211,8 +211,10 @@ impl Preparation<'_> {
     pub(super) fn tenant_for_session(&self) -> Result<TenantId, Error> {
         let Some(name) = &self.caller.tenant else { return Ok(TenantId::NONE) };
         let record = self.tree.tenants().get(name).ok_or_else(|| unknown_tenant(name))?;
-        let Some(max) = record.limits.sessions else { return Ok(record.id) };
         let open = self.overlay.sessions_of(self.tree, record.id);
+        let Some(max) = record.limits.sessions else {
+            return self.check_session_overhead(record, open).map(|()| record.id);
+        };
         if open < max {
             return Ok(record.id);
         }

@@ -53,7 +53,7 @@ impl PendingRequestIds {
             return Err(Error::new(Code::BadArguments, detail));
         }
         let key = ClientKey::new(session, fingerprint);
-        let acknowledged = self.acknowledged.get(&key).map_or(0, |(through, _)| *through);
+        let acknowledged = self.acknowledged(key);
         if sequence <= acknowledged {
             return Err(forgotten(sequence, acknowledged.max(tree.results.forgotten_through(key))));
         }
@@ -73,6 +73,11 @@ impl PendingRequestIds {
             RequestLookup::Reused(result) => Err(reused(sequence, result.zxid)),
             RequestLookup::Forgotten => Err(forgotten(sequence, acknowledged.max(tree.results.forgotten_through(key)))),
         }
+    }
+
+    /// The highest sequence that a pending request of the client acknowledges.
+    pub(super) fn acknowledged(&self, key: ClientKey) -> u64 {
+        self.acknowledged.get(&key).map_or(0, |(through, _)| *through)
     }
 
     pub(super) fn add(&mut self, zxid: Zxid, key: ClientKey, fingerprint: &RequestFingerprint) -> (ClientKey, u64) {

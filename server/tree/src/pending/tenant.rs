@@ -235,10 +235,12 @@ impl Pending {
     /// Prepares the next step of deleting tenants. `None` if there is nothing to do, or if pending txns must be applied
     /// first.
     pub fn prepare_tenant_cleanup(&mut self, tree: &Tree, zxid: Zxid, wall_ms: i64) -> Option<Prepared> {
-        let record = tree.next_cleanup(wall_ms)?;
-        if self.tenant_cleanup.is_some() || self.is_blocked() {
+        if self.is_cleaning_up() || self.is_blocked() {
             return None;
         }
+        let later = tree.cleanups(wall_ms).find(|record| Some(&record.name) > self.last_cleaned.as_ref());
+        let record = later.or_else(|| tree.cleanups(wall_ms).next())?;
+        self.last_cleaned = Some(record.name.clone());
         let prepared =
             self.prepare_changes(tree, zxid, wall_ms, RequestKind::DeleteTree, |preparation| match record.state {
                 TenantState::Deleting => preparation.empty_tenant(record),
@@ -249,17 +251,23 @@ impl Pending {
         }
         Some(prepared)
     }
+
+    /// Whether a step of deleting tenants is pending.
+    #[must_use]
+    pub fn is_cleaning_up(&self) -> bool {
+        self.tenant_cleanup.is_some()
+    }
 }
 
 impl Tree {
     /// Whether the leader has to delete znodes of deleted tenants.
     #[must_use]
     pub fn has_tenant_cleanup(&self, wall_ms: i64) -> bool {
-        self.next_cleanup(wall_ms).is_some()
+        self.cleanups(wall_ms).next().is_some()
     }
 
-    fn next_cleanup(&self, wall_ms: i64) -> Option<&TenantRecord> {
-        self.tenants().iter().find(|record| match record.state {
+    fn cleanups(&self, wall_ms: i64) -> impl Iterator<Item = &TenantRecord> {
+        self.tenants().iter().filter(move |record| match record.state {
             TenantState::Active | TenantState::Suspended => false,
             TenantState::Deleting => true,
             TenantState::Deleted => wall_ms.saturating_sub(record.mtime_ms) > TOKENS_EXPIRE_MS as i64,

@@ -261,6 +261,7 @@ impl SnapshotDecoder {
     fn add_client_results(&mut self) {
         if let Some((key, client)) = self.client.take() {
             self.tree.results.add_client(&mut self.tree.digest, key, client);
+            self.tree.sessions.set_result_bytes(key.session, || self.tree.results.bytes_of(key));
         }
     }
 

@@ -55,7 +55,8 @@ impl Tree {
     fn tenant(&self, record: &TenantRecord) -> Tenant {
         let TenantRecord { name, id: _, state, limits, mzxid, .. } = record;
         let usage = self.tenant_usage(name);
-        Tenant { name: name.clone(), state: *state, limits: *limits, usage, mzxid: *mzxid }
+        let overhead = self.tenant_overhead(record);
+        Tenant { name: name.clone(), state: *state, limits: *limits, usage, overhead, mzxid: *mzxid }
     }
 }
 

@@ -12,7 +12,7 @@ use quorate_types::{
     Response, SessionId, SessionSecret, Stat, Txn, Update, WriteOp, Zxid,
 };
 
-use crate::{ExpiredZnode, Pending, PrepareRequest, Prepared, Tree};
+use crate::{CONTAINER_GRACE_MS, ExpiredZnode, ExpirySweep, Pending, PrepareRequest, Prepared, Tree};
 
 /// The leader applies the txns that it prepared. The follower encodes and decodes each txn before applying it. After
 /// each txn, both must have the same digest.
@@ -85,7 +85,8 @@ impl TestEnsemble {
     pub(crate) fn prepare_expiry(&mut self, expired: &ExpiredZnode) -> Prepared {
         // An expiry has no `Update`. It waits for the same txns as any request that is not a step of a restore.
         self.wait_for(&Update::CloseSession);
-        let prepared = self.pending.prepare_expiry(&self.leader, expired, self.last.next(), self.wall_ms);
+        let prepared =
+            self.pending.prepare_expiry(&self.leader, core::slice::from_ref(expired), self.last.next(), self.wall_ms);
         self.propose(&prepared);
         prepared
     }
@@ -199,6 +200,24 @@ impl TestEnsemble {
             }
             other => panic!("{other:?}"),
         }
+    }
+}
+
+impl Tree {
+    /// The first `max` znodes of a sweep.
+    pub(crate) fn expired_znodes(&self, max: usize) -> Vec<ExpiredZnode> {
+        self.expired_with_grace(max, CONTAINER_GRACE_MS)
+    }
+
+    pub(crate) fn expired_with_grace(&self, max: usize, grace_ms: u64) -> Vec<ExpiredZnode> {
+        let mut sweep = ExpirySweep::default();
+        sweep.add_expired(self, grace_ms);
+        core::iter::from_fn(|| sweep.next_batch(self, usize::MAX)).flat_map(|batch| batch.znodes).take(max).collect()
+    }
+
+    /// The time, by the clock of [`Tree::ages`], at which the next znode expires if nothing changes.
+    pub(crate) fn next_expiry_ms(&self) -> Option<u64> {
+        self.deadlines.earliest().map(|(_, due_ms)| due_ms + 1).min()
     }
 }
 

@@ -74,8 +74,6 @@ fn containers_can_expire_sooner_than_usual() {
         let expired = ensemble.leader.expired_with_grace(9, 100);
         assert_eq!(expired.iter().filter(|znode| znode.path == "/c").count(), expected, "{wall_ms}: {expired:?}");
         assert_eq!((expired.len(), ensemble.leader.expired_znodes(9).len()), (expected, 0));
-        let visited = ensemble.leader.deadlines.expired(CONTAINER_GRACE_MS - 100).into_iter().flatten().count();
-        assert_eq!(visited, expected, "the search visits no TTL znodes that have not expired");
     }
 }
 
@@ -158,7 +156,7 @@ fn pending_child_extends_lifetime_of_container() {
 }
 
 /// The tree of a server after a restart from a snapshot.
-fn restarted(ensemble: &mut TestEnsemble, ages: TxnAges) -> Tree {
+pub(super) fn restarted(ensemble: &mut TestEnsemble, ages: TxnAges) -> Tree {
     let mut encoder = SnapshotEncoder::new(&mut ensemble.leader);
     let mut decoder = SnapshotDecoder::new(1);
     while let Some(chunk) = encoder.next_chunk(&ensemble.leader, usize::MAX) {

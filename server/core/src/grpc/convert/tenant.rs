@@ -122,7 +122,7 @@ pub(in crate::grpc) fn revoke_tokens_response(
 }
 
 fn wire_tenant(tenant: Tenant) -> v1::Tenant {
-    let Tenant { name, state, limits, usage, mzxid } = tenant;
+    let Tenant { name, state, limits, usage, overhead, mzxid } = tenant;
     let state = match state {
         TenantState::Active => v1::TenantState::Active,
         TenantState::Suspended => v1::TenantState::Suspended,
@@ -132,5 +132,6 @@ fn wire_tenant(tenant: Tenant) -> v1::Tenant {
     let TenantLimits { znodes, bytes, sessions, watches, streams, request_rate, write_rate } = limits;
     let limits = Some(v1::TenantLimits { znodes, bytes, sessions, watches, streams, request_rate, write_rate });
     let usage = Some(v1::TenantUsage { znodes: usage.znodes, bytes: usage.bytes, sessions: usage.sessions });
-    v1::Tenant { name: name.to_string(), state: state.into(), limits, usage, mzxid: mzxid.0 }
+    let overhead = Some(v1::TenantOverhead { bytes: overhead.bytes, limit: overhead.limit });
+    v1::Tenant { name: name.to_string(), state: state.into(), limits, usage, overhead, mzxid: mzxid.0 }
 }

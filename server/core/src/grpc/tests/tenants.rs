@@ -18,8 +18,8 @@ use quorate_replica::{Delivery, WatchItem};
 use quorate_types::limits::PATH_BYTES_MAX;
 use quorate_types::{
     Acl, Caller, ChangeKind, Code, Error, Event, LocalOp, NodeKind, Op, ReadOp, Reply, Scopes, Stat, Tenant,
-    TenantChange, TenantLimits, TenantName, TenantQuery, TenantState, TenantUsage, TreeNode, Update, WatchId, WatchOp,
-    Zxid,
+    TenantChange, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage, TreeNode, Update,
+    WatchId, WatchOp, Zxid,
 };
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
@@ -264,6 +264,7 @@ fn tenant() -> Tenant {
         state: TenantState::Suspended,
         limits: TenantLimits { znodes: Some(5), bytes: None, ..TenantLimits::default() },
         usage: TenantUsage { znodes: 1, bytes: 2, sessions: 3 },
+        overhead: TenantOverhead { bytes: 4, limit: Some(6) },
         mzxid: Zxid(8),
     }
 }
@@ -293,6 +294,7 @@ async fn changed_tenant_is_read_at_the_zxid_of_the_change() {
     let limits = tenant.limits.unwrap();
     assert_eq!((limits.znodes, limits.bytes, limits.sessions, limits.request_rate), (Some(5), None, Some(1_000), None));
     assert_eq!(tenant.usage.unwrap(), v1::TenantUsage { znodes: 1, bytes: 2, sessions: 3 });
+    assert_eq!(tenant.overhead.unwrap(), v1::TenantOverhead { bytes: 4, limit: Some(6) });
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
-use quorate_types::{TenantLimits, TenantName, TenantUsage};
+use quorate_types::{TenantLimits, TenantName, TenantOverhead, TenantUsage};
 
 use crate::runtime::inbox::tenant_traffic::{Cost, TrafficCounts};
 
@@ -23,11 +23,13 @@ const OTHERS: &str = "other";
 
 /// The metrics of a tenant: name, help, whether they count bytes, and whether they are counters. [`values`] has the
 /// same order.
-const METRICS: [(&str, &str, bool, bool); 9] = [
+const METRICS: [(&str, &str, bool, bool); 11] = [
     ("tenant_znodes", "Znodes of a tenant", false, false),
     ("tenant_znodes_limit", "Maximum number of znodes of a tenant", false, false),
     ("tenant_data", "Total data size of the znodes of a tenant", true, false),
     ("tenant_data_limit", "Maximum data size of the znodes of a tenant", true, false),
+    ("tenant_overhead", "Estimated memory of a tenant besides the data of its znodes", true, false),
+    ("tenant_overhead_limit", "Present maximum of the memory of a tenant besides its data", true, false),
     ("tenant_sessions", "Open sessions of a tenant", false, false),
     ("tenant_sessions_limit", "Maximum number of sessions of a tenant", false, false),
     ("tenant_requests", "Requests of a tenant that this server has processed", false, true),
@@ -43,6 +45,7 @@ type Values = [Option<u64>; METRICS.len()];
 pub(crate) struct TenantSample {
     pub(crate) name: TenantName,
     pub(crate) usage: TenantUsage,
+    pub(crate) overhead: TenantOverhead,
     pub(crate) limits: TenantLimits,
     pub(crate) traffic: TrafficCounts,
 }
@@ -110,6 +113,8 @@ fn values(sample: &TenantSample) -> Values {
         limits.znodes,
         Some(bytes),
         limits.bytes,
+        Some(sample.overhead.bytes),
+        sample.overhead.limit,
         Some(sessions),
         limits.sessions,
         Some(requests),
@@ -127,6 +132,7 @@ mod tests {
         TenantSample {
             name: TenantName::new(name).unwrap(),
             usage: TenantUsage { znodes: 3, bytes: 40, sessions: 1 },
+            overhead: TenantOverhead { bytes: 500, limit: Some(600) },
             limits: TenantLimits { sessions: None, ..TenantLimits::default() },
             traffic: TrafficCounts { served: Cost { requests: 7, written_bytes: 90 }, throttled: 2 },
         }
@@ -149,6 +155,8 @@ mod tests {
             "quorate_tenant_znodes_limit{tenant=\"shop\"} 100000",
             "quorate_tenant_data_bytes{tenant=\"shop\"} 40",
             "quorate_tenant_data_limit_bytes{tenant=\"shop\"} 104857600",
+            "quorate_tenant_overhead_bytes{tenant=\"shop\"} 500",
+            "quorate_tenant_overhead_limit_bytes{tenant=\"shop\"} 600",
             "quorate_tenant_sessions{tenant=\"shop\"} 1",
             "quorate_tenant_requests_total{tenant=\"shop\"} 7",
             "quorate_tenant_written_bytes_total{tenant=\"shop\"} 90",

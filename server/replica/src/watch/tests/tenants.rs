@@ -364,6 +364,36 @@ fn watches_of_a_tenant_are_limited() {
 }
 
 #[test]
+fn watches_with_long_paths_count_several_times() {
+    let mut world = World::with_default_config();
+    world.decide(create_tenant("a", TenantLimits { watches: Some(9), ..TenantLimits::default() }));
+    let (caller, long) = (member("a"), alloc::format!("/tenants/a/{:04000}", 1));
+    world.create_watch(1, &caller, &spec(1, Node, &long));
+    world.read(2, &caller, &ReadOp::Exists { path: path(&long) }).unwrap();
+    assert_eq!(counted(&world), 8);
+    world.take();
+    world.create_watch(1, &caller, &spec(2, Node, &long));
+    assert_eq!(world.take_lines(), ["1: w2 canceled QUOTA_EXCEEDED resume@none"]);
+    assert_eq!(world.operate(3, &caller, &persistent(&long)).unwrap().unwrap_err().code(), Code::QuotaExceeded);
+    world.decide(create(&long));
+    world.operate(1, &caller, &WatchOp::Cancel(WatchId(1)));
+    assert_eq!(counted(&world), 0);
+    world.create_watch(1, &caller, &spec(2, Node, &long));
+    world.operate(1, &caller, &persistent(&long)).unwrap().unwrap();
+    world.close(1);
+    assert_eq!(counted(&world), 0);
+}
+
+#[test]
+fn limit_of_data_bounds_the_watches_of_a_tenant_without_a_limit_for_them() {
+    use crate::watch::tenant_counts::WatchAllowance;
+    for (bytes, allowed) in [(Some(1), 100_000), (Some(100 << 20), 409_600), (None, 10_000_000)] {
+        let allowance = WatchAllowance::new(&TenantLimits { watches: None, bytes, ..TenantLimits::default() }, 0);
+        assert_eq!([allowed, allowed + 1].map(|new| allowance.check(new).is_ok()), [true, bytes.is_none()]);
+    }
+}
+
+#[test]
 fn watches_from_before_the_authentication_count_for_the_tenant() {
     let mut world = world();
     world.operate(1, &anyone(), &persistent("/o")).unwrap().unwrap();

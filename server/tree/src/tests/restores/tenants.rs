@@ -265,12 +265,14 @@ fn znodes_outside_of_the_tenant_expire_during_its_restore() {
     ensemble.must(create_as("/ttl", CreateMode::Ttl { ttl_ms: 20 }));
     ensemble.caller = Caller::anonymous();
     ensemble.advance_clock(ensemble.wall_ms + 100);
-    let first = |ensemble: &TestEnsemble| ensemble.leader.expired_znodes(1).remove(0).path;
-    assert_eq!(first(&ensemble), "/tenants/a/x/ttl");
+    let expired = |ensemble: &TestEnsemble| -> Vec<_> {
+        ensemble.leader.expired_znodes(9).into_iter().map(|znode| znode.path).collect()
+    };
+    assert_eq!(expired(&ensemble), ["/ttl", "/tenants/a/x/ttl"]);
     let id = ensemble.send_into_tenant("/", &backup).unwrap();
-    assert_eq!(first(&ensemble), "/ttl");
+    assert_eq!(expired(&ensemble), ["/ttl"]);
     ensemble.step(Restore::Abort { id }).unwrap();
-    assert_eq!(first(&ensemble), "/tenants/a/x/ttl");
+    assert_eq!(expired(&ensemble), ["/ttl", "/tenants/a/x/ttl"]);
 }
 
 #[test]

@@ -1,0 +1,101 @@
+//! The pace at which the leader deletes expired znodes and the data of deleted tenants.
+
+use alloc::format;
+
+use quorate_types::{TenantChange, TenantLimits, TenantName};
+
+use super::*;
+
+/// Most znodes with short paths that the budget of one turn deletes.
+const PER_TURN_MAX: u64 = (limits::EXPIRY_TURN_BYTES / 128) as u64;
+
+fn tenant(name: &str) -> TenantName {
+    TenantName::new(name).unwrap()
+}
+
+fn create_tenant(server: &mut Server, name: &str) {
+    let limits = TenantLimits { znodes: None, ..TenantLimits::default() }.into();
+    server.send(1, 1, Update::Tenant(TenantChange::Create { name: tenant(name), limits, adopt: true }));
+    server.sync_all();
+}
+
+fn server(config: Config) -> Server {
+    let mut server = Server::start(config, Vec::new(), Promise::default(), Zxid::ZERO);
+    server.sync_all();
+    server.advance(limits::TICK_MS);
+    server.open(1, Order::None);
+    server
+}
+
+/// Sends one multi that creates `count` znodes in a tenant.
+fn send_creates(server: &mut Server, name: &str, count: usize, ttl_ms: u64) {
+    let Update::Write(WriteOp::Create { data, acl, .. }) = create("/x", CreateMode::Persistent) else { panic!() };
+    let path = Path::new(format!("/tenants/{name}/t-")).unwrap();
+    let op = WriteOp::Create { path, data, acl, mode: CreateMode::TtlSequential { ttl_ms }, parents: false };
+    server.request(1, 1, Request::new(Update::Multi(std::vec![op; count]), Arc::new(Caller::server())));
+}
+
+fn znodes_below(server: &Server, name: &str) -> u64 {
+    server.replica.tree().tenant_usage(&tenant(name)).znodes.saturating_sub(1)
+}
+
+#[test]
+fn mass_expiry_is_done_in_bounded_turns_and_delays_no_other_tenant() {
+    for (many, few) in [("a", "b"), ("b", "a")] {
+        let mut server = server(Config { expiry_interval_ms: Some(60_000), ..config() });
+        create_tenant(&mut server, many);
+        server.send(1, 1, create(&format!("/tenants/{few}"), CreateMode::Persistent));
+        (0..5).for_each(|_| send_creates(&mut server, many, 4_000, 1_000));
+        send_creates(&mut server, few, 1, 2_000);
+        server.sync_all();
+        create_tenant(&mut server, few);
+        server.advance(60_000 - limits::TICK_MS);
+        server.stall(limits::TICK_MS);
+        server.sync(server.submitted.len());
+        let left = znodes_below(&server, many);
+        assert!((20_000 - PER_TURN_MAX..20_000).contains(&left), "{left} znodes are left after one turn");
+        assert_eq!(znodes_below(&server, few), 0);
+
+        assert!(server.replica.has_work());
+        (0..100).for_each(|_| server.flush());
+        assert!(!server.replica.has_work(), "the leader waits for its disk");
+        server.sync(server.submitted.len());
+        let in_flight = left - znodes_below(&server, many);
+        assert!((2 * PER_TURN_MAX..=4 * PER_TURN_MAX).contains(&in_flight), "{in_flight}");
+        server.sync_all();
+        assert_eq!(znodes_below(&server, many), 0, "the rest does not wait for the next interval");
+    }
+}
+
+#[test]
+fn expiry_keeps_up_with_clients_that_create_more_than_the_budget_of_a_turn() {
+    const PER_TICK: usize = 4_000;
+    let mut server = server(Config { expiry_interval_ms: Some(2 * limits::TICK_MS), ..config() });
+    create_tenant(&mut server, "a");
+    for _ in 0..25 {
+        // Only one turn for each tick, as on a server that the client keeps busy.
+        server.now.monotonic_ms += limits::TICK_MS;
+        server.replica.step(Input::Tick { received_until_ms: server.now.monotonic_ms }, server.now);
+        send_creates(&mut server, "a", PER_TICK, 1);
+        server.sync(server.submitted.len());
+        let left = znodes_below(&server, "a");
+        assert!(left <= 6 * PER_TICK as u64, "{left} znodes are left");
+    }
+    assert!(server.take_replies().iter().all(|(_, code)| code.is_none()));
+}
+
+#[test]
+fn deleted_tenants_take_turns_without_waiting_for_ticks() {
+    let mut server = server(config());
+    for (name, multis) in [("a", 3), ("b", 1)] {
+        create_tenant(&mut server, name);
+        (0..multis).for_each(|_| send_creates(&mut server, name, 1_500, 1_000_000));
+        server.send(1, 1, Update::Tenant(TenantChange::Delete { name: tenant(name) }));
+        server.sync_all();
+    }
+    server.stall(limits::TICK_MS);
+    (0..4).for_each(|_| server.sync(1));
+    assert_eq!([znodes_below(&server, "a"), znodes_below(&server, "b")], [2_500, 0]);
+    server.sync_all();
+    assert_eq!(znodes_below(&server, "a"), 0);
+}
