@@ -37,6 +37,8 @@ pub(crate) struct Context {
     pub(crate) unanswered: Unanswered,
     /// The newest one.
     pub(crate) read_index: ConfirmedReadIndex,
+    /// The last turn in which a read index was requested.
+    pub(crate) last_asking_turn: u64,
     /// Requests sent to the leader that it has not answered: writes, and requests for the ownership of a session.
     pub(crate) forwarded: Map<(OutboxId, Tag), ()>,
     /// Outboxes that [`crate::Replica`] closes next, with the reason.
@@ -55,6 +57,7 @@ impl Context {
             pipeline: Pipeline::new(seed),
             unanswered: Unanswered::default(),
             read_index: ConfirmedReadIndex::default(),
+            last_asking_turn: 0,
             forwarded: Map::with_hasher(foldhash::fast::FixedState::with_seed(seed)),
             closing: alloc::vec::Vec::new(),
             effects: Effects::default(),
@@ -122,6 +125,7 @@ impl Context {
                 if let Awaits::ReadIndex(turn) = awaits
                     && must_ask
                 {
+                    self.last_asking_turn = turn;
                     // Fails without a leader. The next leader is asked again.
                     let _ = self.agreement.zab.read_index(turn);
                 }

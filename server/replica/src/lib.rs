@@ -17,6 +17,7 @@
 //! | `writes`, `reads/` | the txns and limits of writes, reads of the tree, and counts of descendants |
 //! | `staleness` | how old the state may be, and which reads it can serve |
 //! | `sessions/` | session timeouts, and the one outbox that owns a session |
+//! | `keep_alives` | makes sure that the leader has heard of a keep-alive before it is answered |
 //! | `membership/` | reconfiguration and transfer of leadership; `config_znode`: the configuration for clients |
 //! | `snapshots`, `in_flight`, `disk_space`, `memory` | the state on disk, and limits of disk space and memory |
 //! | `restores` | the replacement of the state by a backup |
@@ -55,6 +56,7 @@ pub mod history;
 mod in_flight;
 pub mod input;
 mod inspection;
+mod keep_alives;
 pub mod limits;
 mod membership;
 mod memory;

@@ -48,6 +48,10 @@ pub const MIN_ZXID_WAIT_MS: u64 = 5_000;
 /// during one.
 pub const STALENESS_MS: u64 = 5_000;
 
+/// Minimum interval between two batches of keep-alives, in milliseconds, unless one is urgent. Each batch costs a round
+/// trip to a quorum.
+pub const KEEP_ALIVE_BATCH_MS: u64 = 20;
+
 /// Maximum wait for the leader's answer to a request for the members, in milliseconds. Then a server answers by itself,
 /// because operators use this request to find problems.
 pub const MEMBERS_WAIT_MS: u64 = 300;

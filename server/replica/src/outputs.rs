@@ -248,6 +248,7 @@ impl Replica {
 
     fn begin_to_follow(&mut self) {
         self.sessions.begin_to_follow(&mut self.cx);
+        self.report_waiting_keep_alives();
         self.membership.begin_to_follow(&mut self.cx);
         self.disk_space.report(&mut self.cx);
         self.membership.on_leader_found(&mut self.cx);
@@ -271,13 +272,18 @@ impl Replica {
 
     /// Handles the loss of the leader, or of this server's leadership. Writes in flight have an unknown outcome. In an
     /// ordered outbox, a request may take effect only if all earlier ones did. So ordered outboxes with unanswered
-    /// requests are closed.
+    /// requests are closed, unless they only wait for a keep-alive, which the next leader can confirm.
     fn on_leader_lost(&mut self) {
         self.cx.agreement.set_leaderless();
         self.cx.pending.clear();
         self.sessions.clear_leader_state();
         self.disk_space.clear_learners();
+        self.staleness.on_leader_lost(self.cx.now_ms());
+        let keeping_alive: BTreeSet<OutboxId> = self.cx.unanswered.keep_alives().map(|local| local.outbox).collect();
         for outbox in self.cx.pipeline.ordered_with_unanswered() {
+            if keeping_alive.contains(&outbox) && self.cx.pipeline.has_begun_only_first(outbox) {
+                continue;
+            }
             let is_undecided = self.cx.pipeline.has_undecided_writes(outbox);
             let error = if is_undecided { outcome_unknown() } else { self.cx.no_leader() };
             self.close_with_error(outbox, error);

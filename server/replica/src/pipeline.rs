@@ -37,6 +37,8 @@ pub(crate) struct Lane {
     writes: Map<Tag, WriteLoad>,
     /// Number of unanswered writes that wait for a leader.
     held: usize,
+    /// The first request is a keep-alive that waits for its batch. Never set if `order` is [`Order::None`].
+    pub(crate) awaits_batch: bool,
 }
 
 /// Large contents are boxed, because each of thousands of clients has capacity for a few slots.
@@ -56,6 +58,14 @@ impl Slot {
     /// Whether this is an unanswered write, or a reply that waits for earlier ones and may answer a write.
     fn may_be_write(&self) -> bool {
         matches!(self, Slot::Write(..) | Slot::Done(..))
+    }
+
+    /// The request, if it is a keep-alive that waits to be first.
+    fn keep_alive(&self) -> Option<&Request<LocalOp>> {
+        match self {
+            Slot::Local(_, request, _) => matches!(request.op, LocalOp::Touch).then_some(request),
+            Slot::InProgress(_) | Slot::Write(..) | Slot::Done(..) => None,
+        }
     }
 
     /// Removes the slot from the load.
@@ -99,8 +109,8 @@ impl Pipeline {
 
     pub(crate) fn open(&mut self, outbox: OutboxId, order: Order) {
         let writes = Map::with_hasher(FixedState::with_seed(0));
-        let session = SessionId::NONE;
-        let lane = Lane { order, session, expects_fresh_state: false, slots: VecDeque::new(), writes, held: 0 };
+        let (session, slots) = (SessionId::NONE, VecDeque::new());
+        let lane = Lane { order, session, expects_fresh_state: false, slots, writes, held: 0, awaits_batch: false };
         let previous = self.lanes.insert(outbox, lane);
         assert!(previous.is_none(), "{outbox:?} was opened twice");
     }
@@ -147,10 +157,10 @@ impl Pipeline {
     }
 
     /// Adds a request to a lane that is not idle. This server answers the request once it is first in the lane.
-    pub(crate) fn enqueue(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>) {
+    pub(crate) fn enqueue(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival_turn: u64) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
         self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
-        lane.slots.push_back(Slot::Local(tag, Box::new(request), self.turn));
+        lane.slots.push_back(Slot::Local(tag, Box::new(request), arrival_turn));
     }
 
     /// Called when a txn is applied that a client of this server has requested. The client may be gone, or may have got
@@ -246,6 +256,16 @@ impl Pipeline {
         self.ordered_where(|lane| !lane.slots.is_empty())
     }
 
+    /// Whether all requests of an outbox, except the first one, are local and have not begun.
+    pub(crate) fn has_begun_only_first(&self, outbox: OutboxId) -> bool {
+        self.lanes.get(&outbox).is_some_and(|lane| lane.slots.iter().skip(1).all(|slot| matches!(slot, Slot::Local(..))))
+    }
+
+    /// The keep-alives that wait for earlier requests, in no particular order.
+    pub(crate) fn keep_alives(&self) -> impl Iterator<Item = &Request<LocalOp>> {
+        self.lanes.values().flat_map(|lane| &lane.slots).filter_map(Slot::keep_alive)
+    }
+
     /// The ordered outboxes whose clients expect a fresh state, sorted. These clients have a session, or have sent a
     /// request with a stronger consistency than [`Consistency::Local`].
     pub(crate) fn expecting_fresh_state(&self) -> Vec<OutboxId> {
@@ -307,6 +327,12 @@ impl Lane {
 
     pub(crate) fn is_idle(&self) -> bool {
         self.slots.is_empty()
+    }
+
+    /// Notes that the first request waits for its batch. Returns whether that delays others than keep-alives.
+    pub(crate) fn begin_to_await_batch(&mut self) -> bool {
+        self.awaits_batch = self.order == Order::Fifo;
+        self.slots.iter().skip(1).any(|slot| slot.keep_alive().is_none())
     }
 
     /// Adds an unanswered write, which is already part of the load.
@@ -417,8 +443,7 @@ mod tests {
     fn fifo_replies_are_emitted_in_request_order() {
         let mut pipeline = pipeline(Order::Fifo);
         (1..=3).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-        pipeline.turn = 9;
-        pipeline.enqueue(OUTBOX, Tag(4), sync());
+        pipeline.enqueue(OUTBOX, Tag(4), sync(), 9);
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(5));
         assert_eq!(complete(&mut pipeline, 2), []);
         assert_eq!(complete(&mut pipeline, 5), []);
@@ -436,7 +461,7 @@ mod tests {
     fn local_requests_wait_once_the_budget_is_spent() {
         let mut pipeline = pipeline(Order::Fifo);
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-        pipeline.enqueue(OUTBOX, Tag(2), sync());
+        pipeline.enqueue(OUTBOX, Tag(2), sync(), 1);
         complete(&mut pipeline, 1);
         pipeline.budget.charge_znodes(1 << 20);
         assert!(pipeline.next_local().is_none() && pipeline.has_ready());
@@ -448,7 +473,7 @@ mod tests {
     fn suspended_requests_wait_until_they_are_resumed() {
         let mut pipeline = pipeline(Order::Fifo);
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-        (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync()));
+        (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync(), 1));
         complete(&mut pipeline, 1);
         pipeline.suspend(|_| false);
         assert!(pipeline.has_ready());
@@ -491,7 +516,7 @@ mod tests {
     fn waiting_bytes_are_released_when_an_outbox_closes() {
         let mut pipeline = pipeline(Order::Fifo);
         (1..=2).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-        pipeline.enqueue(OUTBOX, Tag(3), sync());
+        pipeline.enqueue(OUTBOX, Tag(3), sync(), 1);
         let data =
             Reply::Data { data: Some(bytes::Bytes::from_static(&[0; 1000])), stat: quorate_types::Stat::default() };
         pipeline.complete(OUTBOX, Tag(2), Zxid(1), Ok(data), &mut Effects::default());
@@ -557,7 +582,7 @@ mod tests {
             let tenant = Some(TenantName::new(tenant).unwrap());
             let caller = Arc::new(Caller { tenant, ..Caller::anonymous() });
             pipeline.open(OutboxId(outbox), Order::Fifo);
-            pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() });
+            pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() }, 1);
             pipeline.ready.push_back(OutboxId(outbox));
         }
         pipeline.interleave_tenants();

@@ -19,6 +19,7 @@ use crate::effect::{Delivery, DiskOp, Effects};
 use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
 use crate::input::{ClientInput, DiskInput, Input, SpaceLevel};
+use crate::keep_alives::KeepAlives;
 use crate::membership::Membership;
 use crate::membership::config_znode::{self, ConfigZnode, MemberLines};
 use crate::memory::MemoryUsage;
@@ -49,6 +50,7 @@ pub struct Replica {
     pub(crate) counts: Counts,
     pub(crate) staleness: Staleness,
     pub(crate) sessions: Sessions,
+    pub(crate) keep_alives: KeepAlives,
     pub(crate) watches: Watches,
     pub(crate) membership: Membership,
     config_znode: ConfigZnode,
@@ -85,6 +87,7 @@ impl Replica {
             counts: Counts::default(),
             staleness: Staleness::new(staleness_ms),
             sessions: Sessions::new(seed),
+            keep_alives: KeepAlives::default(),
             watches,
             membership: Membership::default(),
             config_znode: ConfigZnode::default(),
@@ -145,6 +148,8 @@ impl Replica {
             has_deletions = replica.delete_unused();
             has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
+            replica.keep_alives.flush(&mut replica.cx);
+            replica.sessions.flush(&mut replica.cx);
             let digest = Digest { zxid: replica.cx.tree.applied(), value: replica.cx.tree.digest() };
             replica.cx.agreement.flush(digest);
             replica.settle();
@@ -246,6 +251,9 @@ impl Replica {
         self.staleness.refresh(&mut self.cx);
         if self.staleness.take_due_disconnect(now_ms) {
             self.disconnect_stale();
+        }
+        if let Some(isolated_ms) = self.staleness.isolated_ms(&self.cx) {
+            self.sessions.disconnect_endangered(isolated_ms, &mut self.cx);
         }
         self.expiry.save_ages(&mut self.cx);
         if self.cx.agreement.is_established_leader() {
@@ -461,11 +469,10 @@ impl Replica {
         self.sessions.has_ended_sessions(&self.cx.tree)
     }
 
-    /// When agreement needs the next [`Input::Tick`], on the monotonic clock. That may be earlier than the regular
-    /// tick.
+    /// When the next [`Input::Tick`] is needed, on the monotonic clock. That may be earlier than the regular tick.
     #[must_use]
     pub fn wake_ms(&self) -> u64 {
-        self.cx.agreement.zab.wake_ms()
+        self.cx.agreement.zab.wake_ms().min(self.keep_alives.wake_ms())
     }
 
     #[must_use]

@@ -15,6 +15,7 @@ use quorate_types::{
 use crate::context::ConfirmedReadIndex;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
+use crate::keep_alives::NOT_HEARD;
 use crate::messages::encode_request;
 use crate::reads::counts::CountRequest;
 use crate::replica::Replica;
@@ -33,6 +34,9 @@ impl Replica {
             return self.close_with_error(outbox, Error::new(Code::Throttled, detail));
         }
         lane.track_consistency(&request);
+        if lane.awaits_batch && !matches!(request.op, Op::Local(LocalOp::Touch)) {
+            self.keep_alives.hurry();
+        }
         let lane_session = lane.session;
         // A new session does not depend on the previous one, which may have ended.
         let is_opening = matches!(request.op, Op::Update(Update::OpenSession { .. }));
@@ -94,6 +98,15 @@ impl Replica {
             Op::Local(op @ LocalOp::StreamTree(_)) => {
                 self.handle_local(outbox, tag, request.with(op), self.cx.pipeline.turn)
             }
+            Op::Local(LocalOp::Touch) if lane.is_idle() => {
+                lane.add_request(tag);
+                self.handle_local(outbox, tag, request.with(LocalOp::Touch), NOT_HEARD);
+            }
+            Op::Local(LocalOp::Touch) => {
+                let request = request.with(LocalOp::Touch);
+                let turn = if self.hear_keep_alive(&request) { self.cx.pipeline.turn } else { NOT_HEARD };
+                self.cx.pipeline.enqueue(outbox, tag, request, turn);
+            }
             Op::Local(op) if lane.is_idle() => {
                 lane.add_request(tag);
                 self.handle_local(outbox, tag, request.with(op), self.cx.pipeline.turn);
@@ -101,9 +114,30 @@ impl Replica {
             Op::Local(op) => {
                 // The request keeps its session alive from its arrival, even if the writes before it take long.
                 self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
-                self.cx.pipeline.enqueue(outbox, tag, request.with(op));
+                self.cx.pipeline.enqueue(outbox, tag, request.with(op), self.cx.pipeline.turn);
             }
         }
+    }
+
+    /// Extends the session of a keep-alive, also at the leader before the next read index. Returns `false` if the
+    /// session is not valid on this server.
+    fn hear_keep_alive(&mut self, request: &Request<LocalOp>) -> bool {
+        let is_urgent = request.session.is_some_and(|(session, _)| self.sessions.is_half_over(session));
+        let Some(session) = self.sessions.touch_if_valid(request, SessionUse::Write, &self.cx) else { return false };
+        self.keep_alives.on_heard(session, &self.cx);
+        if is_urgent {
+            self.keep_alives.hurry();
+        }
+        true
+    }
+
+    /// Reports the keep-alives that wait to a new leader, which may have restarted the timeouts before they were sent.
+    pub(crate) fn report_waiting_keep_alives(&mut self) {
+        let begun = self.cx.unanswered.keep_alives().map(|local| &local.request);
+        let valid = |request| self.sessions.touch_if_valid(request, SessionUse::Write, &self.cx);
+        let sessions: BTreeSet<SessionId> = begun.chain(self.cx.pipeline.keep_alives()).filter_map(valid).collect();
+        sessions.into_iter().for_each(|session| self.keep_alives.on_heard(session, &self.cx));
+        self.keep_alives.report(&mut self.cx);
     }
 
     pub(crate) fn handle_takeover(&mut self, requester: Requester, request: TakeoverRequest, caller: &Caller) {
@@ -187,7 +221,7 @@ impl Replica {
         // This comes before the checks below, because even a request that they reject keeps its session alive.
         match leads {
             true => self.sessions.validate(request, use_of_write(&request.op), &self.cx)?,
-            false => self.sessions.touch_if_valid(request, use_of_write(&request.op), &self.cx),
+            false => _ = self.sessions.touch_if_valid(request, use_of_write(&request.op), &self.cx),
         }
         self.disk_space.admit(&request.op)?;
         if let Proposal::Update(update) = &request.op
@@ -336,7 +370,7 @@ impl Replica {
                             );
                             Error::new(Code::Unavailable, detail)
                         }
-                        Awaits::Leader | Awaits::ReadIndex(_) => self.cx.no_leader(),
+                        Awaits::Leader | Awaits::Batch | Awaits::ReadIndex(_) => self.cx.no_leader(),
                     };
                     self.cx.answer(outbox, tag, Err(error));
                 }
@@ -368,6 +402,9 @@ impl Replica {
     fn answer_or_wait(&mut self, mut local: LocalRequest) -> Result<Option<(Zxid, Response)>, Error> {
         if local.request.deadline_ms <= self.cx.now_ms() {
             return Err(deadline_exceeded());
+        }
+        if local.arrival_turn == NOT_HEARD && self.hear_keep_alive(&local.request) {
+            (local.arrival_turn, local.has_read_index) = (self.cx.pipeline.turn, false);
         }
         local.has_read_index |= self.cx.agreement.is_standalone_leader();
         if !timeline::is_current(&local.request, &self.cx.tree) {
@@ -416,7 +453,10 @@ impl Replica {
     }
 
     fn wait_for_read_index(&mut self, local: LocalRequest) -> Option<(Zxid, Response)> {
-        self.cx.wait(Awaits::ReadIndex(self.cx.pipeline.turn), Waiting::Local(local));
+        match local.request.op {
+            LocalOp::Touch => self.keep_alives.add_to_batch(local, &mut self.cx),
+            _ => self.cx.wait(Awaits::ReadIndex(self.cx.pipeline.turn), Waiting::Local(local)),
+        }
         None
     }
 
@@ -462,7 +502,7 @@ impl Replica {
             }
             LocalOp::AttachSession { .. } => self.sessions.attach(outbox, session, cx),
             LocalOp::Touch => match cx.tree.session(session) {
-                // The session's deadline was extended when it was validated.
+                // The leader has extended the session's deadline.
                 Some(session) => Ok(Reply::Touched { timeout_ms: session.timeout_ms }),
                 None => Err(crate::errors::session_required()),
             },

@@ -59,6 +59,8 @@ pub(crate) struct Sessions {
     directory: Directory,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
+    /// On a leader: a request of this turn came too late for its session, whose end is proposed.
+    has_late_request: bool,
     /// On a leader: the owners at all servers.
     owners: Map<SessionId, OwnerLocation>,
     /// On a leader: sessions whose binding to a tenant is proposed, and not applied yet.
@@ -73,6 +75,7 @@ impl Sessions {
             table: SessionTable::new(hash_seed),
             directory: Directory::new(hash_seed),
             touched: BTreeSet::new(),
+            has_late_request: false,
             owners: Map::with_hasher(FixedState::with_seed(hash_seed)),
             binding: BTreeSet::new(),
             last_grant: 0,
@@ -191,14 +194,24 @@ impl Sessions {
     }
 
     /// Extends the session's deadline when a request begins to wait. [`Sessions::validate`] reports an invalid session
-    /// later, when the request is processed.
-    pub(crate) fn touch_if_valid<O>(&mut self, request: &Request<O>, session_use: SessionUse, cx: &Context) {
-        if let Some((id, secret)) = request.session
-            && let Some(session) = cx.tree.session(id)
-            && may_use(&session, &secret, &request.caller, session_use, &cx.tree)
-        {
-            self.touch(id, request, cx);
+    /// later, when the request is processed. Returns the session if it is valid.
+    pub(crate) fn touch_if_valid<O>(
+        &mut self,
+        request: &Request<O>,
+        session_use: SessionUse,
+        cx: &Context,
+    ) -> Option<SessionId> {
+        let (id, secret) = request.session?;
+        if !may_use(&cx.tree.session(id)?, &secret, &request.caller, session_use, &cx.tree) {
+            return None;
         }
+        self.touch(id, request, cx);
+        Some(id)
+    }
+
+    /// Whether half of the session's timeout has passed since its last request to this server.
+    pub(crate) fn is_half_over(&self, id: SessionId) -> bool {
+        self.table.is_half_over(id)
     }
 
     /// Extends the session's deadline, on a learner also at the leader. Returns `false` if the session is ending.
@@ -209,7 +222,32 @@ impl Sessions {
         if cx.agreement.is_following() {
             self.touched.insert(id);
         }
-        self.table.touch(id).is_some()
+        self.extend(id)
+    }
+
+    /// Extends the session's deadline on this server. Returns `false` if the session is ending.
+    fn extend(&mut self, id: SessionId) -> bool {
+        let is_extended = self.table.touch(id).is_some();
+        self.has_late_request |= !is_extended && self.table.is_closing(id);
+        is_extended
+    }
+
+    /// On a leader: if a request came too late for its session, lets the next read index include the end of the session.
+    /// Otherwise a server that has not applied the end yet would confirm a keep-alive. Call it before agreement begins
+    /// the round of this turn.
+    pub(crate) fn flush(&mut self, cx: &mut Context) {
+        if core::mem::take(&mut self.has_late_request) {
+            cx.agreement.zab.include_proposals_in_reads();
+        }
+    }
+
+    /// Disconnects the owners of sessions that the leader may expire soon, because it has not heard from this server for
+    /// `isolated_ms`. ZooKeeper's clients take every reply for a sign that their session is alive, and reads are still
+    /// answered. They send something every third of their timeout, so their session outlives the contact by two thirds.
+    pub(crate) fn disconnect_endangered(&self, isolated_ms: u64, cx: &mut Context) {
+        for outbox in self.table.owners_up_to(2 * isolated_ms) {
+            cx.closing.push((outbox, cx.no_leader()));
+        }
     }
 
     /// On a learner: reports to the leader which sessions are alive, and their clients.
@@ -224,7 +262,7 @@ impl Sessions {
     /// On a leader: extends the deadlines of sessions that a learner has reported.
     pub(crate) fn touch_all(&mut self, sessions: impl IntoIterator<Item = SessionId>) {
         for session in sessions {
-            let _ = self.table.touch(session);
+            self.extend(session);
         }
     }
 
@@ -291,6 +329,8 @@ impl Sessions {
         match cx.agreement.serving() {
             Serving::Following(_) => {
                 cx.forwarded.insert((outbox, tag), ());
+                // The client counts the timeout of its session from this request, as from a keep-alive.
+                cx.agreement.send_to_leader(&ToLeader::Touched(alloc::vec![session]));
                 cx.agreement.send_to_leader(&ToLeader::Claim { outbox, tag, session });
             }
             // No other server can lead, so no read index is needed.
@@ -316,6 +356,9 @@ impl Sessions {
     pub(crate) fn grant(&mut self, requester: Requester, session: SessionId, zxid: Zxid, cx: &mut Context) {
         if !takeover::decides(cx) {
             return cx.answer_requester(requester, zxid, Err(takeover::undecided(cx)));
+        }
+        if self.table.is_closing(session) {
+            return cx.answer_without_txn(requester, Err(session_expired()));
         }
         if cx.tree.session(session).is_none() {
             // A leader with a slow disk may be behind the learner whose client has opened the session.

@@ -29,12 +29,14 @@ pub(crate) struct Staleness {
     was_current: bool,
     /// Since when the state may be too old, while clients still expect a current one.
     stale_since_ms: Option<u64>,
+    /// When this server last lost its leader, or its leadership.
+    leader_lost_ms: u64,
 }
 
 impl Staleness {
     pub(crate) fn new(max_ms: u64) -> Staleness {
         let (as_of_ms, expected, requested_ms, stale_since_ms) = (None, None, None, None);
-        Staleness { max_ms, as_of_ms, expected, requested_ms, was_current: false, stale_since_ms }
+        Staleness { max_ms, as_of_ms, expected, requested_ms, was_current: false, stale_since_ms, leader_lost_ms: 0 }
     }
 
     fn is_current(&self, now_ms: u64) -> bool {
@@ -44,8 +46,8 @@ impl Staleness {
     /// Whether the state may be too old for a request, so that the request needs a read index.
     pub(crate) fn is_too_old_for(&self, request: &Request<LocalOp>, cx: &Context) -> bool {
         match request.op {
-            // Needs a leader, which decides whether the session is alive, but no fresh state.
-            LocalOp::Touch => cx.agreement.serving() == Serving::No,
+            // Only the leader knows whether the session is alive: see `keep_alives`.
+            LocalOp::Touch => true,
             LocalOp::Watch(WatchOp::Cancel(_) | WatchOp::RemoveWatches { .. } | WatchOp::UpdateCaller)
             | LocalOp::Status
             | LocalOp::Inspect(_)
@@ -69,6 +71,17 @@ impl Staleness {
     pub(crate) fn on_leader_found(&mut self, cx: &mut Context) {
         self.requested_ms = None;
         self.refresh(cx);
+    }
+
+    pub(crate) fn on_leader_lost(&mut self, now_ms: u64) {
+        self.leader_lost_ms = now_ms;
+    }
+
+    /// For how long no leader may have heard from this server; `None` if it has a leader, or answers no reads anyway.
+    pub(crate) fn isolated_ms(&self, cx: &Context) -> Option<u64> {
+        let as_of_ms = self.as_of_ms.filter(|_| cx.agreement.serving() == Serving::No)?;
+        let last_contact_ms = self.leader_lost_ms.saturating_sub(cx.config.timing.sync_limit_ms).max(as_of_ms);
+        Some(cx.now_ms().saturating_sub(last_contact_ms))
     }
 
     fn is_refresh_due(&self, now_ms: u64) -> bool {

@@ -19,6 +19,8 @@ use crate::outbox::response_bytes;
 pub(crate) enum Awaits {
     /// A leader that can decide the request.
     Leader,
+    /// The next batch of keep-alives, which then waits for a read index.
+    Batch,
     /// The leader's confirmation of what was committed at the end of this turn (Ongaro, *Consensus: Bridging Theory and
     /// Practice*, 6.4). The leader is asked once, for all requests of a turn.
     ReadIndex(u64),
@@ -65,7 +67,7 @@ pub(crate) struct LocalRequest {
     pub(crate) tag: Tag,
     pub(crate) request: Request<LocalOp>,
     pub(crate) wait_until_ms: u64,
-    /// The turn in which the request arrived.
+    /// The turn in which the request arrived, or [`crate::keep_alives::NOT_HEARD`].
     pub(crate) arrival_turn: u64,
     /// Set once this request has, or waits for, a read index. `min_zxid` of the request is then at least this index, as
     /// soon as the leader has confirmed it.
@@ -226,7 +228,7 @@ impl Unanswered {
         let (first, last) = ((Awaits::ReadIndex(0), 0), (Awaits::ReadIndex(u64::MAX), u64::MAX));
         let turns = self.entries.range(first..=last).filter_map(|((awaits, _), _)| match awaits {
             Awaits::ReadIndex(turn) => Some(*turn),
-            Awaits::Leader | Awaits::Applied(_) => None,
+            Awaits::Leader | Awaits::Batch | Awaits::Applied(_) => None,
         });
         let mut turns: Vec<u64> = turns.collect();
         turns.dedup();
@@ -238,6 +240,14 @@ impl Unanswered {
         let held = self.entries.range((Awaits::Leader, 0)..=(Awaits::Leader, u64::MAX));
         held.filter_map(|(_, waiting)| match waiting {
             Waiting::Write(held) => held.requester.local().map(|(outbox, tag)| (outbox, tag, held)),
+            _ => None,
+        })
+    }
+
+    /// The keep-alives that wait.
+    pub(crate) fn keep_alives(&self) -> impl Iterator<Item = &LocalRequest> {
+        self.entries.values().filter_map(|waiting| match waiting {
+            Waiting::Local(local) if matches!(local.request.op, LocalOp::Touch) => Some(local),
             _ => None,
         })
     }
@@ -259,7 +269,7 @@ impl Unanswered {
 
     /// Keeps only what can wait for the next leader. Returns the requests of local clients that were refused, or not
     /// decided: none of them has taken effect. All other unanswered writes have an unknown outcome. Ordered outboxes with
-    /// unanswered requests are closed already.
+    /// such requests are closed already.
     pub(crate) fn on_leader_lost(&mut self, is_open: impl Fn(OutboxId) -> bool) -> BTreeSet<(OutboxId, Tag)> {
         // No txn is pending any more.
         self.repeated.clear();

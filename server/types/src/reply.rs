@@ -78,7 +78,7 @@ pub enum Reply {
         id: SessionId,
         timeout_ms: u32,
     },
-    /// Result of `Touch`, with the granted timeout: the session does not expire before that time has passed.
+    /// Result of `Touch`, with the granted timeout: the session lives that long from the sending of the request.
     Touched {
         timeout_ms: u32,
     },

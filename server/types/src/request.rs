@@ -236,7 +236,8 @@ pub enum LocalOp {
         /// Makes the outbox the owner of the session, and disconnects the previous owner.
         exclusive: bool,
     },
-    /// Keeps the request's session alive, as every request with a session does.
+    /// Keeps the request's session alive, as every request with a session does. It is answered only once the leader has
+    /// heard of it.
     Touch,
     Watch(WatchOp),
     /// Streams a znode and its descendants as of one zxid, parents first. The reply comes last.

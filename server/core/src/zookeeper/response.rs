@@ -96,8 +96,11 @@ pub(super) fn closes_connection(opcode: Option<OpCode>, response: &quorate_types
         | Code::Compacted
         | Code::Lagged
         | Code::DigestMismatch => true,
-        // A client that restores its watches ignores an error, and would lose these watches unnoticed.
-        Code::QuotaExceeded | Code::Throttled => matches!(opcode, Some(OpCode::SetWatches | OpCode::SetWatches2)),
+        // A client that restores its watches ignores an error, and would lose these watches unnoticed. It takes any
+        // reply to a ping for a sign that its session is alive.
+        Code::QuotaExceeded | Code::Throttled => {
+            matches!(opcode, Some(OpCode::SetWatches | OpCode::SetWatches2 | OpCode::Ping))
+        }
         Code::InvalidPath
         | Code::BadArguments
         | Code::InvalidAcl

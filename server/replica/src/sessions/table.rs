@@ -110,6 +110,16 @@ impl SessionTable {
         }
     }
 
+    /// Whether the end of the session is proposed.
+    pub(crate) fn is_closing(&self, id: SessionId) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.close_reason.is_some())
+    }
+
+    /// Whether half of the session's timeout has passed since its last request to this server.
+    pub(crate) fn is_half_over(&self, id: SessionId) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.deadline_ms <= self.clock_ms + session.timeout_ms / 2)
+    }
+
     /// Returns the sessions whose deadline passed at least `backlog_ms` ago, each once. Client requests of the last
     /// `backlog_ms` may still wait in the driver.
     pub(crate) fn expire(&mut self, backlog_ms: u64) -> Vec<SessionId> {
@@ -175,6 +185,14 @@ impl SessionTable {
         let mut owned: Vec<_> = self.sessions.iter().filter_map(|(id, session)| Some((*id, session.owner?))).collect();
         owned.sort_unstable_by_key(|(id, _)| *id);
         owned
+    }
+
+    /// The owners of sessions with a timeout of at most `timeout_ms`, sorted.
+    pub(crate) fn owners_up_to(&self, timeout_ms: u64) -> Vec<OutboxId> {
+        let sessions = self.sessions.values().filter(|session| session.timeout_ms <= timeout_ms);
+        let mut owners: Vec<OutboxId> = sessions.filter_map(|session| Some(session.owner?.outbox)).collect();
+        owners.sort_unstable();
+        owners
     }
 
     pub(crate) fn clear(&mut self) {
