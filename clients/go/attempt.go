@@ -31,10 +31,8 @@ func (c *core) attempt(ctx *callContext, call *call) *Error {
 	newer, isReplaced := c.authorizer.replacement(ctx, token, err)
 	if isReplaced && (!call.isWrite() || call.canRepeat()) {
 		// A Channel ends when its token expires, also while it has writes in progress.
-		isInDoubt := err.MaybeApplied
-		if err = c.send(ctx, connection, newer, call); err != nil && isInDoubt {
-			err.recordEarlierDoubt()
-		}
+		call.recordFailure(err)
+		err = c.send(ctx, connection, newer, call)
 	}
 	return err
 }

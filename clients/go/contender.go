@@ -26,23 +26,25 @@ type contender struct {
 func (c *contender) join(ctx context.Context, data []byte) error {
 	path := childPath(c.directory, c.prefix+lockMarker)
 	return repeat(ctx, func() error {
-		c.mayExist = true
-		created, err := c.session.createInContainer(ctx, path, data, EphemeralSequential)
-		if err == nil {
-			c.fence = Fence{created.Path, created.Stat.Czxid}
-			return nil
-		}
-		if e, isError := errors.AsType[*Error](err); isError && e.MaybeApplied {
-			if ctx.Err() != nil {
+		for {
+			c.mayExist = true
+			created, err := c.session.createInContainer(ctx, path, data, EphemeralSequential)
+			if err == nil {
+				c.fence = Fence{created.Path, created.Stat.Czxid}
+				return nil
+			}
+			if c.mayExist = maybeApplied(err); !c.mayExist || ctx.Err() != nil {
 				return err
 			}
 			// The znode may exist. Another attempt would then create a second one, which waits for the first.
 			if findErr := c.find(ctx); findErr != nil || c.fence.path != "" {
 				return findErr
 			}
+			// The search has created a missing directory.
+			if c.mayExist = false; !errors.Is(err, ErrNoParent) {
+				return err
+			}
 		}
-		c.mayExist = false
-		return err
 	})
 }
 

@@ -77,7 +77,7 @@ func (d *dialer) dial(ctx context.Context, server address) (*connection, error) 
 func (d *dialer) dialThrough(ctx context.Context, proxy *proxy, server address, config *tls.Config,
 	direct error) (*connection, error) {
 	connection, err := d.dialHost(ctx, proxy.hostPort, func(ctx context.Context, toProxy route) (*connection, error) {
-		return d.connect(ctx, server, config, proxy.tunnel(toProxy, server))
+		return d.connect(ctx, server, config, proxy.tunnel(toProxy, server, d.tls))
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w; nor through the proxy %s (HTTPS_PROXY or ALL_PROXY): %w",

@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -23,7 +24,8 @@ type Error struct {
 	// RetryAfter is the time to wait before a retry, if the server sent one. It is 0 if MaybeApplied is true: another
 	// call could apply the write twice.
 	RetryAfter time.Duration
-	// MaybeApplied tells whether a write may have taken effect although the call failed.
+	// MaybeApplied tells whether a write may have taken effect although the call failed, or may still do so. It can be
+	// true with any reason, also with [ErrNodeExists]: an earlier attempt may be delayed on another server.
 	MaybeApplied bool
 
 	// header has only the cluster id, the timeline id and the zxid of the server; nil if the error came without them.
@@ -82,10 +84,8 @@ func (e *Error) recordDoubt() {
 	}
 }
 
-// recordEarlierDoubt sets MaybeApplied for a write of which an earlier attempt may have taken effect.
-func (e *Error) recordEarlierDoubt() {
-	// If the context ended the call, the reason can be that of a lost lock, which tells nothing about the write.
-	if e.cause != nil || e.Reason.isRetryable() || e.Reason.leavesWriteInDoubt() || e.Reason.precedesRequestIDLookup() {
-		e.MaybeApplied = true
-	}
+// maybeApplied tells whether err is that of a write that may have taken effect.
+func maybeApplied(err error) bool {
+	e, isError := errors.AsType[*Error](err)
+	return isError && e.MaybeApplied
 }

@@ -72,9 +72,10 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 			if err.Reason == ErrSessionExpired || err.Reason == ErrSessionMoved {
 				s.life.finish(err)
 			}
-			if remaining := s.life.remaining(); remaining > 0 && remaining <= s.keepAliveInterval() {
-				// The server has rejected the keep-alives for a third of the timeout, although the session is
-				// alive. After the whole timeout, the session may have expired, which is no reason to leave the server.
+			// Unavailable: the server has already waited for a leader. Or the server has rejected the keep-alives for a
+			// third of the timeout. After the whole timeout, the session may have expired, which is no reason to leave.
+			remaining := s.life.remaining()
+			if err.Reason == ErrUnavailable || remaining > 0 && remaining <= s.keepAliveInterval() {
 				stream.link.leave(stream.connection)
 			}
 			return replies, err

@@ -55,6 +55,52 @@ func TestIdleSessionMovesToAnotherServer(t *testing.T) {
 	}
 }
 
+func TestServerThatCannotConfirmAKeepAliveIsLeftAtOnce(t *testing.T) {
+	first := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
+		return nil, serverError(codes.Unavailable, ErrUnavailable, nil)
+	}}
+	moved := make(chan struct{})
+	second := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
+		close(moved)
+		return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+	}}
+	first.start(t)
+	second.start(t)
+	if _, err := connectInOrder(t, Config{}, first, second).OpenSession(t.Context(), time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	<-moved
+	if count := first.keepAlives.Load(); count != 1 {
+		t.Errorf("%d keep-alives on the first server", count)
+	}
+}
+
+// The server is slow, and then confirms no more keep-alives. It still answers reads.
+func TestTimeoutCountsFromTheSendingOfTheLastConfirmedKeepAlive(t *testing.T) {
+	server := &fakeServer{get: echoPath}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		var arrivedAt time.Time
+		server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+			if server.keepAlives.Load() > 2 {
+				return nil, serverError(codes.Internal, ErrInternal, nil)
+			}
+			arrivedAt = time.Now()
+			time.Sleep(time.Second)
+			return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+		}
+		session, err := client.OpenSession(t.Context(), 6*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for alive := session.Context(); sleep(alive, 100*time.Millisecond) == nil; {
+			session.Get(alive, "/a")
+		}
+		if elapsed := time.Since(arrivedAt); (elapsed - session.Timeout()).Abs() > 200*time.Millisecond {
+			t.Errorf("lost after %v", elapsed)
+		}
+	})
+}
+
 // simulatedSuspension is the time for which the machine seems to have been suspended.
 var simulatedSuspension atomic.Int64
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -23,6 +24,8 @@ type proxy struct {
 	hostPort string
 	// user is nil for a proxy without authentication.
 	user *url.Userinfo
+	// tlsName is the name that the proxy's certificate must have; empty for a proxy without TLS.
+	tlsName string
 }
 
 // findProxy returns the proxy that the environment names for a server, or nil. Only servers with TLS have one.
@@ -33,29 +36,43 @@ func findProxy(server address) *proxy {
 	if !server.isTLS || err != nil || found == nil {
 		return nil
 	}
-	// As in the gRPC library, the connection to the proxy has no TLS of its own with either scheme.
 	defaultPort, isHTTP := map[string]string{"http": "80", "https": "443"}[found.Scheme]
 	if !isHTTP {
 		return nil
 	}
-	return &proxy{net.JoinHostPort(found.Hostname(), cmp.Or(found.Port(), defaultPort)), found.User}
+	p := &proxy{hostPort: net.JoinHostPort(found.Hostname(), cmp.Or(found.Port(), defaultPort)), user: found.User}
+	if found.Scheme == "https" {
+		p.tlsName = found.Hostname()
+	}
+	return p
 }
 
-// tunnel returns the route to a server that begins with a route to the proxy.
-func (p *proxy) tunnel(toProxy route, server address) route {
+// tunnel returns the route to a server that begins with a route to the proxy. settings are those for servers.
+func (p *proxy) tunnel(toProxy route, server address, settings *TLS) route {
 	return func(ctx context.Context) (net.Conn, error) {
 		socket, err := toProxy(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer context.AfterFunc(ctx, func() { socket.Close() })()
-		if err := p.requestTunnel(socket, server); err != nil {
+		tunnel := socket
+		if p.tlsName != "" {
+			// The first write makes the handshake, so the password goes only to a proxy with a valid certificate.
+			tunnel = proxyConn{tls.Client(socket, settings.proxyConfig(p.tlsName))}
+		}
+		if err := p.requestTunnel(tunnel, server); err != nil {
 			socket.Close()
 			return nil, err
 		}
-		return socket, nil
+		return tunnel, nil
 	}
 }
+
+// proxyConn is a connection with TLS to a proxy.
+type proxyConn struct{ *tls.Conn }
+
+// Close sends no alert, which would block for seconds if the proxy does not read.
+func (c proxyConn) Close() error { return c.NetConn().Close() }
 
 func (p *proxy) requestTunnel(socket net.Conn, server address) error {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: server.hostPort}, Header: http.Header{}}

@@ -1,8 +1,10 @@
 package quorate
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
+	"log"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -55,13 +57,17 @@ type behindProxy struct {
 	tunnels atomic.Int32
 }
 
-func testBehindProxy(t *testing.T, password string, test func(*testing.T, *behindProxy)) {
+// testBehindProxy runs a test with a proxy at proxy.test:3128, and one with TLS at port 443 of certifiedName.
+func testBehindProxy(t *testing.T, url string, test func(*testing.T, *behindProxy)) {
 	certificate, ca := testCertificate()
-	setProxyVariables(t, "HTTPS_PROXY", "http://alice:"+password+"@proxy.test:3128")
+	setProxyVariables(t, "HTTPS_PROXY", url)
 	synctest.Test(t, func(t *testing.T) {
 		b := &behindProxy{fakeNetwork: newFakeNetwork(), server: &fakeServer{get: echoPath}}
 		b.server.serve(t, b.listen(t, "inside:1"), grpc.Creds(credentials.NewServerTLSFromCert(&certificate)))
 		go http.Serve(b.listen(t, "proxy.test:3128"), b)
+		config := &tls.Config{Certificates: []tls.Certificate{certificate}}
+		withTLS := &http.Server{Handler: b, ErrorLog: log.New(io.Discard, "", 0)}
+		go withTLS.Serve(tls.NewListener(b.listen(t, certifiedName+":443"), config))
 		b.client = b.connect(t, Config{TLS: &TLS{CA: ca, ServerName: certifiedName}, FailFast: true})
 		test(t, b)
 	})
@@ -85,7 +91,7 @@ func (b *behindProxy) ServeHTTP(response http.ResponseWriter, request *http.Requ
 }
 
 func TestReachableServerNeedsNoProxy(t *testing.T) {
-	testBehindProxy(t, "secret", func(t *testing.T, b *behindProxy) {
+	testBehindProxy(t, "http://alice:secret@proxy.test:3128", func(t *testing.T, b *behindProxy) {
 		b.hosts[testHost] = []string{"inside"}
 		mustGet(t, b.client, "/a")
 		if b.tunnels.Load() != 0 {
@@ -95,7 +101,7 @@ func TestReachableServerNeedsNoProxy(t *testing.T) {
 }
 
 func TestBothSocketsUseTheProxyAfterOneDirectAttempt(t *testing.T) {
-	testBehindProxy(t, "secret", func(t *testing.T, b *behindProxy) {
+	testBehindProxy(t, "http://alice:secret@proxy.test:3128", func(t *testing.T, b *behindProxy) {
 		b.drop(testAddress)
 		took := timeOf(func() { mustGet(t, b.client, "/a") })
 		if took != connectTimeout || b.tunnels.Load() != 2 || b.server.channels.Load() != 1 {
@@ -105,7 +111,7 @@ func TestBothSocketsUseTheProxyAfterOneDirectAttempt(t *testing.T) {
 }
 
 func TestErrorNamesTheProxyWithoutItsPassword(t *testing.T) {
-	testBehindProxy(t, "mistyped", func(t *testing.T, b *behindProxy) {
+	testBehindProxy(t, "http://alice:mistyped@proxy.test:3128", func(t *testing.T, b *behindProxy) {
 		_, err := b.client.Get(t.Context(), "/a")
 		if !errors.Is(err, ErrUnreachable) || strings.Contains(err.Error(), "mistyped") {
 			t.Fatal(err)
@@ -116,4 +122,17 @@ func TestErrorNamesTheProxyWithoutItsPassword(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPasswordForAProxyWithTLSIsSentOnlyWithTLS(t *testing.T) {
+	// The second proxy has a certificate for another name, and the third one has no TLS.
+	for host, tunnels := range map[string]int32{certifiedName: 2, "other.test": 0, "proxy.test:3128": 0} {
+		testBehindProxy(t, "https://alice:secret@"+host, func(t *testing.T, b *behindProxy) {
+			b.hosts["other.test"] = []string{certifiedName}
+			_, err := b.client.Get(t.Context(), "/a")
+			if b.tunnels.Load() != tunnels || (err == nil) != (tunnels > 0) {
+				t.Errorf("%s: %d tunnels, %v", host, b.tunnels.Load(), err)
+			}
+		})
+	}
 }

@@ -125,13 +125,3 @@ func (r Reason) leavesWriteInDoubt() bool {
 	}
 	return false
 }
-
-// precedesRequestIDLookup tells whether the server can reject a write for this reason before it looks up the request
-// id. An earlier attempt at the write may then have succeeded.
-func (r Reason) precedesRequestIDLookup() bool {
-	switch r {
-	case ErrNoAuth, ErrAuthFailed, ErrSessionExpired, ErrSessionMoved, ErrQuotaExceeded, ErrDiskFull, ErrZxidUnknown:
-		return true
-	}
-	return false
-}

@@ -28,11 +28,12 @@ func repeat(ctx context.Context, call func() error) error {
 }
 
 // createInContainer creates a znode. If the parent is missing, it creates a container, which the ensemble deletes some
-// seconds after its last child.
+// seconds after its last child. It does not repeat a sequential creation that may have taken effect.
 func (z *znodes) createInContainer(ctx context.Context, path string, data []byte, mode CreateMode) (Znode, error) {
 	for {
 		created, err := z.Create(ctx, path, data, mode)
-		if reason := reasonOf(err); reason != ErrNoParent && reason != ErrNoNode {
+		reason := reasonOf(err)
+		if reason != ErrNoParent && reason != ErrNoNode || mode == EphemeralSequential && maybeApplied(err) {
 			return created, err
 		}
 		_, err = z.Create(ctx, parentPath(path), nil, Container, WithParents())
@@ -73,21 +74,22 @@ func (z *znodes) listAll(ctx context.Context, path string, options ...ListOption
 // waitUntilGone waits until a znode does not exist. The znode may exist again when waitUntilGone returns.
 func (z *znodes) waitUntilGone(ctx context.Context, path string) error {
 	return repeat(ctx, func() error {
-		existed, err := z.watchUntilGone(ctx, path, path)
+		existed, err := z.watchUntilGone(ctx, path, 0, path)
 		if existed || err != nil {
 			return err
 		}
 		// A watch reports nothing about a znode that the caller may not read. But the caller may list its parent.
 		if _, _, err = z.Exists(ctx, path); errors.Is(err, ErrNoAuth) {
-			_, err = z.watchUntilGone(ctx, path, parentPath(path), ChildrenOnly())
+			_, err = z.watchUntilGone(ctx, path, 0, parentPath(path), ChildrenOnly())
 		}
 		return err
 	})
 }
 
-// watchUntilGone waits until a watch shows that the znode at path does not exist. The parameter watched is the path of
-// the watch: the same path, or its parent. The result existed tells whether the watch showed the znode before.
-func (z *znodes) watchUntilGone(ctx context.Context, path, watched string,
+// watchUntilGone waits until a watch shows that the znode at path does not exist. Unless czxid is 0, only the znode
+// with this czxid counts. The parameter watched is the path of the watch: the same path, or its parent. The result
+// existed tells whether the watch showed the znode before.
+func (z *znodes) watchUntilGone(ctx context.Context, path string, czxid uint64, watched string,
 	options ...WatchOption) (existed bool, err error) {
 	exists, isComplete := false, false
 	for event, err := range z.Watch(ctx, watched, append(options, Initial())...) {
@@ -99,7 +101,7 @@ func (z *znodes) watchUntilGone(ctx context.Context, path, watched string,
 		case event.Type == EventSynced:
 			isComplete = true
 		case event.Path == path:
-			exists = event.Type != EventDeleted
+			exists = event.Type != EventDeleted && (czxid == 0 || event.Stat.Czxid == czxid)
 			existed = existed || exists
 		}
 		if isComplete && !exists {

@@ -112,7 +112,11 @@ func (r *Registration) create(ctx context.Context, session *Session) error {
 			if err != nil || exists && stat.EphemeralOwner == session.ID() {
 				return err
 			}
-			if err = session.waitUntilGone(ctx, r.path); err != nil {
+			if !exists {
+				continue
+			}
+			// Only for this znode: a delayed attempt of this session can create the next one.
+			if _, err = session.watchUntilGone(ctx, r.path, stat.Czxid, r.path); err != nil {
 				return err
 			}
 		}

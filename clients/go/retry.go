@@ -25,6 +25,28 @@ type call struct {
 	// readOptions are those in the request of a read; nil for other calls. ownMinZxid is the bound of its caller.
 	readOptions *quoratepb.RequestOptions
 	ownMinZxid  *quoratepb.ZxidBound
+	// isInDoubt is set when an attempt at a write may have taken effect. No later error ends the doubt: servers do not
+	// store refusals, so a delayed attempt can take effect after another one was refused.
+	isInDoubt bool
+}
+
+// recordFailure records the error of an attempt, and sets its MaybeApplied if the call is in doubt.
+func (c *call) recordFailure(err *Error) {
+	if c.isInDoubt {
+		err.MaybeApplied = true
+	}
+	c.isInDoubt = err.MaybeApplied
+}
+
+// markResults passes the doubt on to the errors in the reply to a transaction.
+func (c *call) markResults() {
+	if reply, isTransaction := c.response.(*quoratepb.MultiResponse); isTransaction && c.isInDoubt {
+		for _, result := range reply.Results {
+			if failed := result.GetError(); failed != nil {
+				failed.MaybeApplied = new(true)
+			}
+		}
+	}
 }
 
 func (c *call) isWrite() bool { return c.kind == writes }
@@ -53,16 +75,13 @@ func (c *core) invoke(ctx context.Context, call *call) error {
 
 // retry makes attempts until one succeeds, fails for a permanent reason, or the context ends.
 func (c *core) retry(ctx *callContext, call *call) error {
-	isInDoubt := false
 	for failures := 1; ; failures++ {
 		err := c.attempt(ctx, call)
 		if err == nil {
+			call.markResults()
 			return nil
 		}
-		if isInDoubt {
-			err.recordEarlierDoubt()
-		}
-		isInDoubt = isInDoubt || err.MaybeApplied
+		call.recordFailure(err)
 		wait := retryBackoff.waitAfter(err, failures)
 		if err.MaybeApplied {
 			// A delay would invite the caller to call again. Another call has another request id, and could apply the
@@ -80,7 +99,7 @@ func (c *core) retry(ctx *callContext, call *call) error {
 		c.log.Debug("retrying call", "error", err, "wait", wait)
 		if sleep(ctx, wait) != nil {
 			ended := contextError(ctx, err.Error())
-			ended.MaybeApplied = isInDoubt
+			ended.MaybeApplied = call.isInDoubt
 			return ended
 		}
 		if call.isWrite() && !call.canRepeat() {

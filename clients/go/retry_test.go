@@ -90,8 +90,10 @@ func TestWriteInDoubtHasNoRetryDelay(t *testing.T) {
 
 func TestRejectedRepetitionLeavesWriteInDoubt(t *testing.T) {
 	for reason, code := range map[Reason]codes.Code{
-		ErrNoAuth:   codes.PermissionDenied,
-		ErrDiskFull: codes.ResourceExhausted,
+		ErrNoAuth:     codes.PermissionDenied,
+		ErrDiskFull:   codes.ResourceExhausted,
+		ErrNodeExists: codes.AlreadyExists,
+		ErrNoParent:   codes.NotFound,
 	} {
 		calls := 0
 		server := &fakeServer{}

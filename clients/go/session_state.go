@@ -25,8 +25,8 @@ const (
 // liveness derives the state of a session from the replies to its keep-alives, and from the time.
 //
 // Invariant: the state becomes [StateLost] before the ensemble can end the session. The client counts the timeout from
-// the time at which it sent the last request with a reply; the ensemble counts from the time at which it received that
-// request.
+// the time at which it sent the last keep-alive with a reply; the leader counts from the time at which it heard of that
+// keep-alive. Replies to other calls prove nothing.
 type liveness struct {
 	mu    sync.Mutex
 	state SessionState

@@ -60,6 +60,24 @@ func (t *TLS) config(host string) (*tls.Config, error) {
 	return config, nil
 }
 
+// proxyConfig returns the settings for a connection to an HTTP proxy. Its certificate can be signed by an authority of
+// this system, or by one in CA. The proxy does not get the client's certificate.
+func (t *TLS) proxyConfig(host string) *tls.Config {
+	config := &tls.Config{ServerName: host}
+	if t == nil || t.CA == "" {
+		return config
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	// The settings for the server report a CA that cannot be read.
+	text, _ := readPEM(t.CA)
+	roots.AppendCertsFromPEM(text)
+	config.RootCAs = roots
+	return config
+}
+
 func isPEM(value string) bool { return strings.Contains(value, "-----BEGIN ") }
 
 func readPEM(value string) ([]byte, error) {

@@ -85,7 +85,7 @@ func (z *znodes) transaction(ctx context.Context, request *quoratepb.MultiReques
 	for i, result := range reply.Results {
 		results[i] = resultOf(result)
 		if failed := result.GetError(); failed != nil && reasonOfNumber(failed.Reason) != ErrNotApplied {
-			e := errorOfMessage(failed)
+			e := errorOfOperation(failed)
 			e.Message = fmt.Sprintf("operation %d: %s", i+1, e.Message)
 			err = e
 		}
@@ -112,7 +112,13 @@ func resultOf(result *quoratepb.MultiResult) Result {
 	case *quoratepb.MultiResult_GetAcl:
 		return Result{Znode: Znode{Stat: statOf(result.GetAcl.Stat)}, ACL: aclOf(result.GetAcl.Acl.GetEntries())}
 	case *quoratepb.MultiResult_Error:
-		return Result{Err: errorOfMessage(result.Error)}
+		return Result{Err: errorOfOperation(result.Error)}
 	}
 	return Result{Err: newError(ErrProtocol, "the server sent a result of an unexpected type")}
+}
+
+func errorOfOperation(message *quoratepb.Error) *Error {
+	e := errorOfMessage(message)
+	e.MaybeApplied = message.GetMaybeApplied()
+	return e
 }

@@ -25,9 +25,10 @@ func (z *znodes) Update(ctx context.Context, path string, change func([]byte) ([
 		} else {
 			updated, err = z.replace(ctx, path, data, present.Stat.Mzxid)
 		}
-		switch reasonOf(err) {
-		case ErrBadVersion, ErrNodeExists, ErrNoNode:
-		default:
+		// A delayed attempt at a creation can still succeed. One at a replacement cannot: an mzxid never comes back.
+		reason := reasonOf(err)
+		isConflict := reason == ErrBadVersion || reason == ErrNodeExists || reason == ErrNoNode
+		if !isConflict || isMissing && maybeApplied(err) {
 			return updated, err
 		}
 		if sleep(ctx, contentionBackoff.randomWait(conflicts)) != nil {
