@@ -191,3 +191,10 @@ def test_proxy_is_only_for_tls_and_hosts_that_are_not_excluded(monkeypatch):
         with monkeypatch.context() as changed:
             changed.setenv(name, value)
             assert not has_proxy("https://outside.test:1")
+
+
+def test_proxy_with_tls_is_refused(refused_addresses, monkeypatch):
+    monkeypatch.setenv("HTTPS_PROXY", f"https://alice:secret@{refused_addresses[1]}")
+    with pytest.raises(QuorateError, match="no TLS to proxies") as raised:
+        read(f"https://{refused_addresses[0]}")
+    assert "secret" not in str(raised.value)

@@ -73,4 +73,5 @@ def test_doubt_about_a_write_remains():
     assert not maybe_applied(error("SESSION_EXPIRED"))
     assert maybe_applied(error("CONNECTION_LOST"), error("NO_AUTH"))
     assert not maybe_applied(error("NO_AUTH"))
-    assert not maybe_applied(error("CONNECTION_LOST"), error("NO_NODE"))
+    assert maybe_applied(error("CONNECTION_LOST"), error("NODE_EXISTS"))
+    assert maybe_applied(error("CONNECTION_LOST"), error("UNAVAILABLE", stated=False), error("BAD_VERSION"))

@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import grpc
 import pytest
-from fake_server import SESSION_HANDLERS, abort, open_session, reply
+from fake_server import SESSION_HANDLERS, abort, hang, open_session, reply
+from waits import PATIENCE
 
 from quorate_client import Client, NoAuth, QuorateError, aio, credentials, messages, retry, session_state
 from quorate_client import session as session_module
@@ -109,6 +110,46 @@ def test_next_stream_opens_at_once_if_the_broken_one_had_a_reply(start_fake, mon
     with Client(server.address) as client, client.session():
         assert has_reopened.wait(5)
     assert failures == [0, 0, 0]
+
+
+def test_server_that_cannot_confirm_a_keep_alive_is_left_at_once(start_fake, in_order):
+    refusals, has_moved = [], threading.Event()
+
+    def refuse(requests, context):
+        refusals.append(next(requests))
+        abort(context, grpc.StatusCode.UNAVAILABLE, "UNAVAILABLE")
+
+    def confirm(requests, context):
+        has_moved.set()
+        return SESSION_HANDLERS[messages.KEEP_ALIVE](requests, context)
+
+    servers = [start_fake({**SESSION_HANDLERS, messages.KEEP_ALIVE: handler}) for handler in (refuse, confirm)]
+    with Client([server.address for server in servers]) as client, client.session():
+        assert has_moved.wait(PATIENCE)
+    assert len(refusals) == 1
+
+
+def test_timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive(start_fake, monkeypatch):
+    clock, is_confirmed = [0.0], threading.Event()
+    for module in (session_state, session_module):
+        monkeypatch.setattr(module, "now", lambda: clock[0])
+
+    def confirm_late(requests, context):
+        next(requests)
+        clock[0] = 20
+        yield reply(messages.KEEP_ALIVE, state="SESSION_STATE_ALIVE")
+        next(requests)
+        is_confirmed.set()
+        hang(None, context)
+
+    handlers = {messages.KEEP_ALIVE: confirm_late, messages.SYNC: lambda request, context: reply(messages.SYNC)}
+    server = start_fake({**SESSION_HANDLERS, **handlers})
+    with Client(server.address) as client, client.session(timeout=30) as session:
+        assert is_confirmed.wait(PATIENCE)
+        session.sync()
+        assert session.state == "CONNECTED"
+        clock[0] = 30
+        assert session.state == "LOST"
 
 
 def test_registration_waits_longer_before_each_session_while_its_watches_are_rejected(start_fake, monkeypatch):

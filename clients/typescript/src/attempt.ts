@@ -19,8 +19,7 @@ const SENT_TIMEOUT_MAX_MS = 99_999_999;
 /** The call that an attempt belongs to. */
 export interface Caller extends Request {
   onReply(reply: unknown): void;
-  /** `isReply`: the error is about this request, and not about its stream or its connection. */
-  onFailure(error: QuorateError, isReply: boolean): void;
+  onFailure(error: QuorateError): void;
 }
 
 export class Attempt {
@@ -84,14 +83,14 @@ export class Attempt {
     const maybeApplied = this.isInDoubt && (reply.maybeApplied ?? UNDECIDED.has(reason));
     const error = errorOfMessage(reply, { zxid: zxid === 0n ? undefined : zxid, maybeApplied });
     this.core.pool.calls.onRejection(this.connection, error, now);
-    this.call.onFailure(error, true);
+    this.call.onFailure(error);
   }
 
   /**
    * Reports the status with which the attempt's own RPC has ended, or its Channel. A Channel that is `cut` says nothing
    * about the connection, so the client stays with the server.
    */
-  onStatus(status: ConnectError, of: "call" | "channel" | "cut"): void {
+  onStatus(status: ConnectError, of?: "channel" | "cut"): void {
     const now = performance.now();
     if (!this.#end(now)) return;
     const { pool, freshness } = this.core;
@@ -100,7 +99,7 @@ export class Attempt {
     freshness.recordFailure(status);
     if (isFromServer) pool.calls.onRejection(this.connection, error, now);
     else if (error.reason === "CONNECTION_LOST" && of !== "cut") pool.calls.retire(this.connection, error.message);
-    this.call.onFailure(error, isFromServer && of === "call");
+    this.call.onFailure(error);
   }
 
   /** Leaves the server, which has not replied until {@link Attempt.stallsAt}. */
@@ -108,7 +107,7 @@ export class Attempt {
     this.abandon();
     const message = `${this.connection.address.text} does not reply`;
     this.core.pool.calls.retire(this.connection, message);
-    this.call.onFailure(new QuorateError("CONNECTION_LOST", message, { maybeApplied: this.isInDoubt }), false);
+    this.call.onFailure(new QuorateError("CONNECTION_LOST", message, { maybeApplied: this.isInDoubt }));
   }
 
   /** Ends the attempt without an outcome. */

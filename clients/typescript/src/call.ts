@@ -15,6 +15,7 @@ import { exposureOf } from "./credentials.js";
 import { copyError, QuorateError } from "./errors.js";
 import type { State } from "./freshness.js";
 import { Consistency } from "./proto/quorate/v1/common_pb.js";
+import { type MultiResponse, ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { type RequestId, type RequestIds, WINDOW } from "./request-ids.js";
 import { Retries } from "./retry.js";
 import type { CallKind, SentOptions } from "./transport.js";
@@ -117,7 +118,7 @@ export class Call implements Caller, Alarm, Follower {
 
   #sendOn(connection: Connection, token: string | undefined, now: number): void {
     const exposure = exposureOf(token, connection.address);
-    if (exposure) return this.onFailure(exposure, false);
+    if (exposure) return this.onFailure(exposure);
     this.#attempt = new Attempt(this.core, connection, this, this.#options(), token, now);
     this.core.alarms.set(this, Math.min(this.#attempt.stallsAt, this.deadline));
     connection.transport.send(this.#attempt);
@@ -138,7 +139,7 @@ export class Call implements Caller, Alarm, Follower {
     promise.then(
       (result) => this.#hasEnded || next(result),
       (error: unknown) => {
-        if (error instanceof QuorateError) this.onFailure(error, false);
+        if (error instanceof QuorateError) this.onFailure(error);
         else this.#fail(error);
       },
     );
@@ -146,16 +147,21 @@ export class Call implements Caller, Alarm, Follower {
 
   onReply(reply: unknown): void {
     this.#end();
+    if (this.#retries?.isInDoubt && this.method === ZnodeService.method.multi) {
+      for (const { result } of (reply as MultiResponse).results) {
+        if (result.case === "error") result.value.maybeApplied = true;
+      }
+    }
     this.resolve(reply);
   }
 
-  onFailure(failure: QuorateError, isReply: boolean): void {
+  onFailure(failure: QuorateError): void {
     if (this.#hasEnded) return;
     const attempt = this.#attempt;
     this.#attempt = undefined;
     this.#wasSent ||= attempt?.isSent === true;
     const retries = this.#failures();
-    const error = (this.#lastError = retries.record(failure, isReply));
+    const error = (this.#lastError = retries.record(failure));
     if (attempt && failure.reason === "AUTH_FAILED" && !this.#hasNewerToken) {
       return this.#after(this.core.credentials.replacement(attempt.token, attempt.startedAt), (token) => {
         this.#hasNewerToken = true;
@@ -208,7 +214,7 @@ export class Call implements Caller, Alarm, Follower {
     attempt?.abandon();
     if (!(reason instanceof QuorateError)) return this.#fail(reason);
     const failure = attempt?.isInDoubt ? copyError(reason, { maybeApplied: true }) : reason;
-    this.#fail(this.#failures().record(failure, false));
+    this.#fail(this.#failures().record(failure));
   }
 
   #fail(error: unknown): void {

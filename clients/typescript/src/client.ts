@@ -135,7 +135,7 @@ export class ZnodeClient {
     const { results } = await this.calls.write(method.multi, request, options);
     for (const [operation, { result }] of results.entries()) {
       const hasFailed = result.case === "error" && result.value.reason !== ErrorReason.NOT_APPLIED;
-      if (hasFailed) throw errorOfMessage(result.value, { operation });
+      if (hasFailed) throw errorOfMessage(result.value, { operation, maybeApplied: result.value.maybeApplied });
     }
     return results.map(transaction.fromWireResult) as { -readonly [K in keyof O]: OperationResult<O[K]> };
   }

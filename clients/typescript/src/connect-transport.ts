@@ -21,7 +21,7 @@ export class ConnectTransport implements Transport {
     // The time limit is a header, because with the parameter `timeoutMs`, the library would also start a timer.
     this.connect.unary(method, controller.signal, undefined, attempt.unaryHeaders, request).then(
       ({ message }) => attempt.onReply(message, (message as Reply).header),
-      (failure: unknown) => attempt.onStatus(ConnectError.from(failure), "call"),
+      (failure: unknown) => attempt.onStatus(ConnectError.from(failure)),
     );
   }
 

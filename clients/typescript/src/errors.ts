@@ -82,7 +82,10 @@ export class QuorateError extends Error {
   declare readonly retryAfterMs?: number;
   /** In a failed transaction: the index of the operation that failed. */
   declare readonly operation?: number;
-  /** Whether the write may have taken effect although the call failed. Always false for reads. */
+  /**
+   * Whether the write may have taken effect although the call failed, or may still do so. It can be true with any
+   * reason, also with `NODE_EXISTS`: an earlier attempt may be delayed on another server. Always false for reads.
+   */
   readonly maybeApplied: boolean;
 
   static {

@@ -1,7 +1,7 @@
 // Retries: which failed calls are made again, and after which wait.
 
 import { sleep } from "./abort.js";
-import { copyError, QuorateError, type Reason, UNDECIDED } from "./errors.js";
+import { copyError, QuorateError, type Reason } from "./errors.js";
 
 /**
  * Exponential backoff with full jitter, so that clients that lost the same server spread out: the n-th wait is random
@@ -65,17 +65,6 @@ export async function persist<T>(call: () => Promise<T>, signal: AbortSignal): P
 /** Reasons for which a call is made again until its deadline. */
 const REPEATED: ReadonlySet<Reason> = new Set<Reason>(["THROTTLED", "UNAVAILABLE", "CONNECTION_LOST", "UNREACHABLE"]);
 
-/** Reasons for which a server can reject a write before it looks for the result of an earlier attempt. */
-const BEFORE_LOOKUP: ReadonlySet<Reason> = new Set<Reason>([
-  "NO_AUTH",
-  "AUTH_FAILED",
-  "SESSION_EXPIRED",
-  "SESSION_MOVED",
-  "QUOTA_EXCEEDED",
-  "DISK_FULL",
-  "ZXID_UNKNOWN",
-]);
-
 /** Limits of the attempts at a call. */
 export interface RetryLimits {
   /** Time of `performance.now()` after which no attempt begins. */
@@ -91,19 +80,21 @@ export interface RetryLimits {
 /** The failed attempts at one call. No I/O. */
 export class Retries {
   #failures = 0;
-  /** Whether an attempt at a write may have taken effect. */
   #isInDoubt = false;
 
   constructor(private readonly limits: RetryLimits) {}
 
   /**
-   * Records a failure, and returns the error with which the call fails if no attempt follows. Only a reply to the
-   * request itself can settle the doubt about an earlier attempt, and only if the server has looked up the request id.
+   * Whether an attempt at a write may have taken effect. No later error ends the doubt: servers do not store refusals,
+   * so a delayed attempt can take effect after another one was refused.
    */
-  record(failure: QuorateError, isReply: boolean): QuorateError {
-    const { reason } = failure;
-    const isSettled = isReply && !UNDECIDED.has(reason) && !TRANSIENT.has(reason) && !BEFORE_LOOKUP.has(reason);
-    this.#isInDoubt = failure.maybeApplied || (this.#isInDoubt && !isSettled);
+  get isInDoubt(): boolean {
+    return this.#isInDoubt;
+  }
+
+  /** Records a failure, and returns the error with which the call fails if no attempt follows. */
+  record(failure: QuorateError): QuorateError {
+    this.#isInDoubt ||= failure.maybeApplied;
     // A delay would suggest that the caller can repeat the call, but another call has another request id, and could
     // apply the write twice.
     return this.#isInDoubt ? copyError(failure, { maybeApplied: true, retryAfterMs: undefined }) : failure;

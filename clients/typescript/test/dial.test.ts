@@ -106,3 +106,10 @@ test("the proxy is that of the environment, unless NO_PROXY covers the server", 
   const proxied = ["notinside.example", "a.example", "11.0.0.1", "192.0.2.11", "[2001:db8::2]"];
   assert.deepEqual(proxied.filter(isProxied), proxied);
 });
+
+test("a proxy with TLS is refused", async () => {
+  const server = new URL("https://a.example:7181");
+  const proxy = HttpProxy.find(server, { HTTPS_PROXY: "https://u:secret@proxy.invalid" })!;
+  assert.equal(proxy.name, "the proxy https://proxy.invalid (HTTPS_PROXY)");
+  await assert.rejects(proxy.connect(server, AbortSignal.abort()), /no TLS to proxies/);
+});

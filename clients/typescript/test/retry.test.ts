@@ -42,26 +42,19 @@ test("no attempt begins after the deadline, or within the margin before it", () 
   assert.ok(!isRepeated("UNAVAILABLE", { deadline: performance.now() + 100, marginMs: 200 }));
 });
 
-test("a write stays in doubt until a server has looked up its request id", () => {
-  const isInDoubtAfter = (last: Reason, isReply = true) => {
+test("a write stays in doubt after any error", () => {
+  for (const last of ["DISK_FULL", "UNAVAILABLE", "BAD_ARGUMENTS", "BAD_VERSION", "NODE_EXISTS"] as const) {
     const retries = retriesWith();
-    retries.record(new QuorateError("CONNECTION_LOST", "failed", { maybeApplied: true }), false);
-    return retries.record(new QuorateError(last, "failed"), isReply).maybeApplied;
-  };
-  // Servers reject with the first reasons also before the lookup, and with BAD_VERSION only after it.
-  assert.equal(isInDoubtAfter("DISK_FULL"), true);
-  assert.equal(isInDoubtAfter("NO_AUTH"), true);
-  assert.equal(isInDoubtAfter("DEADLINE_EXCEEDED"), true);
-  assert.equal(isInDoubtAfter("CLOSED"), true);
-  assert.equal(isInDoubtAfter("BAD_VERSION"), false);
-  // A server that refuses a Channel has not seen the write.
-  assert.equal(isInDoubtAfter("BAD_ARGUMENTS", false), true);
+    assert.equal(retries.record(new QuorateError(last, "failed")).maybeApplied, false);
+    retries.record(new QuorateError("CONNECTION_LOST", "failed", { maybeApplied: true }));
+    assert.equal(retries.record(new QuorateError(last, "failed")).maybeApplied, true, last);
+  }
 });
 
 test("the error of a write in doubt has no retry delay, because a retry could repeat the write", () => {
   for (const maybeApplied of [true, false]) {
     const failure = new QuorateError("UNAVAILABLE", "failed", { maybeApplied, retryAfterMs: 10_000 });
-    const error = retriesWith().record(failure, true);
+    const error = retriesWith().record(failure);
     assert.deepEqual([error.maybeApplied, error.retryAfterMs], [maybeApplied, maybeApplied ? undefined : 10_000]);
   }
 });

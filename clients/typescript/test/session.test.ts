@@ -174,6 +174,19 @@ test("a reply from before the machine was suspended does not revive a lost sessi
   await session.close();
 });
 
+test("the timeout counts from the sending of a keep-alive", async () => {
+  let arrivedAt = 0;
+  const client = clientOf(() => {
+    arrivedAt = now();
+    suspendMachine(5_000);
+    return SessionState.ALIVE;
+  });
+  const { core } = client.calls;
+  const { value: aliveUntil } = await keepAlive(core, { ...opened, timeoutMs: 30_000 }, core.closed).next();
+  core.close();
+  assert.ok(aliveUntil! < arrivedAt + 31_000);
+});
+
 test("a late reply does not count for the next keep-alive", async () => {
   const client = fakeClient((router) =>
     router.service(SessionService, {

@@ -15,7 +15,7 @@ from quorate_client.connections import Connections
 from quorate_client.credentials import Credentials
 from quorate_client.errors import QuorateError, Timeout
 from quorate_client.future import Future
-from quorate_client.messages import CONSISTENCY_LOCAL, SYNC, Message, Method, RequestOptions
+from quorate_client.messages import CONSISTENCY_LOCAL, MULTI, SYNC, Message, Method, RequestOptions
 from quorate_client.observed_state import Freshness, ObservedState
 from quorate_client.request_ids import RequestIds
 from quorate_client.retry import Attempts
@@ -231,7 +231,12 @@ class Calls:
             fail_fast=self.context.fail_fast,
             freshness=request.freshness,
         )
-        return await self.context.repeat(attempts, request.deadline, lambda wait: self._send(request, attempts, wait))
+        reply = await self.context.repeat(attempts, request.deadline, lambda wait: self._send(request, attempts, wait))
+        if attempts.is_in_doubt and request.method is MULTI:
+            for result in reply.results:
+                if result.HasField("error"):
+                    result.error.maybe_applied = True
+        return reply
 
     async def _send(self, request: Request, attempts: Attempts, wait: float) -> Message:
         """Sends the request once, or twice if the server rejects the token and there is a newer one."""

@@ -78,7 +78,8 @@ class QuorateError(Exception):
     - `zxid`: the state in which the server found the failure. For `COMPACTED`: the oldest possible `after` of a watch.
     - `retry_after`: seconds to wait before another attempt, if the server sent them. `None` if the write may have taken
       effect.
-    - `maybe_applied`: whether the write may have taken effect although the call failed.
+    - `maybe_applied`: whether the write may have taken effect although the call failed, or may still do so. It can be
+      true with any reason, also with `NODE_EXISTS`: an earlier attempt may be delayed on another server.
     """
 
     def __new__(cls, reason: Reason, *args: Any, **fields: Any) -> QuorateError:

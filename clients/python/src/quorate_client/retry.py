@@ -26,12 +26,6 @@ IN_DOUBT: frozenset[Reason] = frozenset(
 )
 """A write that was sent and failed for such a reason may have taken effect."""
 
-BEFORE_LOOKUP: frozenset[Reason] = frozenset(
-    {"NO_AUTH", "AUTH_FAILED", "SESSION_EXPIRED", "SESSION_MOVED", "QUOTA_EXCEEDED", "DISK_FULL", "ZXID_UNKNOWN"}
-)
-"""Servers can reject a write for such a reason before they look up its request id. An earlier attempt at the same write
-may then have succeeded."""
-
 
 @dataclass(frozen=True)
 class Backoff:
@@ -71,7 +65,9 @@ class Attempts:
         self._is_repeatable = is_repeatable
         self._fail_fast = fail_fast
         self._failures = 0
-        self._is_in_doubt = False
+        self.is_in_doubt = False
+        """Whether an attempt at the write may have taken effect. No later error ends the doubt: servers do not store
+        refusals, so a delayed attempt can take effect after another one was refused."""
 
     def wait_after(self, error: QuorateError, remaining: float) -> float | None:
         """Returns the wait before the next attempt; `None` if `error` is final. `remaining` is the time left.
@@ -93,10 +89,8 @@ class Attempts:
         if not self._is_write:
             return
         stated = error.stated_maybe_applied
-        error.maybe_applied = error.reason in IN_DOUBT if stated is None else stated
-        self._is_in_doubt |= error.maybe_applied
-        if self._is_in_doubt and (error.is_retryable or error.reason in IN_DOUBT | BEFORE_LOOKUP):
-            error.maybe_applied = True
+        self.is_in_doubt |= error.reason in IN_DOUBT if stated is None else stated
+        error.maybe_applied = self.is_in_doubt
 
     def _can_repeat(self, error: QuorateError) -> bool:
         match error.reason:

@@ -8,7 +8,7 @@ import weakref
 from quorate_client.calls import Context
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
-from quorate_client.messages import ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
+from quorate_client.messages import KEEP_ALIVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
 from quorate_client.transport.connection import Connection
 
 
@@ -94,7 +94,9 @@ class Stream:
         credentials, timeout = self._context.credentials, self._context.timeout
         if is_rejected or await credentials.try_replace(self._first_token, error, timeout):
             return QuorateError("CONNECTION_LOST", f"the server rejected a token of the stream: {error}")
-        if error.reason in ("CONNECTION_LOST", "TIMEOUT") or (error.reason == "UNAVAILABLE" and self._method is WATCH):
+        # The server has already waited for a leader, and a session has no time to wait again.
+        lacks_leader = error.reason == "UNAVAILABLE" and self._method in (WATCH, KEEP_ALIVE)
+        if error.reason in ("CONNECTION_LOST", "TIMEOUT") or lacks_leader:
             self._context.connections.retire(self._connection)
         elif error.reason == "UNAVAILABLE":
             self._context.connections.record_failure(self._connection, error)

@@ -74,7 +74,9 @@ class Changes:
         reply = await self.send()
         if not reply.committed:
             errors = [from_message(result.error) for result in reply.results if result.HasField("error")]
-            raise next((error for error in errors if error.reason != "NOT_APPLIED"), errors[0])
+            failure = next((error for error in errors if error.reason != "NOT_APPLIED"), errors[0])
+            failure.maybe_applied = bool(failure.stated_maybe_applied)
+            raise failure
         self.results = [_result(*pair) for pair in zip(self.operations, reply.results, strict=True)]
         return self.results
 

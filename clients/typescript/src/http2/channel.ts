@@ -205,7 +205,7 @@ export class Channel {
     const { attempt } = this.#sent.shift()!;
     if (field === ERROR_FIELD) attempt.onErrorReply(result as WireError, zxid, now);
     else if (field === OPERATION_FIELDS.get(attempt.call.method.input)) attempt.onReply(result, header, now);
-    else attempt.onStatus(new ConnectError("the server sent a reply of the wrong type", Code.DataLoss), "channel");
+    else attempt.onStatus(new ConnectError("the server sent a reply of the wrong type", Code.DataLoss));
   }
 
   #onProbeReply(now: number): void {
@@ -262,7 +262,7 @@ export class Channel {
   /** Returns the waiting attempts to the owner, except those to which the server's refusal of the stream applies. */
   #passOnWaiting(refusal?: ConnectError): void {
     for (let attempt; (attempt = this.#waiting.shift());) {
-      if (refusal && attempt.token === this.token) attempt.onStatus(refusal, "channel");
+      if (refusal && attempt.token === this.token) attempt.onStatus(refusal);
       else this.owner.send(attempt);
     }
   }

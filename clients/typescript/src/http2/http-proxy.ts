@@ -18,7 +18,7 @@ export class HttpProxy {
     private readonly url: URL | undefined,
   ) {}
 
-  /** Returns the proxy for a server, if there is one. Proxies with other protocols than plain HTTP are not used. */
+  /** Returns the proxy for a server, if there is one. Proxies with other protocols than HTTP are not used. */
   static find(server: URL, environment = process.env): HttpProxy | undefined {
     const variable = VARIABLES.find((name) => environment[name]);
     const exceptions = [environment.NO_PROXY, environment.no_proxy].join(",").split(/[\s,]+/);
@@ -26,7 +26,7 @@ export class HttpProxy {
       return undefined;
     const text = environment[variable]!;
     const url = text.includes("://") ? text : `http://${text}`;
-    if (!/^http:/i.test(url)) return undefined;
+    if (!/^https?:/i.test(url)) return undefined;
     return new HttpProxy(variable, URL.canParse(url) ? new URL(url) : undefined);
   }
 
@@ -38,6 +38,7 @@ export class HttpProxy {
   /** Returns a connection that the proxy forwards to the server. */
   async connect(server: URL, signal: AbortSignal): Promise<Socket> {
     if (!this.url) throw new Error("its address is invalid: write http://host:port");
+    if (this.url.protocol !== "http:") throw new Error("this client has no TLS to proxies: use a proxy with http://");
     const { username, password } = this.url;
     const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
     const path = `${server.hostname}:${portOf(server)}`;

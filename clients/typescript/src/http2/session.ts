@@ -41,7 +41,7 @@ export class GrpcSession {
     try {
       rpc = this.open(method, attempt.unaryHeaders);
     } catch (status) {
-      return attempt.onStatus(status as ConnectError, "call");
+      return attempt.onStatus(status as ConnectError);
     }
     attempt.isSent = true;
     attempt.channel = undefined;
@@ -51,7 +51,7 @@ export class GrpcSession {
       (message) => (reply ??= decode(method.output, message)),
       (status) => {
         if (reply && !status) attempt.onReply(reply, (reply as Reply).header);
-        else attempt.onStatus(status ?? new ConnectError("the reply has no message", Code.Internal), "call");
+        else attempt.onStatus(status ?? new ConnectError("the reply has no message", Code.Internal));
       },
     );
     rpc.stream.end(frame(encodeUnaryRequest(attempt)));

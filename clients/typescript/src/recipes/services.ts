@@ -11,7 +11,7 @@ import { openSession, type Session } from "../session.js";
 import type { Data, Stat, Znode } from "../znode.js";
 import type { Cache } from "./cache.js";
 import { join, parentOf } from "./paths.js";
-import { ensureContainer, untilGone } from "./znodes.js";
+import { ensureContainer, untilGone, untilReplaced } from "./znodes.js";
 
 export interface RegisterOptions {
   /** Timeout of the instance's session. A failed instance is still listed for this time. Default: 10,000 ms. */
@@ -132,8 +132,8 @@ export class Registration {
           const stat = await this.#readExisting(session, signal);
           // An earlier attempt has created the znode, and its reply was lost.
           if (stat?.ephemeralOwner === session.id) return;
-          // Often the znode belongs to an earlier session of this program.
-          if (stat) await untilGone(session, this.path, signal);
+          // Often the znode belongs to an earlier session of this program. A delayed attempt can create the next one.
+          if (stat) await untilReplaced(session, this.path, stat.czxid, signal);
         } else {
           throw error;
         }

@@ -2,7 +2,7 @@
 
 import { sleep } from "../abort.js";
 import type { ZnodeClient } from "../client.js";
-import { QuorateError, type Reason } from "../errors.js";
+import { hasReason, QuorateError, type Reason } from "../errors.js";
 import type { CallOptions } from "../options.js";
 import { Backoff } from "../retry.js";
 import type { Data, Stat, Znode } from "../znode.js";
@@ -24,8 +24,8 @@ export async function update(client: ZnodeClient, path: string, change: Change, 
         : await client.create(path, data, { ...options, parents: true });
       return stat;
     } catch (error) {
-      const isConflict = error instanceof QuorateError && CONFLICTS.includes(error.reason) && !error.maybeApplied;
-      if (!isConflict) throw error;
+      // A delayed attempt at a creation can still succeed. One at a replacement cannot: an mzxid never comes back.
+      if (!hasReason(error, ...CONFLICTS) || (!znode && error.maybeApplied)) throw error;
     }
     await sleep(Backoff.contention.waitMs(conflicts), options.signal);
   }

@@ -46,18 +46,29 @@ export async function untilGone(client: ZnodeClient, path: string, signal: Abort
   if (!wasSeen) await persist(() => watchUntilGone(client, parentOf(path), path, signal), signal);
 }
 
+/** Waits until the path does not show the znode with this `czxid`. */
+export async function untilReplaced(
+  client: ZnodeClient,
+  path: string,
+  czxid: bigint,
+  signal: AbortSignal,
+): Promise<void> {
+  await persist(() => watchUntilGone(client, path, path, signal, czxid), signal);
+}
+
 /** Returns whether the watch of `watched` has shown the znode before it was gone. */
 async function watchUntilGone(
   client: ZnodeClient,
   watched: string,
   path: string,
   signal: AbortSignal,
+  czxid?: bigint,
 ): Promise<boolean> {
   let wasSeen = false;
   for await (const event of client.watch(watched, { initial: true, children: watched !== path, signal })) {
     if (event.type === "reset") wasSeen = false;
     else if (event.type === "synced" && !wasSeen) break;
-    else if (event.type === "created" && event.path === path) wasSeen = true;
+    else if (event.type === "created" && event.path === path) wasSeen = !czxid || event.stat.czxid === czxid;
     else if (event.type === "deleted" && event.path === path) break;
   }
   return wasSeen;

@@ -13,12 +13,15 @@ if TYPE_CHECKING:
 
 
 async def create_in_directory(znodes: Znodes, path: str, data: bytes | None, mode: Mode) -> Znode:
-    """Creates a znode, and its directory if that is missing."""
+    """Creates a znode, and its directory if that is missing.
+
+    Does not repeat a sequential creation that may have taken effect.
+    """
     while True:
         try:
             return await znodes.create(path, data, mode=mode)
         except QuorateError as error:
-            if error.reason != "NO_PARENT":
+            if error.reason != "NO_PARENT" or (error.maybe_applied and mode.endswith("sequential")):
                 raise
         with suppress(NodeExists):
             await znodes.create(path.rpartition("/")[0], mode="container", parents=True)

@@ -11,7 +11,7 @@ from quorate_client.errors import NodeExists, NoNode, QuorateError
 from quorate_client.model import Znode
 from quorate_client.recipes.cache import CachedZnodes
 from quorate_client.recipes.directory import create_in_directory
-from quorate_client.recipes.waiting import persist, wait_until_gone
+from quorate_client.recipes.waiting import persist, wait_until_gone, wait_until_replaced
 from quorate_client.resource import Opening, Resource
 from quorate_client.runtime import Task
 from quorate_client.session_state import now
@@ -139,9 +139,12 @@ class Registration(Resource):
             except NodeExists:
                 # A caller that may not read the znode gets `NO_AUTH` until the znode is deleted.
                 stat = await persist(session.runtime, lambda: session.exists(self.path), also=frozenset({"NO_AUTH"}))
-            if stat is not None and stat.ephemeral_owner == session.id:
+            if stat is None:
+                continue
+            if stat.ephemeral_owner == session.id:
                 return
-            await wait_until_gone(session, self.path)
+            # A delayed attempt of this session can create the next znode.
+            await wait_until_replaced(session, self.path, stat.czxid)
 
 
 async def _open(client: Client, timeout: float) -> Session:

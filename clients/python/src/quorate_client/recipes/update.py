@@ -26,6 +26,9 @@ async def update(znodes: Znodes, path: str, change: Callable[[bytes | None], byt
             if old is None:
                 return await znodes.create(path, data, parents=True)
             return Znode(path, data, await znodes.set(path, data, mzxid=old.stat.mzxid))
-        except (NodeExists, NoNode, BadVersion):
+        except (NodeExists, NoNode, BadVersion) as error:
+            # A delayed attempt at a creation can still succeed. One at a replacement cannot: an mzxid never comes back.
+            if old is None and error.maybe_applied:
+                raise
             conflicts += 1
         await znodes.runtime.wait_any(timeout=retry.CONTENTION.random_wait(conflicts))

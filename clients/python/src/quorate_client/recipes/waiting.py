@@ -50,7 +50,14 @@ async def wait_until_gone(znodes: Znodes, path: str) -> None:
             return
 
 
-async def _wait_for_deletion(znodes: Znodes, path: str, watched: str, *, children: bool = False) -> bool:
+async def wait_until_replaced(znodes: Znodes, path: str, czxid: int) -> None:
+    """Returns when the path does not show the znode with this `czxid`."""
+    await _wait_for_deletion(znodes, path, path, czxid=czxid)
+
+
+async def _wait_for_deletion(
+    znodes: Znodes, path: str, watched: str, *, children: bool = False, czxid: int | None = None
+) -> bool:
     """Returns `True` when the znode is deleted, and `False` at once if a watch of `watched` does not show the znode."""
 
     async def follow() -> bool:
@@ -62,7 +69,7 @@ async def _wait_for_deletion(znodes: Znodes, path: str, watched: str, *, childre
                 if event.type == "reset":
                     exists = False
                 if event.path == path and event.type == "created":
-                    exists = True
+                    exists = czxid is None or (event.stat is not None and event.stat.czxid == czxid)
                 if event.path == path and event.type == "deleted":
                     return True
         raise QuorateError("CLOSED", "the watch is closed")

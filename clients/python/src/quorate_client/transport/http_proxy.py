@@ -23,10 +23,11 @@ RESPONSE_BYTES_MAX = 16 * 1024
 class HttpProxy:
     _host_and_port: str
     _user_and_password: str
+    _scheme: str
 
     @classmethod
     def find(cls, address: Address) -> HttpProxy | None:
-        """Returns the proxy that the environment names for a server. Only proxies with plain HTTP are supported."""
+        """Returns the proxy that the environment names for a server. Proxies that are not for HTTP are ignored."""
         setting = _setting("HTTPS_PROXY") or _setting("ALL_PROXY")
         if not setting or not address.has_tls:
             return None
@@ -34,10 +35,13 @@ class HttpProxy:
             return None
         scheme, rest = setting.split("://", 1) if "://" in setting else ("http", setting)
         user_and_password, _, location = rest.rpartition("@")
-        return cls(location.partition("/")[0], user_and_password) if scheme.lower() == "http" else None
+        is_http = scheme.lower() in ("http", "https")
+        return cls(location.partition("/")[0], user_and_password, scheme.lower()) if is_http else None
 
     def connect(self, address: Address, deadline: float) -> socket.socket:
         """Blocks until the proxy has connected to the server. Raises `OSError`, or `ValueError` for invalid names."""
+        if self._scheme != "http":
+            raise ConnectionError("this client has no TLS to proxies: use a proxy with http://")
         location = urlsplit(f"//{self._host_and_port}")
         connected = tcp.connect(location.hostname or "", location.port or DEFAULT_PORT, deadline)
         try:
@@ -60,7 +64,7 @@ class HttpProxy:
         return "\r\n".join([*lines, "", ""]).encode()
 
     def __str__(self) -> str:
-        return f"http://{self._host_and_port}"  # without the password
+        return f"{self._scheme}://{self._host_and_port}"  # without the password
 
 
 def _setting(name: str) -> str:
