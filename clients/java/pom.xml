@@ -6,7 +6,7 @@
 
   <groupId>io.github.quorate</groupId>
   <artifactId>quorate-client</artifactId>
-  <version>0.1.0</version>
+  <version>0.1.3</version>
 
   <name>Quorate client</name>
   <description>Java client of Quorate, a coordination service with ZooKeeper's model</description>
@@ -25,6 +25,8 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
+    <surefire.useModulePath>false</surefire.useModulePath>
+    <failsafe.useModulePath>false</failsafe.useModulePath>
     <grpc.version>1.85.1</grpc.version>
     <!-- The version on which grpc-java depends. Later versions of protobuf-java accept the generated code, too. -->
     <protobuf.version>3.25.9</protobuf.version>
@@ -203,6 +205,21 @@
               </annotationProcessorPaths>
             </configuration>
           </execution>
+          <!-- The module descriptor is compiled by itself, so that all other steps use the class path. -->
+          <execution>
+            <id>module</id>
+            <phase>prepare-package</phase>
+            <goals>
+              <goal>compile</goal>
+            </goals>
+            <configuration>
+              <compileSourceRoots>
+                <compileSourceRoot>${project.basedir}/src/main/module</compileSourceRoot>
+              </compileSourceRoots>
+              <multiReleaseOutput>true</multiReleaseOutput>
+              <showWarnings>false</showWarnings>
+            </configuration>
+          </execution>
           <execution>
             <id>default-testCompile</id>
             <configuration>
@@ -306,7 +323,7 @@
         <configuration>
           <archive>
             <manifestEntries>
-              <Automatic-Module-Name>io.github.quorate.client</Automatic-Module-Name>
+              <Multi-Release>true</Multi-Release>
               <Implementation-Version>${project.version}</Implementation-Version>
             </manifestEntries>
           </archive>

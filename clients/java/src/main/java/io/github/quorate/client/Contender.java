@@ -47,7 +47,8 @@ final class Contender {
           }
         }
         mayHaveZnode = false;
-        if (!e.isRetryable()) {
+        // The search has created a missing directory.
+        if (!e.isRetryable() && e.reason() != Reason.NO_PARENT) {
           throw e;
         }
         limits.sleep(retries.waitAfter(e));

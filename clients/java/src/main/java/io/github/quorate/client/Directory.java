@@ -27,7 +27,10 @@ record Directory(AsyncZnodeOperations znodes, String path) {
 
   /** Creates a child, without retries: they could create a second sequential znode. */
   Created create(Limits limits, String name, CreateMode mode) {
-    return withDirectory(limits, () -> limits.await(znodes.create(join(name), NULL, mode(mode))));
+    return withDirectory(
+        limits,
+        /* isRepeatable= */ false,
+        () -> limits.await(znodes.create(join(name), NULL, mode(mode))));
   }
 
   /**
@@ -37,15 +40,18 @@ record Directory(AsyncZnodeOperations znodes, String path) {
    */
   Created createNamed(Limits limits, String name, byte @Nullable [] data, CreateMode mode) {
     return withDirectory(
-        limits, () -> limits.retry(() -> znodes.create(join(name), data, mode(mode))));
+        limits,
+        /* isRepeatable= */ true,
+        () -> limits.retry(() -> znodes.create(join(name), data, mode(mode))));
   }
 
-  private Created withDirectory(Limits limits, Supplier<Created> creation) {
+  private Created withDirectory(Limits limits, boolean isRepeatable, Supplier<Created> creation) {
     while (true) {
       try {
         return creation.get();
       } catch (QuorateException e) {
-        if (e.reason() != Reason.NO_PARENT && e.reason() != Reason.NO_NODE) {
+        boolean isMissing = e.reason() == Reason.NO_PARENT || e.reason() == Reason.NO_NODE;
+        if (!isMissing || (e.maybeApplied() && !isRepeatable)) {
           throw e;
         }
       }

@@ -56,7 +56,11 @@ public class QuorateException extends RuntimeException {
     return Optional.ofNullable(failure.retryAfter());
   }
 
-  /** Whether the write may have taken effect although the call failed. False for reads. */
+  /**
+   * Whether the write may have taken effect although the call failed, or may still do so. It can be
+   * true with any reason, also with {@code NODE_EXISTS}: an earlier attempt may be delayed on
+   * another server. False for reads.
+   */
   public boolean maybeApplied() {
     return failure.maybeApplied();
   }

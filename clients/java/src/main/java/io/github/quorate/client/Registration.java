@@ -96,12 +96,15 @@ public final class Registration implements AutoCloseable {
       limits.sleep(Backoff.RETRY.delay(repetitions));
       if (create(session, limits)) {
         registered.complete(null);
+        limits.retry(() -> Deletion.of(session.transport(), path));
       }
-      limits.retry(() -> Deletion.of(session.transport(), path));
     }
   }
 
-  /** Returns whether the znode belongs to the session. */
+  /**
+   * Returns whether the znode belongs to the session. If another session has it, returns when that
+   * znode is gone.
+   */
   private boolean create(Session session, Limits limits) {
     var directory = Directory.of(session.async(), path);
     String name = path.substring(path.lastIndexOf('/') + 1);
@@ -109,10 +112,13 @@ public final class Registration implements AutoCloseable {
       directory.createNamed(limits, name, data, CreateMode.EPHEMERAL);
       return true;
     } catch (NodeExistsException e) {
-      // An earlier attempt, whose reply was lost, can have created it.
-      return readExisting(session, limits)
-          .filter(stat -> stat.ephemeralOwner() == session.id())
-          .isPresent();
+      // An earlier attempt can have created the znode, or can create the next one.
+      Stat stat = readExisting(session, limits).orElse(null);
+      boolean isOwn = stat != null && stat.ephemeralOwner() == session.id();
+      if (stat != null && !isOwn) {
+        limits.retry(() -> Deletion.of(session.transport(), path, stat.czxid()));
+      }
+      return isOwn;
     }
   }
 

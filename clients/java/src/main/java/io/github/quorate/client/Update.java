@@ -42,6 +42,11 @@ record Update(ZnodeOperations znodes, String path) {
       }
       return true;
     } catch (NodeExistsException | BadVersionException | NoNodeException e) {
+      // A delayed attempt at a creation can still succeed. One at a replacement cannot: an mzxid
+      // never comes back.
+      if (old == null && e.maybeApplied()) {
+        throw e;
+      }
       return false;
     }
   }

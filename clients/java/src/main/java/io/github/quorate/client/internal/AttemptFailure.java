@@ -53,23 +53,6 @@ record AttemptFailure(Failure failure, @Nullable Boolean statedMaybeApplied) {
     };
   }
 
-  /** Whether an earlier attempt at the write, whose outcome is unknown, may have taken effect. */
-  boolean leavesEarlierWriteInDoubt() {
-    return switch (failure.reason()) {
-      // The server can reject a write for these reasons before it looks up the request id.
-      case NO_AUTH,
-          AUTH_FAILED,
-          SESSION_EXPIRED,
-          SESSION_MOVED,
-          QUOTA_EXCEEDED,
-          DISK_FULL,
-          ZXID_UNKNOWN ->
-          true;
-      case CLOSED, REQUEST_ID_FORGOTTEN, INTERNAL, PROTOCOL -> true;
-      default -> failure.reason().isRetryable();
-    };
-  }
-
   /** Whether another attempt can succeed. */
   boolean allowsRetry(boolean isRepeatable, boolean failFast) {
     return switch (failure.reason()) {

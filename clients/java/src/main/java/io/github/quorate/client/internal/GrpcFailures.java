@@ -24,6 +24,12 @@ public final class GrpcFailures {
 
   private static final String REASON_PREFIX = "ERROR_REASON_";
 
+  static {
+    // The library with com.google.rpc has no module name, so build tools put it on the class path
+    // even if this client is on the module path.
+    GrpcFailures.class.getModule().addReads(ClassLoader.getSystemClassLoader().getUnnamedModule());
+  }
+
   private GrpcFailures() {}
 
   /** Returns the failure of one attempt at a call. */

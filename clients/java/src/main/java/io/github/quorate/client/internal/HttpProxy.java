@@ -46,13 +46,13 @@ record HttpProxy(
           "(?i:http://)?(?:(?<user>[^:]*)(?::(?<password>.*))?@)?"
               + "(?<host>\\[[^]]+]|[^:/@]+)(?::(?<port>[0-9]{1,5})?)?/?");
 
-  private static final Pattern OTHER_SCHEME = Pattern.compile("(?!(?i:http://))\\w+://.*");
+  private static final Pattern OTHER_SCHEME = Pattern.compile("(?!(?i:https?://))\\w+://.*");
 
   /**
    * Returns the proxy for a server: that of the JVM ({@code https.proxyHost}), or else that of the
-   * environment. Proxies with other protocols than plain HTTP are ignored.
+   * environment. Proxies with other protocols than HTTP are ignored.
    *
-   * @throws ConnectException if a variable is malformed
+   * @throws ConnectException if a variable is malformed, or names a proxy with TLS
    */
   static Optional<HttpProxy> find(Address server, Map<String, String> environment) {
     return ofJvm(server).or(() -> ofEnvironment(server, environment));
@@ -90,6 +90,10 @@ record HttpProxy(
   }
 
   private static HttpProxy parse(String variable, String text) {
+    if (text.regionMatches(/* ignoreCase= */ true, 0, "https://", 0, 8)) {
+      throw new ConnectException(
+          "this client has no TLS to proxies: use a proxy with http:// in " + variable);
+    }
     Matcher url = URL.matcher(text);
     if (url.matches()) {
       int port = url.group("port") == null ? DEFAULT_PORT : Integer.parseInt(url.group("port"));

@@ -44,7 +44,10 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
 
   private volatile @Nullable RequestId id;
 
-  /** Whether the call is a write that may have taken effect, or may still do so. */
+  /**
+   * Whether the call is a write that may have taken effect, or may still do so. The refusal of
+   * another attempt does not end the doubt: servers do not store refusals.
+   */
   private volatile boolean isInDoubt;
 
   private @Nullable AttemptFailure last;
@@ -143,7 +146,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     }
     await(
         attempt,
-        responses -> succeed(result.apply(responses)),
+        responses -> onReply(responses, wasInDoubt),
         cause -> {
           if (!(cause instanceof Attempt.Failed failed)) {
             throw new IllegalStateException("an attempt has failed without a reason", cause);
@@ -164,6 +167,15 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
           }
         });
     connection.send(attempt, ChannelKind.of(rpc, options));
+  }
+
+  private void onReply(List<R> responses, boolean wasInDoubt) {
+    try {
+      succeed(result.apply(responses));
+    } catch (QuorateException refusal) {
+      // An operation of a transaction has failed.
+      throw wasInDoubt ? QuorateException.of(refusal.failure().withMaybeApplied(true)) : refusal;
+    }
   }
 
   /** A Channel can end with its token while the server applies a write. */
@@ -237,10 +249,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
 
   /** Returns the failure of the whole call if this attempt is the last one. */
   private Failure toFailureOfCall(AttemptFailure attempt) {
-    return attempt
-        .failure()
-        .withMaybeApplied(
-            isInDoubt && (attempt.leavesWriteInDoubt() || attempt.leavesEarlierWriteInDoubt()));
+    return attempt.failure().withMaybeApplied(isInDoubt);
   }
 
   /**

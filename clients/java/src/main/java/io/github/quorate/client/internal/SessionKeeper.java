@@ -146,7 +146,12 @@ public final class SessionKeeper implements AutoCloseable {
         }
       }
     } catch (QuorateException e) {
-      connections.onFailure(connection, e.reason(), /* hasStalled= */ true);
+      if (e.reason() == Reason.UNAVAILABLE) {
+        // The server has already waited for a leader, and the session has no time to wait again.
+        connections.leave(connection);
+      } else {
+        connections.onFailure(connection, e.reason(), /* hasStalled= */ true);
+      }
       throw e;
     }
   }

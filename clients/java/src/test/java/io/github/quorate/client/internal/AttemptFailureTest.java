@@ -48,13 +48,4 @@ class AttemptFailureTest {
     assertFalse(failure(Reason.NODE_EXISTS, null).leavesWriteInDoubt());
     assertEquals(true, failure(Reason.THROTTLED, true).leavesWriteInDoubt());
   }
-
-  @Test
-  void earlierWriteStaysInDoubtIfTheServerHasNotLookedUpItsId() {
-    assertTrue(failure(Reason.SESSION_EXPIRED, false).leavesEarlierWriteInDoubt());
-    assertTrue(failure(Reason.NO_AUTH, null).leavesEarlierWriteInDoubt());
-    assertFalse(failure(Reason.NO_AUTH, null).leavesWriteInDoubt());
-    assertTrue(failure(Reason.UNREACHABLE, null).leavesEarlierWriteInDoubt());
-    assertFalse(failure(Reason.NODE_EXISTS, null).leavesEarlierWriteInDoubt());
-  }
 }

@@ -9,6 +9,7 @@ import io.github.quorate.client.internal.proto.SessionProto.OpenRequest;
 import io.github.quorate.client.internal.proto.SessionProto.OpenResponse;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
 import io.github.quorate.client.internal.proto.SessionServiceGrpc.SessionServiceImplBase;
+import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
 import java.util.concurrent.Semaphore;
 
@@ -16,6 +17,9 @@ import java.util.concurrent.Semaphore;
 public final class FakeSessions extends SessionServiceImplBase {
   /** Has a permit for each keep-alive. */
   final Semaphore keepAlives = new Semaphore(0);
+
+  /** Runs before each reply to a keep-alive. A status that it throws ends the stream. */
+  volatile Runnable onKeepAlive = () -> {};
 
   private final SessionState state;
 
@@ -41,6 +45,12 @@ public final class FakeSessions extends SessionServiceImplBase {
       @Override
       public void onNext(KeepAliveRequest request) {
         keepAlives.release();
+        try {
+          onKeepAlive.run();
+        } catch (StatusRuntimeException e) {
+          reply.onError(e);
+          return;
+        }
         reply.onNext(
             KeepAliveResponse.newBuilder().setHeader(FakeServer.HEADER).setState(state).build());
       }

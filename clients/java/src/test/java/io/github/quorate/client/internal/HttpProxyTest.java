@@ -31,8 +31,13 @@ class HttpProxyTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"ann:secret@proxy.test:99999", "http://ann:secret@proxy.test:8x"})
-  void malformedUrlIsNotQuoted(String url) {
+  @ValueSource(
+      strings = {
+        "ann:secret@proxy.test:99999",
+        "http://ann:secret@proxy.test:8x",
+        "HTTPS://ann:secret@proxy.test"
+      })
+  void unusableUrlIsRefusedAndNotQuoted(String url) {
     var failure = assertThrows(ConnectException.class, () -> find(Map.of("HTTPS_PROXY", url)));
     assertFalse(failure.getMessage().contains("secret"));
   }

@@ -11,6 +11,7 @@ import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
+import io.grpc.Status;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -69,6 +70,49 @@ class SessionKeeperTest {
         assertTrue(sessions.keepAlives.tryAcquire(5, TimeUnit.SECONDS));
         assertEquals(ConnectionState.CONNECTED, keeper.health().state());
       }
+    }
+  }
+
+  @Test
+  void serverThatCannotConfirmAKeepAliveIsLeftAtOnce() throws Exception {
+    var refusing = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+    var info = GrpcFailuresTest.info("UNAVAILABLE").build();
+    refusing.onKeepAlive =
+        () -> {
+          throw GrpcFailuresTest.status(Status.Code.UNAVAILABLE, info);
+        };
+    var confirming = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+    try (var first = new FakeServer(List.of(), refusing);
+        var second = new FakeServer(List.of(), confirming);
+        var transport = transport(Duration.ofSeconds(10), first.address(), second.address())) {
+      long now = SessionClock.system().getAsLong();
+      try (var keeper =
+          SessionKeeper.start(transport, SESSION, Duration.ofMinutes(1), now, state -> {})) {
+        confirming.keepAlives.acquire();
+        assertEquals(1, refusing.keepAlives.availablePermits());
+      }
+    }
+  }
+
+  @Test
+  void timeoutCountsFromTheSendingOfTheLastConfirmedKeepAlive() throws Exception {
+    var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+    var clock = new AtomicLong();
+    // The first reply takes 20 s, and is the last one.
+    sessions.onKeepAlive =
+        () -> {
+          if (!clock.compareAndSet(0, Duration.ofSeconds(20).toNanos())) {
+            throw Status.UNAVAILABLE.asRuntimeException();
+          }
+        };
+    try (var server = new FakeServer(List.of(), sessions);
+        var transport = transport(Duration.ofSeconds(10), server.address());
+        var keeper =
+            SessionKeeper.start(
+                transport, SESSION, Duration.ofSeconds(30), 0, state -> {}, clock::get)) {
+      sessions.keepAlives.acquire(2);
+      clock.set(Duration.ofSeconds(30).toNanos());
+      assertEquals(ConnectionState.LOST, keeper.health().state());
     }
   }
 
