@@ -142,9 +142,9 @@ impl Problem {
         self
     }
 
-    /// States that the write was not applied.
-    pub(crate) fn not_applied(mut self) -> Problem {
-        self.0.maybe_applied = false;
+    /// States whether the write may have been applied.
+    pub(crate) fn with_maybe_applied(mut self, maybe_applied: bool) -> Problem {
+        self.0.maybe_applied = maybe_applied;
         self
     }
 

@@ -1,5 +1,6 @@
 //! Clients and their streams: slow, idle, hostile or interrupted ones.
 
+mod delayed_attempts;
 mod hostile_clients;
 mod idle_streams;
 mod long_polls;

@@ -94,8 +94,9 @@ impl Error {
         self.0.header
     }
 
-    /// Whether the write may have taken effect although the call failed. If false, the write was not applied. Always
-    /// false for reads.
+    /// Whether the write may have taken effect although the call failed, or may still do so. This can be true with any
+    /// reason, also with [`Reason::NodeExists`]: an earlier attempt may be delayed on another server. If false, the
+    /// write is never applied. Always false for reads.
     #[must_use]
     pub fn maybe_applied(&self) -> bool {
         self.0.maybe_applied
@@ -163,11 +164,10 @@ impl Error {
         self
     }
 
-    /// Marks the error as that of a repeated write whose earlier attempt may have taken effect.
+    /// Marks the error as that of a repeated write whose earlier attempt may have taken effect. The reason does not
+    /// matter: servers do not store refusals, so a delayed attempt can take effect after another one was refused.
     pub(crate) fn in_doubt(mut self) -> Error {
-        let reason = self.0.reason;
-        self.0.maybe_applied |=
-            reason.is_retryable() || reason.leaves_write_in_doubt() || reason.precedes_request_id_lookup();
+        (self.0.maybe_applied, self.0.stated_maybe_applied) = (true, Some(true));
         self
     }
 

@@ -281,6 +281,7 @@ fn multi_result(result: v1::MultiResult, zxid: u64) -> Result<MultiResult, Error
         Some(Outcome::SetData(reply)) => Ok(MultiResult::Updated(updated(reply, zxid))),
         Some(Outcome::SetAcl(reply)) => Ok(MultiResult::AclSet(acl_set(reply, zxid))),
         Some(Outcome::Check(v1::CheckResponse {})) => Ok(MultiResult::Checked),
+        Some(Outcome::Error(error)) if error.maybe_applied() => Err(Error::from(error).at_zxid(zxid).in_doubt()),
         Some(Outcome::Error(error)) => Err(Error::from(error).at_zxid(zxid)),
         Some(Outcome::Get(_) | Outcome::Exists(_) | Outcome::ListChildren(_) | Outcome::GetAcl(_)) | None => {
             Err(Error::unexpected_reply())

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 pub use self::connection_state::{ConnectionState, ConnectionStates};
 pub(crate) use self::handle::SessionHandle;
+use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIds;
 use crate::transport::channel::Attachment;
 use crate::transport::operation::{WireOperation, WireReply};
@@ -288,24 +289,32 @@ async fn keep_alive(
     let SessionHandle { client, mut state, .. } = handle;
     let CallTransport::Session(transport) = &client.transport else { return };
     let keep_alive_loop = async {
+        let mut failures = 0;
         loop {
             let requested_at = clock::now();
             let keep_alive = WireOperation::KeepAlive(v1::KeepAliveRequest::default());
-            let options = CallOptions { timeout: Some(interval), ..CallOptions::default() };
+            // A reply counts even if slow writes have delayed it. The Channel leaves a server that sends nothing.
+            let options = CallOptions { timeout: Some(raw.timeout), ..CallOptions::default() };
+            let mut next_at = requested_at + interval;
             match client.execute(keep_alive, false, options).await.map(|response| response.reply) {
-                Ok(WireReply::KeepAlive(kept)) => match SessionState::from_wire(kept.state()) {
-                    // The server received the request after `requested_at`.
-                    SessionState::Connected => drop(alive_until.send_replace(requested_at + raw.timeout)),
-                    state => transport.on_state(state),
-                },
+                Ok(WireReply::KeepAlive(kept)) => {
+                    failures = 0;
+                    match SessionState::from_wire(kept.state()) {
+                        // The leader heard of the request after `requested_at`. Replies to other calls prove nothing.
+                        SessionState::Connected => drop(alive_until.send_replace(requested_at + raw.timeout)),
+                        state => transport.on_state(state),
+                    }
+                }
                 Ok(_) => {}
                 Err(error) => {
-                    SessionState::from_error(error.reason()).into_iter().for_each(|state| transport.on_state(state))
+                    SessionState::from_error(error.reason()).into_iter().for_each(|state| transport.on_state(state));
+                    failures += 1;
+                    next_at = clock::now() + Backoff::RETRY.random_wait(failures).min(interval);
                 }
             }
             // If the request took the whole interval, the next one follows at once. After a suspension of the machine,
             // the next one follows soon, because the session may be about to expire.
-            clock::sleep_with_checks(requested_at + interval, interval / 4).await;
+            clock::sleep_with_checks(next_at, interval / 4).await;
         }
     };
     let close_request = tokio::select! {

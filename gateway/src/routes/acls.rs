@@ -149,10 +149,13 @@ fn add_entity_tag(response: ResponseBuilder, stat: &Stat) -> ResponseBuilder {
 
 /// Returns the problem of a failed write. If the caller's condition caused the failure, the status is 412.
 fn map_write_error(error: quorate_client::Error, condition: AclCondition) -> Problem {
+    let maybe_applied = error.maybe_applied();
     let problem = Problem::from(error);
     match (condition, problem.reason()) {
         (AclCondition::Exists | AclCondition::Aversion(..), Some(Reason::NoNode)) => problem.into_failed_condition(),
-        (AclCondition::Aversion(_, Some(_)), Some(Reason::ZxidUnknown)) => Problem::new(Reason::BadVersion, NO_MATCH),
+        (AclCondition::Aversion(_, Some(_)), Some(Reason::ZxidUnknown)) => {
+            Problem::new(Reason::BadVersion, NO_MATCH).with_maybe_applied(maybe_applied)
+        }
         _ => problem,
     }
 }

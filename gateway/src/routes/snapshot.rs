@@ -174,7 +174,7 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
         }
         (Err(error), Some(BodyEnd::Complete)) => return Err(error.into()),
         // The servers replace nothing before the body is complete.
-        (Err(error), None) => return Err(Problem::from(error).not_applied()),
+        (Err(error), None) => return Err(Problem::from(error).with_maybe_applied(false)),
     };
     let document = RestoredDocument { zxid: Hex(restored.zxid), backup_zxid: Hex(restored.backup_zxid) };
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, restored.zxid).json(&document).finish())

@@ -208,8 +208,9 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let content = ResponseContent::of(&parts.headers, &znode.data);
     let client = gateway.client_for_timeline(condition.timeline());
     let write = DataWrite { client: &client, path: &path, znode, options };
+    let mut is_in_doubt = false;
     let written = match condition {
-        Condition::None if parameters.parents => write.upsert_with_parents().await,
+        Condition::None if parameters.parents => write.upsert_with_parents(&mut is_in_doubt).await,
         Condition::None => write.set(Call::<SetData>::upsert).await,
         Condition::Absent => write.create(parameters.parents).await,
         // `parents` has no effect from here on: an existing znode has all its ancestors.
@@ -218,7 +219,10 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
         Condition::Version(version) => write.set(|call| call.version(version)).await,
         Condition::Never => return Err(failed_condition(&path)),
     };
-    let written = written.map_err(|error| map_write_error(error, condition).with_path(&path))?;
+    let written = written.map_err(|error| {
+        let maybe_applied = is_in_doubt || error.maybe_applied();
+        map_write_error(error, condition).with_path(&path).with_maybe_applied(maybe_applied)
+    })?;
     Ok(written.build_response(&gateway, &path, content))
 }
 
@@ -251,17 +255,23 @@ impl DataWrite<'_> {
         Ok(WrittenZnode { created: true, stat: created.stat, zxid: created.zxid })
     }
 
-    /// Sets the data, or creates the znode with its missing ancestors.
-    async fn upsert_with_parents(&self) -> Result<WrittenZnode, quorate_client::Error> {
+    /// Sets the data, or creates the znode with its missing ancestors. Sets `is_in_doubt` if a call before the last one
+    /// may have taken effect.
+    async fn upsert_with_parents(&self, is_in_doubt: &mut bool) -> Result<WrittenZnode, quorate_client::Error> {
         match self.set(Call::<SetData>::upsert).await {
             // If this request is repeated with its `Idempotency-Key`, the servers know the key from the create below.
-            Err(error) if matches!(error.reason(), Reason::NoParent | Reason::RequestIdReused) => {}
+            Err(error) if matches!(error.reason(), Reason::NoParent | Reason::RequestIdReused) => {
+                *is_in_doubt |= error.maybe_applied();
+            }
             written => return written,
         }
         let parents = true;
         match self.create(parents).await {
             // Another client has created the znode since the first call.
-            Err(error) if error.reason() == Reason::NodeExists => self.set(Call::<SetData>::upsert).await,
+            Err(error) if error.reason() == Reason::NodeExists => {
+                *is_in_doubt |= error.maybe_applied();
+                self.set(Call::<SetData>::upsert).await
+            }
             written => written,
         }
     }

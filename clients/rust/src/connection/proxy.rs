@@ -23,11 +23,11 @@ pub(super) struct Proxy {
 
 impl Proxy {
     /// Returns the proxy for connections with TLS to this server, if there is one. Proxies with other protocols than
-    /// plain HTTP are not supported.
+    /// HTTP are ignored.
     pub(super) fn find(matcher: &Matcher, host_and_port: &str) -> Option<Proxy> {
         let server: Uri = format!("https://{host_and_port}").parse().ok()?;
         let settings = matcher.intercept(&server)?;
-        (settings.uri().scheme_str() == Some("http")).then_some(Proxy { settings, server })
+        matches!(settings.uri().scheme_str(), Some("http" | "https")).then_some(Proxy { settings, server })
     }
 
     /// Connects to the server through the proxy.
@@ -37,6 +37,10 @@ impl Proxy {
                 |proxy: Uri| async move { tcp::connect(&address_of(&proxy)?, 0).await.map(TokioIo::new) },
             );
         let proxy = self.settings.uri();
+        if proxy.scheme_str() != Some("http") {
+            let text = format!("this client has no TLS to proxies such as {proxy}: use a proxy with http://");
+            return Err(io::Error::other(text));
+        }
         let tunnel = Tunnel::new(proxy.clone(), connector);
         let tunnel = match self.settings.basic_auth() {
             Some(credentials) => tunnel.with_auth(credentials.clone()),
@@ -86,6 +90,16 @@ mod tests {
         for invalid in ["http://proxy.example:99999", "http://proxy.example:8x", "http://[2001:db8::1]:99999"] {
             assert_eq!(address(invalid), None, "{invalid}");
         }
+    }
+
+    #[tokio::test]
+    async fn proxy_with_tls_is_refused() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let url = format!("https://alice:secret@{}", listener.local_addr().expect("an address"));
+        drop(listener);
+        let proxy = Proxy::find(&Matcher::builder().https(url).build(), "server.example:7181").expect("a proxy");
+        let error = proxy.connect().await.expect_err("refused").to_string();
+        assert!(error.contains("no TLS to proxies") && !error.contains("secret"), "{error}");
     }
 
     #[test]

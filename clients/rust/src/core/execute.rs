@@ -10,7 +10,7 @@ use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
 use crate::transport::operation::{self, WireOperation};
-use crate::transport::request::{FailedAttempt, Request, Response, no_reply_error};
+use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error};
 use crate::transport::{CallTransport, unary};
 use crate::{CallOptions, Client, Error, Reason, Span};
 
@@ -124,12 +124,15 @@ impl Client {
         let mut may_forget_zxid = is_plain_read;
         loop {
             let FailedAttempt { error, operation, call_number, request_id } = match self.attempt(request).await {
+                Ok(Response { zxid, reply }) if in_doubt => {
+                    return after_doubt(Ok((zxid, reply))).map(|(zxid, reply)| Response { zxid, reply });
+                }
                 Ok(response) => return Ok(response),
                 Err(failed) => failed,
             };
             let not_applied = error.states_not_applied() || error.is_refused_by_busy_server();
-            in_doubt |= error.maybe_applied();
             let error = if in_doubt { error.in_doubt() } else { error };
+            in_doubt = error.maybe_applied();
             let can_retry = match error.reason() {
                 Reason::Unreachable => !self.core.fail_fast,
                 // The data may have been replaced. The error's header then makes the client give up its zxid: at once,

@@ -190,21 +190,6 @@ impl Reason {
                 | Reason::Protocol
         )
     }
-
-    /// Whether the server can reject a write for this reason before it looks up the request id. An earlier attempt at
-    /// the write may then have succeeded.
-    pub(super) fn precedes_request_id_lookup(self) -> bool {
-        matches!(
-            self,
-            Reason::NoAuth
-                | Reason::AuthFailed
-                | Reason::SessionExpired
-                | Reason::SessionMoved
-                | Reason::QuotaExceeded
-                | Reason::DiskFull
-                | Reason::ZxidUnknown
-        )
-    }
 }
 
 impl fmt::Display for Reason {

@@ -75,6 +75,9 @@ impl FakeServer {
             }
             v1::ChannelResponse { header: Some(state.header(self.server_id)), items }
         };
+        if let Fault::Slow(delay) = fault {
+            tokio::time::sleep(delay).await;
+        }
         if fault == Fault::CutAfter {
             self.cut().await;
         }

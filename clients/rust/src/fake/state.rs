@@ -1,6 +1,7 @@
 //! `EnsembleState`: the state that all servers of a fake ensemble share.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::v1;
@@ -27,6 +28,8 @@ pub(crate) enum Fault {
     CutLate,
     /// The operations are neither applied nor answered.
     Silence,
+    /// The reply takes this time.
+    Slow(Duration),
     /// All operations fail with this reason.
     Refuse(v1::ErrorReason),
 }

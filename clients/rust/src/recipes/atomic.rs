@@ -69,6 +69,7 @@ impl<T: Value> Atomic<T> {
         loop {
             match retry_unless_applied(|| self.client.set(&self.path, value.to_data()).upsert().send()).await {
                 Ok(updated) => return Ok(updated.stat.mzxid),
+                Err(error) if error.maybe_applied() => return Err(error),
                 // An upsert does not create parents.
                 Err(error) if matches!(error.reason(), Reason::NoParent | Reason::NoNode) => {}
                 Err(error) => return Err(error),
@@ -98,6 +99,9 @@ impl<T: Value> Atomic<T> {
         };
         match written {
             Ok(mzxid) => Ok(Some(mzxid)),
+            // A delayed attempt at a creation can still succeed. One at a replacement cannot: an mzxid never comes
+            // back.
+            Err(error) if expected.is_none() && error.maybe_applied() => Err(error),
             Err(error) if matches!(error.reason(), Reason::NodeExists | Reason::BadVersion | Reason::NoNode) => {
                 Ok(None)
             }

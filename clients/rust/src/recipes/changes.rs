@@ -71,6 +71,13 @@ pub(super) async fn wait_until_gone(client: &Client, path: &str) -> Result<(), E
     wait_for_children(client, parent, |children| (!children.contains_key(path)).then_some(())).await
 }
 
+/// Returns when the path does not show the znode with this `czxid`.
+pub(super) async fn wait_until_replaced(client: &Client, path: &str, czxid: u64) -> Result<(), Error> {
+    let decide =
+        |znodes: &BTreeMap<String, Stat>| znodes.get(path).is_none_or(|stat| stat.czxid != czxid).then_some(());
+    wait_until(client, path, WatchKind::Node, decide).await
+}
+
 /// Returns when a znode was created or changed after the txn `after`. Returns the mzxid of that change.
 pub(super) async fn wait_for_change(client: &Client, path: &str, after: u64) -> Result<u64, Error> {
     let decide =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
 
-use super::changes::wait_until_gone;
+use super::changes::{wait_until_gone, wait_until_replaced};
 use super::paths::parent_of;
 use super::retry::{Retry, retry_while_unavailable};
 use super::task::Task;
@@ -193,9 +193,13 @@ impl Maintainer {
                 Err(error) => return Err(error),
             }
             match read_existing(session, &self.path).await? {
-                // An earlier attempt created the znode, and its reply was lost.
-                Some(stat) if stat.ephemeral_owner == session.id() => return Ok(stat.czxid),
-                Some(_) => wait_until_gone(session, &self.path).await?,
+                Some(stat) if stat.ephemeral_owner == session.id() => {
+                    // An earlier attempt created the znode, perhaps with older data.
+                    self.data.mark_changed();
+                    return Ok(stat.czxid);
+                }
+                // A delayed attempt of this session can create the next znode.
+                Some(stat) => wait_until_replaced(session, &self.path, stat.czxid).await?,
                 None => {}
             }
         }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::changes::wait_for_event;
 use super::paths::join_path;
 use super::retry::{retry, retry_unless_applied};
-use super::znodes::with_directory;
+use super::znodes::{ensure_directory, with_directory};
 use crate::{Child, Children, Client, CreateMode, Data, Error, EventKind, Reason, WatchBuilder, WatchKind};
 
 const PRIORITY_DEFAULT: u16 = 100;
@@ -74,8 +74,15 @@ impl Queue {
         }
         let path = join_path(&self.path, &format!("entry-{priority:03}-"));
         let create = self.client.create(path, data).mode(CreateMode::PersistentSequential);
-        let put = || retry_unless_applied(|| create.clone().send());
-        with_directory(&self.client, &self.path, put).await.map(|_| ())
+        loop {
+            match retry_unless_applied(|| create.clone().send()).await {
+                // After an attempt in doubt, the directory would let that attempt add the entry a second time.
+                Err(error) if matches!(error.reason(), Reason::NoParent | Reason::NoNode) && !error.maybe_applied() => {
+                    ensure_directory(&self.client, &self.path).await?;
+                }
+                outcome => return outcome.map(|_| ()),
+            }
+        }
     }
 
     /// Waits for an entry and takes the first one.
@@ -90,7 +97,8 @@ impl Queue {
                 match retry_unless_applied(|| self.client.delete(&path).mzxid(mzxid).send()).await {
                     Ok(_) => return Ok(data),
                     // Another worker has taken the entry. `BadVersion` means that a new entry has the same name: the
-                    // numbers begin again after the ensemble has deleted the empty queue.
+                    // numbers begin again after the ensemble has deleted the empty queue. A delayed attempt fails in
+                    // the same way, because an mzxid never comes back.
                     Err(error) if matches!(error.reason(), Reason::NoNode | Reason::BadVersion) => {}
                     Err(error) => return Err(error),
                 }

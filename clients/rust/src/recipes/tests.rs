@@ -1,5 +1,6 @@
 //! Tests of recipes against fake servers with faults: see [`crate::fake`].
 
+mod doubts;
 mod leaders;
 mod locks;
 

@@ -1,7 +1,7 @@
 //! `ConnectionState`: Curator's connection states, derived from a session's state and its timeout.
 //!
 //! Invariant: `Lost` is returned before the session can expire. The client counts the timeout from the time at which it
-//! sent the last request that got a reply; the ensemble counts from the time at which it received that request.
+//! sent the last keep-alive that got a reply; the leader counts from the time at which it heard of that keep-alive.
 
 use std::fmt;
 use std::pin::Pin;

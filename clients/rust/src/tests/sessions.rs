@@ -235,6 +235,39 @@ async fn session_survives_a_frozen_server() {
     assert_eq!(session.last_header().map(|header| header.server_id), Some(2));
 }
 
+#[tokio::test(start_paused = true)]
+async fn server_that_cannot_confirm_a_keep_alive_is_left_at_once() {
+    let fake = FakeEnsemble::default();
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    fake.state.lock().faults.push_back(Fault::Refuse(v1::ErrorReason::Unavailable));
+    tokio::time::sleep(TIMEOUT / 10).await;
+    assert_eq!(session.last_header().map(|header| header.server_id), Some(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_keep_alives_are_repeated_promptly() {
+    let fake = FakeEnsemble::default();
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    fake.state.lock().faults.extend([Fault::Refuse(v1::ErrorReason::DeadlineExceeded); 3]);
+    assert!(tokio::time::timeout(2 * TIMEOUT, session.lost()).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive() {
+    let fake = FakeEnsemble::default();
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    let opened_at = tokio::time::Instant::now();
+    tokio::time::sleep(TIMEOUT / 6).await;
+    fake.state.lock().faults.extend([Fault::Slow(TIMEOUT / 4), Fault::None]);
+    fake.state.lock().faults.extend([Fault::Refuse(v1::ErrorReason::Internal); 100]);
+    // The write gets its reply after the slow keep-alive, which is the last confirmed one.
+    tokio::time::sleep(TIMEOUT / 3).await;
+    session.set("/a", "").await.expect("set");
+    session.lost().await;
+    let late = opened_at.elapsed().abs_diff(TIMEOUT / 3 + TIMEOUT);
+    assert!(late < TIMEOUT / 30, "{late:?}");
+}
+
 #[tokio::test]
 async fn client_of_a_closed_session_can_use_other_sessions() {
     let fake = FakeEnsemble::default();

@@ -1,5 +1,6 @@
 //! `Request`: an attempt at a call, as given to a transport; `Response` and `FailedAttempt`: its result.
 
+use quorate_proto::v1;
 use tokio::time::Instant;
 
 use crate::core::request_ids::RequestIdGuard;
@@ -46,4 +47,18 @@ impl FailedAttempt {
 /// Returns the error of a request that was sent, but not answered in time.
 pub(crate) fn no_reply_error() -> Error {
     Error::new(Reason::Timeout, "no reply before the deadline")
+}
+
+/// Returns the outcome of an attempt at a write, if an earlier attempt may have taken effect: all errors are then in
+/// doubt, also those in the reply to a multi.
+pub(crate) fn after_doubt(outcome: Result<(u64, WireReply), Error>) -> Result<(u64, WireReply), Error> {
+    let (zxid, mut reply) = outcome.map_err(Error::in_doubt)?;
+    if let WireReply::Multi(multi) = &mut reply {
+        for result in &mut multi.results {
+            if let Some(v1::multi_result::Result::Error(error)) = &mut result.result {
+                error.maybe_applied = Some(true);
+            }
+        }
+    }
+    Ok((zxid, reply))
 }

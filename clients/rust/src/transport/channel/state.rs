@@ -16,7 +16,7 @@ use super::codec;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
 use crate::transport::operation::{WireOperation, WireReply, require_min_zxid};
-use crate::transport::request::{FailedAttempt, Request, no_reply_error};
+use crate::transport::request::{FailedAttempt, Request, after_doubt, no_reply_error};
 use crate::{Error, Reason};
 
 /// A message that has reached this size gets no further operations. So it stays below the servers' limit of 8 MiB, even
@@ -351,6 +351,11 @@ impl State {
         deferred.wakers.extend(self.calls.iter_mut().filter_map(|(_, call)| call.waker.take()));
     }
 
+    /// Whether the call with this id on the wire is a keep-alive request.
+    pub(super) fn is_keep_alive(&self, id: u64) -> bool {
+        self.calls.get(KeyData::from_ffi(id).into()).is_some_and(|call| is_keep_alive(&call.operation))
+    }
+
     /// Processes a reply.
     pub(super) fn complete(&mut self, reply: v1::ChannelReply, deferred: &mut Deferred) {
         let outcome = match reply.result {
@@ -367,12 +372,11 @@ impl State {
         let call = self.calls.get_mut(KeyData::from_ffi(id).into());
         let Some(call) = call.filter(|call| matches!(call.progress, Progress::Sent)) else { return };
         self.in_flight -= usize::from(call.is_in_flight());
-        let outcome = outcome.map_err(|error| match (call.is_write, call.reply_lost) {
-            (false, _) => error,
-            (true, false) => error.of_sent_write(),
-            // This attempt was rejected, but an earlier one may have taken effect.
-            (true, true) => error.in_doubt(),
-        });
+        let outcome = match (call.is_write, call.reply_lost) {
+            (false, _) => outcome,
+            (true, false) => outcome.map_err(Error::of_sent_write),
+            (true, true) => after_doubt(outcome),
+        };
         deferred.finish(call, outcome);
         self.wake_sender(deferred);
     }
@@ -388,7 +392,8 @@ impl State {
             if call.is_repeatable || error.states_not_applied() {
                 call.progress = Progress::Queued;
                 call.reply_lost |= !error.states_not_applied();
-                requeued.push((call.call_number, id));
+                // A keep-alive request goes first: it must not wait for the writes again.
+                requeued.push((if is_keep_alive(&call.operation) { 0 } else { call.call_number }, id));
             } else {
                 deferred.fail(call, Error::new(Reason::ConnectionLost, error.message()));
             }

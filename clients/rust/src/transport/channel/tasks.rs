@@ -19,6 +19,7 @@ use super::unary_calls::UnaryCalls;
 use crate::connection::authorized_channel::AuthorizedChannel;
 use crate::connection::{Connection, MESSAGE_BYTES_MAX};
 use crate::core::backoff::Backoff;
+use crate::transport::operation::WireReply;
 use crate::{Error, Reason, SessionState};
 
 /// Time after which a stream without response headers may be stuck in a proxy. A server sends them at once.
@@ -116,7 +117,7 @@ enum StreamEnd {
     TokenReplaced(Error),
     /// The server ended the stream without an error.
     Finished,
-    /// The connection broke.
+    /// The connection broke, or its server cannot serve.
     Lost(Error),
     /// A proxy did not pass the stream on.
     Blocked(Error),
@@ -168,8 +169,8 @@ async fn run_stream(
         let mut deferred = Deferred::default();
         while let Some(message) = incoming.message().await? {
             *has_received = true;
-            if let Some(ended) = dispatch(shared, connection, message, &mut deferred) {
-                return Ok(StreamEnd::Session(ended));
+            if let Some(end) = dispatch(shared, connection, message, &mut deferred) {
+                return Ok(end);
             }
         }
         Ok::<_, Error>(StreamEnd::Finished)
@@ -230,21 +231,24 @@ async fn detect_stall(shared: &Shared) {
     }
 }
 
-/// Dispatches the items of a message. Returns the final state of the session if the message ended it.
+/// Dispatches the items of a message. Returns why the stream has to end, if it has to.
 fn dispatch(
     shared: &Shared,
     connection: &Arc<Connection>,
     message: v1::ChannelResponse,
     deferred: &mut Deferred,
-) -> Option<SessionState> {
+) -> Option<StreamEnd> {
     // Before the replies are delivered: a caller's next read must not return an older state than these replies.
     shared.connections.record_header(connection, message.header.as_ref());
-    let mut session_change = None;
+    let (mut session_change, mut lacks_leader) = (None, false);
     let now = Instant::now();
     let mut state = shared.state.lock();
     for item in message.items {
         match item.item {
-            Some(v1::channel_item::Item::Reply(reply)) => state.complete(reply, deferred),
+            Some(v1::channel_item::Item::Reply(reply)) => {
+                lacks_leader |= is_unavailable(&reply) && state.is_keep_alive(reply.id);
+                state.complete(reply, deferred);
+            }
             Some(v1::channel_item::Item::Session(change)) => session_change = Some(change),
             // This client starts watches on other streams; unknown items come from newer servers.
             Some(v1::channel_item::Item::Watch(_)) | None => {}
@@ -255,7 +259,15 @@ fn dispatch(
     shared.run_deferred(deferred);
     let session = session_change.map_or(SessionState::Connected, |change| SessionState::from_wire(change.state()));
     shared.set_session_state(session);
-    session.is_final().then_some(session)
+    if session.is_final() {
+        return Some(StreamEnd::Session(session));
+    }
+    // The server has already waited for a leader, and the session has no time to wait again.
+    lacks_leader.then(|| StreamEnd::Lost(Error::new(Reason::ConnectionLost, "the server cannot reach a leader")))
+}
+
+fn is_unavailable(reply: &v1::ChannelReply) -> bool {
+    matches!(&reply.result, Some(WireReply::Error(error)) if error.reason() == v1::ErrorReason::Unavailable)
 }
 
 /// Whether a stream may have ended because its connection is broken, or because the server cannot serve.

@@ -18,7 +18,7 @@ use super::shared::Shared;
 use super::state::is_keep_alive;
 use crate::connection::Connection;
 use crate::transport::operation::{self, WireOperation, WireReply};
-use crate::transport::request::no_reply_error;
+use crate::transport::request::{after_doubt, no_reply_error};
 use crate::transport::unary;
 use crate::{Error, Header, Reason, SessionState, Timeline};
 
@@ -75,14 +75,18 @@ impl<'a> UnaryCalls<'a> {
     async fn confirm_session(&self) -> Result<(), Error> {
         let Some(attachment) = &self.shared.attachment else { return Ok(()) };
         let request = v1::KeepAliveRequest { session: Some(attachment.credential.clone()), token: None };
-        let limit = self.shared.stall_timeout.normal;
-        let reply =
-            timeout(limit, self.send_until_passed(WireOperation::KeepAlive(request), Instant::now() + limit)).await;
-        let reply = reply.map_err(|_| Error::new(Reason::ConnectionLost, "the server stopped replying"))?;
+        let deadline = Instant::now() + self.shared.stall_timeout.normal;
+        let reply = self.unless_stalled(self.send_until_passed(WireOperation::KeepAlive(request), deadline)).await;
         let (_, WireReply::KeepAlive(kept)) = reply? else { return Err(Error::unexpected_reply()) };
         let state = SessionState::from_wire(kept.state());
         self.shared.set_session_state(state);
         state.error().filter(|_| state.is_final()).map_or(Ok(()), Err)
+    }
+
+    /// Limits the wait for the reply to a keep-alive request. Replies to other calls may come from other servers.
+    async fn unless_stalled(&self, sending: impl Future<Output = Outcome>) -> Outcome {
+        let outcome = timeout(self.shared.stall_timeout.normal, sending).await;
+        outcome.unwrap_or_else(|_| Err(Error::new(Reason::ConnectionLost, "the server stopped replying")))
     }
 
     /// Returns the id of the call and its outcome. Fails if later calls must not be sent on this connection, or not
@@ -91,7 +95,8 @@ impl<'a> UnaryCalls<'a> {
         let mut operation = call.operation.expect("this client sends no empty operation");
         let deadline = Instant::now() + Duration::from_millis(call.timeout_ms.into());
         let is_write = operation::changes_znodes(&operation);
-        let is_ordered = is_write || self.shared.attachment.is_some() && !is_keep_alive(&operation);
+        let is_keep_alive = is_keep_alive(&operation);
+        let is_ordered = is_write || self.shared.attachment.is_some() && !is_keep_alive;
         let _turn = if is_ordered { Some(self.turn.lock().await) } else { None };
         if Instant::now() >= deadline {
             return Ok((call.id, Err(no_reply_error())));
@@ -105,7 +110,8 @@ impl<'a> UnaryCalls<'a> {
             Reason::Unavailable => is_write && !error.states_not_applied(),
             reason => is_of_session && SessionState::from_error(reason).is_some(),
         };
-        match self.send_until_passed(operation, deadline).await {
+        let sending = self.send_until_passed(operation, deadline);
+        match if is_keep_alive { self.unless_stalled(sending).await } else { sending.await } {
             // Even if this call was not applied, other calls in flight may have been.
             Err(error) if ends_stream(&error) => Err(Error::new(error.reason(), error.message())),
             outcome => Ok((call.id, outcome)),
@@ -136,12 +142,7 @@ impl<'a> UnaryCalls<'a> {
                 break;
             }
             let next = self.send(&operation, deadline).await;
-            // Such an error says nothing about the earlier attempt. The end of the stream records that doubt.
-            if is_write && !is_lost(&next) && next.as_ref().is_err_and(|error| error.clone().in_doubt().maybe_applied())
-            {
-                break;
-            }
-            outcome = next;
+            outcome = if is_write { after_doubt(next) } else { next };
         }
         outcome
     }

@@ -344,8 +344,8 @@ fn too_large_message_fails_only_the_longest_call() {
 }
 
 #[test]
-fn rejection_of_a_repeated_write_may_leave_it_in_doubt() {
-    let check = |reason, expected: bool| {
+fn rejection_of_a_repeated_write_leaves_it_in_doubt() {
+    let check = |reason| {
         let mut harness = Harness::new();
         let repeated = harness.queue_write_with_request_id("/repeated", 1);
         harness.send();
@@ -354,16 +354,24 @@ fn rejection_of_a_repeated_write_may_leave_it_in_doubt() {
         assert_eq!(harness.send(), ["/repeated", "/once"]);
         harness.reject(repeated, reason);
         harness.reject(once, reason);
-        assert!(matches!(harness.outcome(repeated), Some(Err((_, in_doubt))) if in_doubt == expected), "{reason:?}");
+        assert!(matches!(harness.outcome(repeated), Some(Err((_, true)))), "{reason:?}");
         assert!(matches!(harness.outcome(once), Some(Err((_, false)))), "{reason:?}");
     };
-    check(v1::ErrorReason::Throttled, true);
-    check(v1::ErrorReason::NoAuth, true);
-    check(v1::ErrorReason::SessionExpired, true);
-    check(v1::ErrorReason::DiskFull, true);
-    // A server that had applied the first attempt would have returned its success.
-    check(v1::ErrorReason::NodeExists, false);
-    check(v1::ErrorReason::BadVersion, false);
+    check(v1::ErrorReason::Throttled);
+    check(v1::ErrorReason::NoAuth);
+    check(v1::ErrorReason::NodeExists);
+    check(v1::ErrorReason::BadVersion);
+}
+
+#[test]
+fn keep_alive_is_the_first_call_on_the_next_stream() {
+    let mut harness = Harness::new();
+    harness.queue_write_with_request_id("/write", 1);
+    harness.send();
+    harness.queue_keep_alive(1);
+    harness.send();
+    harness.break_stream();
+    assert_eq!(harness.send(), ["keep-alive", "/write"]);
 }
 
 #[test]
