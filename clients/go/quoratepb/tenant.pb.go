@@ -96,7 +96,9 @@ type Tenant struct {
 	// What it uses.
 	Usage *TenantUsage `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`
 	// The txn that last changed the state or the limits.
-	Mzxid         uint64 `protobuf:"varint,5,opt,name=mzxid,proto3" json:"mzxid,omitempty"`
+	Mzxid uint64 `protobuf:"varint,5,opt,name=mzxid,proto3" json:"mzxid,omitempty"`
+	// The memory that it takes besides its data. Absent if the server has an earlier release.
+	Overhead      *TenantOverhead `protobuf:"bytes,6,opt,name=overhead,proto3" json:"overhead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -164,6 +166,13 @@ func (x *Tenant) GetMzxid() uint64 {
 		return x.Mzxid
 	}
 	return 0
+}
+
+func (x *Tenant) GetOverhead() *TenantOverhead {
+	if x != nil {
+		return x.Overhead
+	}
+	return nil
 }
 
 // Limits of a tenant. An absent field means no limit. Requests above a limit fail with QUOTA_EXCEEDED; requests above a
@@ -331,6 +340,61 @@ func (x *TenantUsage) GetSessions() uint64 {
 	return 0
 }
 
+// The estimated memory of a tenant's znodes, names, ACLs, sessions and stored results of request ids, without the data.
+type TenantOverhead struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its size in bytes.
+	Bytes uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Its present limit in bytes, which follows from the limits and the usage of the tenant. Absent for no limit.
+	Limit         *uint64 `protobuf:"varint,2,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TenantOverhead) Reset() {
+	*x = TenantOverhead{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TenantOverhead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TenantOverhead) ProtoMessage() {}
+
+func (x *TenantOverhead) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TenantOverhead.ProtoReflect.Descriptor instead.
+func (*TenantOverhead) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TenantOverhead) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TenantOverhead) GetLimit() uint64 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
 // See TenantService.CreateTenant.
 type CreateTenantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -346,7 +410,7 @@ type CreateTenantRequest struct {
 
 func (x *CreateTenantRequest) Reset() {
 	*x = CreateTenantRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[3]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +422,7 @@ func (x *CreateTenantRequest) String() string {
 func (*CreateTenantRequest) ProtoMessage() {}
 
 func (x *CreateTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[3]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +435,7 @@ func (x *CreateTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTenantRequest.ProtoReflect.Descriptor instead.
 func (*CreateTenantRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CreateTenantRequest) GetName() string {
@@ -410,7 +474,7 @@ type CreateTenantResponse struct {
 
 func (x *CreateTenantResponse) Reset() {
 	*x = CreateTenantResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[4]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +486,7 @@ func (x *CreateTenantResponse) String() string {
 func (*CreateTenantResponse) ProtoMessage() {}
 
 func (x *CreateTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[4]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +499,7 @@ func (x *CreateTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTenantResponse.ProtoReflect.Descriptor instead.
 func (*CreateTenantResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CreateTenantResponse) GetHeader() *ReplyHeader {
@@ -470,7 +534,7 @@ type GetTenantRequest struct {
 
 func (x *GetTenantRequest) Reset() {
 	*x = GetTenantRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[5]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +546,7 @@ func (x *GetTenantRequest) String() string {
 func (*GetTenantRequest) ProtoMessage() {}
 
 func (x *GetTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[5]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +559,7 @@ func (x *GetTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTenantRequest.ProtoReflect.Descriptor instead.
 func (*GetTenantRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetTenantRequest) GetName() string {
@@ -518,7 +582,7 @@ type GetTenantResponse struct {
 
 func (x *GetTenantResponse) Reset() {
 	*x = GetTenantResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[6]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +594,7 @@ func (x *GetTenantResponse) String() string {
 func (*GetTenantResponse) ProtoMessage() {}
 
 func (x *GetTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[6]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +607,7 @@ func (x *GetTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTenantResponse.ProtoReflect.Descriptor instead.
 func (*GetTenantResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetTenantResponse) GetHeader() *ReplyHeader {
@@ -573,7 +637,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[7]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +649,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[7]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +662,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListTenantsRequest) GetAfter() string {
@@ -630,7 +694,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[8]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +706,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[8]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +719,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListTenantsResponse) GetHeader() *ReplyHeader {
@@ -696,7 +760,7 @@ type UpdateTenantRequest struct {
 
 func (x *UpdateTenantRequest) Reset() {
 	*x = UpdateTenantRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[9]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -708,7 +772,7 @@ func (x *UpdateTenantRequest) String() string {
 func (*UpdateTenantRequest) ProtoMessage() {}
 
 func (x *UpdateTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[9]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -721,7 +785,7 @@ func (x *UpdateTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTenantRequest.ProtoReflect.Descriptor instead.
 func (*UpdateTenantRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpdateTenantRequest) GetName() string {
@@ -765,7 +829,7 @@ type UpdateTenantResponse struct {
 
 func (x *UpdateTenantResponse) Reset() {
 	*x = UpdateTenantResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[10]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +841,7 @@ func (x *UpdateTenantResponse) String() string {
 func (*UpdateTenantResponse) ProtoMessage() {}
 
 func (x *UpdateTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[10]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +854,7 @@ func (x *UpdateTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTenantResponse.ProtoReflect.Descriptor instead.
 func (*UpdateTenantResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateTenantResponse) GetHeader() *ReplyHeader {
@@ -818,7 +882,7 @@ type DeleteTenantRequest struct {
 
 func (x *DeleteTenantRequest) Reset() {
 	*x = DeleteTenantRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[11]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +894,7 @@ func (x *DeleteTenantRequest) String() string {
 func (*DeleteTenantRequest) ProtoMessage() {}
 
 func (x *DeleteTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[11]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +907,7 @@ func (x *DeleteTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTenantRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTenantRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteTenantRequest) GetName() string {
@@ -864,7 +928,7 @@ type DeleteTenantResponse struct {
 
 func (x *DeleteTenantResponse) Reset() {
 	*x = DeleteTenantResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[12]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +940,7 @@ func (x *DeleteTenantResponse) String() string {
 func (*DeleteTenantResponse) ProtoMessage() {}
 
 func (x *DeleteTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[12]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +953,7 @@ func (x *DeleteTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTenantResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTenantResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeleteTenantResponse) GetHeader() *ReplyHeader {
@@ -913,7 +977,7 @@ type RevokeTokensRequest struct {
 
 func (x *RevokeTokensRequest) Reset() {
 	*x = RevokeTokensRequest{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[13]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +989,7 @@ func (x *RevokeTokensRequest) String() string {
 func (*RevokeTokensRequest) ProtoMessage() {}
 
 func (x *RevokeTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[13]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1002,7 @@ func (x *RevokeTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokensRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokensRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RevokeTokensRequest) GetTenant() string {
@@ -966,7 +1030,7 @@ type RevokeTokensResponse struct {
 
 func (x *RevokeTokensResponse) Reset() {
 	*x = RevokeTokensResponse{}
-	mi := &file_quorate_v1_tenant_proto_msgTypes[14]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1042,7 @@ func (x *RevokeTokensResponse) String() string {
 func (*RevokeTokensResponse) ProtoMessage() {}
 
 func (x *RevokeTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_tenant_proto_msgTypes[14]
+	mi := &file_quorate_v1_tenant_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1055,7 @@ func (x *RevokeTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokensResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokensResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RevokeTokensResponse) GetHeader() *ReplyHeader {
@@ -1006,13 +1070,14 @@ var File_quorate_v1_tenant_proto protoreflect.FileDescriptor
 const file_quorate_v1_tenant_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/tenant.proto\x12\n" +
-	"quorate.v1\x1a\x17quorate/v1/common.proto\"\xc2\x01\n" +
+	"quorate.v1\x1a\x17quorate/v1/common.proto\"\xfa\x01\n" +
 	"\x06Tenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.quorate.v1.TenantStateR\x05state\x120\n" +
 	"\x06limits\x18\x03 \x01(\v2\x18.quorate.v1.TenantLimitsR\x06limits\x12-\n" +
 	"\x05usage\x18\x04 \x01(\v2\x17.quorate.v1.TenantUsageR\x05usage\x12\x14\n" +
-	"\x05mzxid\x18\x05 \x01(\x04R\x05mzxid\"\xcb\x02\n" +
+	"\x05mzxid\x18\x05 \x01(\x04R\x05mzxid\x126\n" +
+	"\boverhead\x18\x06 \x01(\v2\x1a.quorate.v1.TenantOverheadR\boverhead\"\xcb\x02\n" +
 	"\fTenantLimits\x12\x1b\n" +
 	"\x06znodes\x18\x01 \x01(\x04H\x00R\x06znodes\x88\x01\x01\x12\x19\n" +
 	"\x05bytes\x18\x02 \x01(\x04H\x01R\x05bytes\x88\x01\x01\x12\x1f\n" +
@@ -1034,7 +1099,11 @@ const file_quorate_v1_tenant_proto_rawDesc = "" +
 	"\vTenantUsage\x12\x16\n" +
 	"\x06znodes\x18\x01 \x01(\x04R\x06znodes\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1a\n" +
-	"\bsessions\x18\x03 \x01(\x04R\bsessions\"q\n" +
+	"\bsessions\x18\x03 \x01(\x04R\bsessions\"K\n" +
+	"\x0eTenantOverhead\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x19\n" +
+	"\x05limit\x18\x02 \x01(\x04H\x00R\x05limit\x88\x01\x01B\b\n" +
+	"\x06_limit\"q\n" +
 	"\x13CreateTenantRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x06limits\x18\x02 \x01(\v2\x18.quorate.v1.TenantLimitsR\x06limits\x12\x14\n" +
@@ -1105,59 +1174,61 @@ func file_quorate_v1_tenant_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_tenant_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_quorate_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_quorate_v1_tenant_proto_goTypes = []any{
 	(TenantState)(0),             // 0: quorate.v1.TenantState
 	(*Tenant)(nil),               // 1: quorate.v1.Tenant
 	(*TenantLimits)(nil),         // 2: quorate.v1.TenantLimits
 	(*TenantUsage)(nil),          // 3: quorate.v1.TenantUsage
-	(*CreateTenantRequest)(nil),  // 4: quorate.v1.CreateTenantRequest
-	(*CreateTenantResponse)(nil), // 5: quorate.v1.CreateTenantResponse
-	(*GetTenantRequest)(nil),     // 6: quorate.v1.GetTenantRequest
-	(*GetTenantResponse)(nil),    // 7: quorate.v1.GetTenantResponse
-	(*ListTenantsRequest)(nil),   // 8: quorate.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),  // 9: quorate.v1.ListTenantsResponse
-	(*UpdateTenantRequest)(nil),  // 10: quorate.v1.UpdateTenantRequest
-	(*UpdateTenantResponse)(nil), // 11: quorate.v1.UpdateTenantResponse
-	(*DeleteTenantRequest)(nil),  // 12: quorate.v1.DeleteTenantRequest
-	(*DeleteTenantResponse)(nil), // 13: quorate.v1.DeleteTenantResponse
-	(*RevokeTokensRequest)(nil),  // 14: quorate.v1.RevokeTokensRequest
-	(*RevokeTokensResponse)(nil), // 15: quorate.v1.RevokeTokensResponse
-	(*ReplyHeader)(nil),          // 16: quorate.v1.ReplyHeader
+	(*TenantOverhead)(nil),       // 4: quorate.v1.TenantOverhead
+	(*CreateTenantRequest)(nil),  // 5: quorate.v1.CreateTenantRequest
+	(*CreateTenantResponse)(nil), // 6: quorate.v1.CreateTenantResponse
+	(*GetTenantRequest)(nil),     // 7: quorate.v1.GetTenantRequest
+	(*GetTenantResponse)(nil),    // 8: quorate.v1.GetTenantResponse
+	(*ListTenantsRequest)(nil),   // 9: quorate.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),  // 10: quorate.v1.ListTenantsResponse
+	(*UpdateTenantRequest)(nil),  // 11: quorate.v1.UpdateTenantRequest
+	(*UpdateTenantResponse)(nil), // 12: quorate.v1.UpdateTenantResponse
+	(*DeleteTenantRequest)(nil),  // 13: quorate.v1.DeleteTenantRequest
+	(*DeleteTenantResponse)(nil), // 14: quorate.v1.DeleteTenantResponse
+	(*RevokeTokensRequest)(nil),  // 15: quorate.v1.RevokeTokensRequest
+	(*RevokeTokensResponse)(nil), // 16: quorate.v1.RevokeTokensResponse
+	(*ReplyHeader)(nil),          // 17: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_tenant_proto_depIdxs = []int32{
 	0,  // 0: quorate.v1.Tenant.state:type_name -> quorate.v1.TenantState
 	2,  // 1: quorate.v1.Tenant.limits:type_name -> quorate.v1.TenantLimits
 	3,  // 2: quorate.v1.Tenant.usage:type_name -> quorate.v1.TenantUsage
-	2,  // 3: quorate.v1.CreateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
-	16, // 4: quorate.v1.CreateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
-	1,  // 5: quorate.v1.CreateTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	16, // 6: quorate.v1.GetTenantResponse.header:type_name -> quorate.v1.ReplyHeader
-	1,  // 7: quorate.v1.GetTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	16, // 8: quorate.v1.ListTenantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	1,  // 9: quorate.v1.ListTenantsResponse.tenants:type_name -> quorate.v1.Tenant
-	2,  // 10: quorate.v1.UpdateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
-	16, // 11: quorate.v1.UpdateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
-	1,  // 12: quorate.v1.UpdateTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	16, // 13: quorate.v1.DeleteTenantResponse.header:type_name -> quorate.v1.ReplyHeader
-	16, // 14: quorate.v1.RevokeTokensResponse.header:type_name -> quorate.v1.ReplyHeader
-	4,  // 15: quorate.v1.TenantService.CreateTenant:input_type -> quorate.v1.CreateTenantRequest
-	6,  // 16: quorate.v1.TenantService.GetTenant:input_type -> quorate.v1.GetTenantRequest
-	8,  // 17: quorate.v1.TenantService.ListTenants:input_type -> quorate.v1.ListTenantsRequest
-	10, // 18: quorate.v1.TenantService.UpdateTenant:input_type -> quorate.v1.UpdateTenantRequest
-	12, // 19: quorate.v1.TenantService.DeleteTenant:input_type -> quorate.v1.DeleteTenantRequest
-	14, // 20: quorate.v1.TenantService.RevokeTokens:input_type -> quorate.v1.RevokeTokensRequest
-	5,  // 21: quorate.v1.TenantService.CreateTenant:output_type -> quorate.v1.CreateTenantResponse
-	7,  // 22: quorate.v1.TenantService.GetTenant:output_type -> quorate.v1.GetTenantResponse
-	9,  // 23: quorate.v1.TenantService.ListTenants:output_type -> quorate.v1.ListTenantsResponse
-	11, // 24: quorate.v1.TenantService.UpdateTenant:output_type -> quorate.v1.UpdateTenantResponse
-	13, // 25: quorate.v1.TenantService.DeleteTenant:output_type -> quorate.v1.DeleteTenantResponse
-	15, // 26: quorate.v1.TenantService.RevokeTokens:output_type -> quorate.v1.RevokeTokensResponse
-	21, // [21:27] is the sub-list for method output_type
-	15, // [15:21] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	4,  // 3: quorate.v1.Tenant.overhead:type_name -> quorate.v1.TenantOverhead
+	2,  // 4: quorate.v1.CreateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
+	17, // 5: quorate.v1.CreateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	1,  // 6: quorate.v1.CreateTenantResponse.tenant:type_name -> quorate.v1.Tenant
+	17, // 7: quorate.v1.GetTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	1,  // 8: quorate.v1.GetTenantResponse.tenant:type_name -> quorate.v1.Tenant
+	17, // 9: quorate.v1.ListTenantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	1,  // 10: quorate.v1.ListTenantsResponse.tenants:type_name -> quorate.v1.Tenant
+	2,  // 11: quorate.v1.UpdateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
+	17, // 12: quorate.v1.UpdateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	1,  // 13: quorate.v1.UpdateTenantResponse.tenant:type_name -> quorate.v1.Tenant
+	17, // 14: quorate.v1.DeleteTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	17, // 15: quorate.v1.RevokeTokensResponse.header:type_name -> quorate.v1.ReplyHeader
+	5,  // 16: quorate.v1.TenantService.CreateTenant:input_type -> quorate.v1.CreateTenantRequest
+	7,  // 17: quorate.v1.TenantService.GetTenant:input_type -> quorate.v1.GetTenantRequest
+	9,  // 18: quorate.v1.TenantService.ListTenants:input_type -> quorate.v1.ListTenantsRequest
+	11, // 19: quorate.v1.TenantService.UpdateTenant:input_type -> quorate.v1.UpdateTenantRequest
+	13, // 20: quorate.v1.TenantService.DeleteTenant:input_type -> quorate.v1.DeleteTenantRequest
+	15, // 21: quorate.v1.TenantService.RevokeTokens:input_type -> quorate.v1.RevokeTokensRequest
+	6,  // 22: quorate.v1.TenantService.CreateTenant:output_type -> quorate.v1.CreateTenantResponse
+	8,  // 23: quorate.v1.TenantService.GetTenant:output_type -> quorate.v1.GetTenantResponse
+	10, // 24: quorate.v1.TenantService.ListTenants:output_type -> quorate.v1.ListTenantsResponse
+	12, // 25: quorate.v1.TenantService.UpdateTenant:output_type -> quorate.v1.UpdateTenantResponse
+	14, // 26: quorate.v1.TenantService.DeleteTenant:output_type -> quorate.v1.DeleteTenantResponse
+	16, // 27: quorate.v1.TenantService.RevokeTokens:output_type -> quorate.v1.RevokeTokensResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_tenant_proto_init() }
@@ -1167,14 +1238,15 @@ func file_quorate_v1_tenant_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_tenant_proto_msgTypes[1].OneofWrappers = []any{}
-	file_quorate_v1_tenant_proto_msgTypes[9].OneofWrappers = []any{}
+	file_quorate_v1_tenant_proto_msgTypes[3].OneofWrappers = []any{}
+	file_quorate_v1_tenant_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_tenant_proto_rawDesc), len(file_quorate_v1_tenant_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

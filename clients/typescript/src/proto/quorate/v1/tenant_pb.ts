@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/tenant.proto.
  */
 export const file_quorate_v1_tenant: GenFile = /*@__PURE__*/
-  fileDesc("ChdxdW9yYXRlL3YxL3RlbmFudC5wcm90bxIKcXVvcmF0ZS52MSKfAQoGVGVuYW50EgwKBG5hbWUYASABKAkSJgoFc3RhdGUYAiABKA4yFy5xdW9yYXRlLnYxLlRlbmFudFN0YXRlEigKBmxpbWl0cxgDIAEoCzIYLnF1b3JhdGUudjEuVGVuYW50TGltaXRzEiYKBXVzYWdlGAQgASgLMhcucXVvcmF0ZS52MS5UZW5hbnRVc2FnZRINCgVtenhpZBgFIAEoBCKIAgoMVGVuYW50TGltaXRzEhMKBnpub2RlcxgBIAEoBEgAiAEBEhIKBWJ5dGVzGAIgASgESAGIAQESFQoIc2Vzc2lvbnMYAyABKARIAogBARIUCgd3YXRjaGVzGAQgASgESAOIAQESFAoHc3RyZWFtcxgFIAEoBEgEiAEBEhkKDHJlcXVlc3RfcmF0ZRgGIAEoBEgFiAEBEhcKCndyaXRlX3JhdGUYByABKARIBogBAUIJCgdfem5vZGVzQggKBl9ieXRlc0ILCglfc2Vzc2lvbnNCCgoIX3dhdGNoZXNCCgoIX3N0cmVhbXNCDwoNX3JlcXVlc3RfcmF0ZUINCgtfd3JpdGVfcmF0ZSI+CgtUZW5hbnRVc2FnZRIOCgZ6bm9kZXMYASABKAQSDQoFYnl0ZXMYAiABKAQSEAoIc2Vzc2lvbnMYAyABKAQiXAoTQ3JlYXRlVGVuYW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEigKBmxpbWl0cxgCIAEoCzIYLnF1b3JhdGUudjEuVGVuYW50TGltaXRzEg0KBWFkb3B0GAMgASgIInQKFENyZWF0ZVRlbmFudFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISIgoGdGVuYW50GAIgASgLMhIucXVvcmF0ZS52MS5UZW5hbnQSDwoHd2FybmluZxgDIAEoCSIgChBHZXRUZW5hbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkiYAoRR2V0VGVuYW50UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIiCgZ0ZW5hbnQYAiABKAsyEi5xdW9yYXRlLnYxLlRlbmFudCIyChJMaXN0VGVuYW50c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0icQoTTGlzdFRlbmFudHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKB3RlbmFudHMYAiADKAsyEi5xdW9yYXRlLnYxLlRlbmFudBIMCgRtb3JlGAMgASgIIpEBChNVcGRhdGVUZW5hbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSKAoGbGltaXRzGAIgASgLMhgucXVvcmF0ZS52MS5UZW5hbnRMaW1pdHMSFgoJc3VzcGVuZGVkGAMgASgISACIAQESEgoFbXp4aWQYBCABKARIAYgBAUIMCgpfc3VzcGVuZGVkQggKBl9tenhpZCJjChRVcGRhdGVUZW5hbnRSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiIKBnRlbmFudBgCIAEoCzISLnF1b3JhdGUudjEuVGVuYW50IiMKE0RlbGV0ZVRlbmFudFJlcXVlc3QSDAoEbmFtZRgBIAEoCSI/ChREZWxldGVUZW5hbnRSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIjYKE1Jldm9rZVRva2Vuc1JlcXVlc3QSDgoGdGVuYW50GAEgASgJEg8KB3N1YmplY3QYAiABKAkiPwoUUmV2b2tlVG9rZW5zUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciqVAQoLVGVuYW50U3RhdGUSHAoYVEVOQU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASFwoTVEVOQU5UX1NUQVRFX0FDVElWRRABEhoKFlRFTkFOVF9TVEFURV9TVVNQRU5ERUQQAhIZChVURU5BTlRfU1RBVEVfREVMRVRJTkcQAxIYChRURU5BTlRfU1RBVEVfREVMRVRFRBAEMvUDCg1UZW5hbnRTZXJ2aWNlElEKDENyZWF0ZVRlbmFudBIfLnF1b3JhdGUudjEuQ3JlYXRlVGVuYW50UmVxdWVzdBogLnF1b3JhdGUudjEuQ3JlYXRlVGVuYW50UmVzcG9uc2USSAoJR2V0VGVuYW50EhwucXVvcmF0ZS52MS5HZXRUZW5hbnRSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5HZXRUZW5hbnRSZXNwb25zZRJOCgtMaXN0VGVuYW50cxIeLnF1b3JhdGUudjEuTGlzdFRlbmFudHNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5MaXN0VGVuYW50c1Jlc3BvbnNlElEKDFVwZGF0ZVRlbmFudBIfLnF1b3JhdGUudjEuVXBkYXRlVGVuYW50UmVxdWVzdBogLnF1b3JhdGUudjEuVXBkYXRlVGVuYW50UmVzcG9uc2USUQoMRGVsZXRlVGVuYW50Eh8ucXVvcmF0ZS52MS5EZWxldGVUZW5hbnRSZXF1ZXN0GiAucXVvcmF0ZS52MS5EZWxldGVUZW5hbnRSZXNwb25zZRJRCgxSZXZva2VUb2tlbnMSHy5xdW9yYXRlLnYxLlJldm9rZVRva2Vuc1JlcXVlc3QaIC5xdW9yYXRlLnYxLlJldm9rZVRva2Vuc1Jlc3BvbnNlYgZwcm90bzM", [file_quorate_v1_common]);
+  fileDesc("ChdxdW9yYXRlL3YxL3RlbmFudC5wcm90bxIKcXVvcmF0ZS52MSLNAQoGVGVuYW50EgwKBG5hbWUYASABKAkSJgoFc3RhdGUYAiABKA4yFy5xdW9yYXRlLnYxLlRlbmFudFN0YXRlEigKBmxpbWl0cxgDIAEoCzIYLnF1b3JhdGUudjEuVGVuYW50TGltaXRzEiYKBXVzYWdlGAQgASgLMhcucXVvcmF0ZS52MS5UZW5hbnRVc2FnZRINCgVtenhpZBgFIAEoBBIsCghvdmVyaGVhZBgGIAEoCzIaLnF1b3JhdGUudjEuVGVuYW50T3ZlcmhlYWQiiAIKDFRlbmFudExpbWl0cxITCgZ6bm9kZXMYASABKARIAIgBARISCgVieXRlcxgCIAEoBEgBiAEBEhUKCHNlc3Npb25zGAMgASgESAKIAQESFAoHd2F0Y2hlcxgEIAEoBEgDiAEBEhQKB3N0cmVhbXMYBSABKARIBIgBARIZCgxyZXF1ZXN0X3JhdGUYBiABKARIBYgBARIXCgp3cml0ZV9yYXRlGAcgASgESAaIAQFCCQoHX3pub2Rlc0IICgZfYnl0ZXNCCwoJX3Nlc3Npb25zQgoKCF93YXRjaGVzQgoKCF9zdHJlYW1zQg8KDV9yZXF1ZXN0X3JhdGVCDQoLX3dyaXRlX3JhdGUiPgoLVGVuYW50VXNhZ2USDgoGem5vZGVzGAEgASgEEg0KBWJ5dGVzGAIgASgEEhAKCHNlc3Npb25zGAMgASgEIj0KDlRlbmFudE92ZXJoZWFkEg0KBWJ5dGVzGAEgASgEEhIKBWxpbWl0GAIgASgESACIAQFCCAoGX2xpbWl0IlwKE0NyZWF0ZVRlbmFudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIoCgZsaW1pdHMYAiABKAsyGC5xdW9yYXRlLnYxLlRlbmFudExpbWl0cxINCgVhZG9wdBgDIAEoCCJ0ChRDcmVhdGVUZW5hbnRSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiIKBnRlbmFudBgCIAEoCzISLnF1b3JhdGUudjEuVGVuYW50Eg8KB3dhcm5pbmcYAyABKAkiIAoQR2V0VGVuYW50UmVxdWVzdBIMCgRuYW1lGAEgASgJImAKEUdldFRlbmFudFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISIgoGdGVuYW50GAIgASgLMhIucXVvcmF0ZS52MS5UZW5hbnQiMgoSTGlzdFRlbmFudHNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNInEKE0xpc3RUZW5hbnRzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIjCgd0ZW5hbnRzGAIgAygLMhIucXVvcmF0ZS52MS5UZW5hbnQSDAoEbW9yZRgDIAEoCCKRAQoTVXBkYXRlVGVuYW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEigKBmxpbWl0cxgCIAEoCzIYLnF1b3JhdGUudjEuVGVuYW50TGltaXRzEhYKCXN1c3BlbmRlZBgDIAEoCEgAiAEBEhIKBW16eGlkGAQgASgESAGIAQFCDAoKX3N1c3BlbmRlZEIICgZfbXp4aWQiYwoUVXBkYXRlVGVuYW50UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIiCgZ0ZW5hbnQYAiABKAsyEi5xdW9yYXRlLnYxLlRlbmFudCIjChNEZWxldGVUZW5hbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkiPwoURGVsZXRlVGVuYW50UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciI2ChNSZXZva2VUb2tlbnNSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRIPCgdzdWJqZWN0GAIgASgJIj8KFFJldm9rZVRva2Vuc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXIqlQEKC1RlbmFudFN0YXRlEhwKGFRFTkFOVF9TVEFURV9VTlNQRUNJRklFRBAAEhcKE1RFTkFOVF9TVEFURV9BQ1RJVkUQARIaChZURU5BTlRfU1RBVEVfU1VTUEVOREVEEAISGQoVVEVOQU5UX1NUQVRFX0RFTEVUSU5HEAMSGAoUVEVOQU5UX1NUQVRFX0RFTEVURUQQBDL1AwoNVGVuYW50U2VydmljZRJRCgxDcmVhdGVUZW5hbnQSHy5xdW9yYXRlLnYxLkNyZWF0ZVRlbmFudFJlcXVlc3QaIC5xdW9yYXRlLnYxLkNyZWF0ZVRlbmFudFJlc3BvbnNlEkgKCUdldFRlbmFudBIcLnF1b3JhdGUudjEuR2V0VGVuYW50UmVxdWVzdBodLnF1b3JhdGUudjEuR2V0VGVuYW50UmVzcG9uc2USTgoLTGlzdFRlbmFudHMSHi5xdW9yYXRlLnYxLkxpc3RUZW5hbnRzUmVxdWVzdBofLnF1b3JhdGUudjEuTGlzdFRlbmFudHNSZXNwb25zZRJRCgxVcGRhdGVUZW5hbnQSHy5xdW9yYXRlLnYxLlVwZGF0ZVRlbmFudFJlcXVlc3QaIC5xdW9yYXRlLnYxLlVwZGF0ZVRlbmFudFJlc3BvbnNlElEKDERlbGV0ZVRlbmFudBIfLnF1b3JhdGUudjEuRGVsZXRlVGVuYW50UmVxdWVzdBogLnF1b3JhdGUudjEuRGVsZXRlVGVuYW50UmVzcG9uc2USUQoMUmV2b2tlVG9rZW5zEh8ucXVvcmF0ZS52MS5SZXZva2VUb2tlbnNSZXF1ZXN0GiAucXVvcmF0ZS52MS5SZXZva2VUb2tlbnNSZXNwb25zZWIGcHJvdG8z", [file_quorate_v1_common]);
 
 /**
  * A tenant.
@@ -56,6 +56,13 @@ export type Tenant = Message<"quorate.v1.Tenant"> & {
    * @generated from field: uint64 mzxid = 5;
    */
   mzxid: bigint;
+
+  /**
+   * The memory that it takes besides its data. Absent if the server has an earlier release.
+   *
+   * @generated from field: quorate.v1.TenantOverhead overhead = 6;
+   */
+  overhead?: TenantOverhead | undefined;
 };
 
 /**
@@ -165,6 +172,34 @@ export const TenantUsageSchema: GenMessage<TenantUsage> = /*@__PURE__*/
   messageDesc(file_quorate_v1_tenant, 2);
 
 /**
+ * The estimated memory of a tenant's znodes, names, ACLs, sessions and stored results of request ids, without the data.
+ *
+ * @generated from message quorate.v1.TenantOverhead
+ */
+export type TenantOverhead = Message<"quorate.v1.TenantOverhead"> & {
+  /**
+   * Its size in bytes.
+   *
+   * @generated from field: uint64 bytes = 1;
+   */
+  bytes: bigint;
+
+  /**
+   * Its present limit in bytes, which follows from the limits and the usage of the tenant. Absent for no limit.
+   *
+   * @generated from field: optional uint64 limit = 2;
+   */
+  limit?: bigint | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.TenantOverhead.
+ * Use `create(TenantOverheadSchema)` to create a new message.
+ */
+export const TenantOverheadSchema: GenMessage<TenantOverhead> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_tenant, 3);
+
+/**
  * See TenantService.CreateTenant.
  *
  * @generated from message quorate.v1.CreateTenantRequest
@@ -197,7 +232,7 @@ export type CreateTenantRequest = Message<"quorate.v1.CreateTenantRequest"> & {
  * Use `create(CreateTenantRequestSchema)` to create a new message.
  */
 export const CreateTenantRequestSchema: GenMessage<CreateTenantRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 3);
+  messageDesc(file_quorate_v1_tenant, 4);
 
 /**
  * See TenantService.CreateTenant.
@@ -232,7 +267,7 @@ export type CreateTenantResponse = Message<"quorate.v1.CreateTenantResponse"> & 
  * Use `create(CreateTenantResponseSchema)` to create a new message.
  */
 export const CreateTenantResponseSchema: GenMessage<CreateTenantResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 4);
+  messageDesc(file_quorate_v1_tenant, 5);
 
 /**
  * See TenantService.GetTenant.
@@ -253,7 +288,7 @@ export type GetTenantRequest = Message<"quorate.v1.GetTenantRequest"> & {
  * Use `create(GetTenantRequestSchema)` to create a new message.
  */
 export const GetTenantRequestSchema: GenMessage<GetTenantRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 5);
+  messageDesc(file_quorate_v1_tenant, 6);
 
 /**
  * See TenantService.GetTenant.
@@ -281,7 +316,7 @@ export type GetTenantResponse = Message<"quorate.v1.GetTenantResponse"> & {
  * Use `create(GetTenantResponseSchema)` to create a new message.
  */
 export const GetTenantResponseSchema: GenMessage<GetTenantResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 6);
+  messageDesc(file_quorate_v1_tenant, 7);
 
 /**
  * See TenantService.ListTenants.
@@ -309,7 +344,7 @@ export type ListTenantsRequest = Message<"quorate.v1.ListTenantsRequest"> & {
  * Use `create(ListTenantsRequestSchema)` to create a new message.
  */
 export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 7);
+  messageDesc(file_quorate_v1_tenant, 8);
 
 /**
  * See TenantService.ListTenants.
@@ -344,7 +379,7 @@ export type ListTenantsResponse = Message<"quorate.v1.ListTenantsResponse"> & {
  * Use `create(ListTenantsResponseSchema)` to create a new message.
  */
 export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 8);
+  messageDesc(file_quorate_v1_tenant, 9);
 
 /**
  * See TenantService.UpdateTenant.
@@ -386,7 +421,7 @@ export type UpdateTenantRequest = Message<"quorate.v1.UpdateTenantRequest"> & {
  * Use `create(UpdateTenantRequestSchema)` to create a new message.
  */
 export const UpdateTenantRequestSchema: GenMessage<UpdateTenantRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 9);
+  messageDesc(file_quorate_v1_tenant, 10);
 
 /**
  * See TenantService.UpdateTenant.
@@ -414,7 +449,7 @@ export type UpdateTenantResponse = Message<"quorate.v1.UpdateTenantResponse"> & 
  * Use `create(UpdateTenantResponseSchema)` to create a new message.
  */
 export const UpdateTenantResponseSchema: GenMessage<UpdateTenantResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 10);
+  messageDesc(file_quorate_v1_tenant, 11);
 
 /**
  * See TenantService.DeleteTenant.
@@ -435,7 +470,7 @@ export type DeleteTenantRequest = Message<"quorate.v1.DeleteTenantRequest"> & {
  * Use `create(DeleteTenantRequestSchema)` to create a new message.
  */
 export const DeleteTenantRequestSchema: GenMessage<DeleteTenantRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 11);
+  messageDesc(file_quorate_v1_tenant, 12);
 
 /**
  * See TenantService.DeleteTenant.
@@ -456,7 +491,7 @@ export type DeleteTenantResponse = Message<"quorate.v1.DeleteTenantResponse"> & 
  * Use `create(DeleteTenantResponseSchema)` to create a new message.
  */
 export const DeleteTenantResponseSchema: GenMessage<DeleteTenantResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 12);
+  messageDesc(file_quorate_v1_tenant, 13);
 
 /**
  * See TenantService.RevokeTokens. A token is refused if it matches all fields that are set.
@@ -485,7 +520,7 @@ export type RevokeTokensRequest = Message<"quorate.v1.RevokeTokensRequest"> & {
  * Use `create(RevokeTokensRequestSchema)` to create a new message.
  */
 export const RevokeTokensRequestSchema: GenMessage<RevokeTokensRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 13);
+  messageDesc(file_quorate_v1_tenant, 14);
 
 /**
  * See TenantService.RevokeTokens.
@@ -506,7 +541,7 @@ export type RevokeTokensResponse = Message<"quorate.v1.RevokeTokensResponse"> & 
  * Use `create(RevokeTokensResponseSchema)` to create a new message.
  */
 export const RevokeTokensResponseSchema: GenMessage<RevokeTokensResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_tenant, 14);
+  messageDesc(file_quorate_v1_tenant, 15);
 
 /**
  * Whether the callers of a tenant are served.
