@@ -9,8 +9,10 @@ use crate::{Error, Event, Reason, Watch, WatchEvent, WatchKind};
 
 /// Returns the next item of a watch that is not a progress message.
 async fn next(watch: &mut Watch) -> Result<WatchEvent, Error> {
+    let deadline = tokio::time::Instant::now() + Duration::from_secs(600);
     loop {
-        match watch.next().await.expect("a watch ends only after an error") {
+        let next = tokio::time::timeout_at(deadline, watch.next()).await.expect("an event is missing");
+        match next.expect("a watch ends only after an error") {
             Ok(WatchEvent::Progress { .. }) => {}
             other => return other,
         }
