@@ -50,9 +50,10 @@ esac
 ZOO_LOG_DIR=${ZOO_LOG_DIR:-$(dirname "$ZOOBINDIR")/logs}
 JAVA=$ZOOBINDIR/as-java/java
 
-# value_of KEY: prints the last value of a key in the configuration.
+# value_of KEY: prints the last value of a key in the configuration, which may have a byte order mark or be in UTF-16.
 value_of() {
-    sed -n "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" -- "$ZOOCFG" | sed 's/[[:space:]]*$//' | tail -n 1
+    LC_ALL=C tr -d '\000\376\377' < "$ZOOCFG" | LC_ALL=C sed "1s/^$(printf '\357\273\277')//" |
+        sed -n "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" | sed 's/[[:space:]]*$//' | tail -n 1
 }
 
 # server_pid FILE: prints the process id in the file, if that process is this server, or the ZooKeeper in its place. After

@@ -19,9 +19,10 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("quorate-replica", &["quorate-types", "quorate-zab", "quorate-tree"]),
     ("quorate-storage", &["quorate-types"]),
     ("quorate-proto", &[]),
-    ("quorate-client", &["quorate-proto"]),
+    ("quorate-text", &[]),
+    ("quorate-client", &["quorate-proto", "quorate-text"]),
     ("quorate-json", &["quorate-client"]),
-    ("quorate-cli", &["quorate-client", "quorate-json"]),
+    ("quorate-cli", &["quorate-client", "quorate-json", "quorate-text"]),
     ("quorate-gateway", &["quorate-client", "quorate-json"]),
     (
         "quorate-server",
@@ -34,6 +35,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "quorate-storage",
             "quorate-kerberos",
             "quorate-proto",
+            "quorate-text",
         ],
     ),
     (
@@ -49,6 +51,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "quorate-client",
             "quorate-cli",
             "quorate-gateway",
+            "quorate-text",
         ],
     ),
 ];
@@ -266,6 +269,11 @@ fn mutation_patches_apply_together() {
     };
     let mut patched = BTreeSet::new();
     for patch in sources("patch").iter().filter(|file| file.path.starts_with("tests/mutations/")) {
+        if let Some(name) = patch.path.strip_prefix("tests/mutations/processes/") {
+            let has_switch = patch.text.contains(name.trim_end_matches(".patch"));
+            assert!(has_switch && patch.text.contains("\nFound by: "), "{name} lacks its switch or its command");
+            continue;
+        }
         let mutations = names(r#"quorate_types::mutation::mutated\("([a-z-]+)"\)"#, &patch.text);
         let name = mutations.iter().map(String::as_str).collect::<Vec<_>>().join("+");
         assert_eq!(patch.path, format!("tests/mutations/{name}.patch"), "the patch is not named after its mutations");

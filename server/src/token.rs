@@ -305,9 +305,8 @@ impl Revoke {
 }
 
 fn read_token() -> Result<String, Failure> {
-    let mut text = String::new();
-    let read = io::stdin().lock().take(INPUT_BYTES_MAX).read_to_string(&mut text);
-    read.map_err(|error| Failure::io("cannot read standard input", &error))?;
+    let read = quorate_text::to_string(io::stdin().lock().take(INPUT_BYTES_MAX));
+    let text = read.map_err(|error| Failure::io("cannot read standard input", &error))?;
     Ok(text.trim().to_owned())
 }
 

@@ -157,9 +157,7 @@ impl Global {
         let token = match &self.token_file {
             Some(file) => {
                 let failed = |error| Failure::io(&format!("cannot read the token file {}", file.display()), &error);
-                let text = std::fs::read_to_string(file).map_err(failed)?;
-                // Editors on Windows put a byte order mark before the token.
-                Some(text.trim_start_matches('\u{feff}').trim().to_owned())
+                Some(quorate_text::read_to_string(file).map_err(failed)?.trim().to_owned())
             }
             None => read_variable(TOKEN_VARIABLE),
         };

@@ -28,7 +28,6 @@ mod shell;
 mod signals;
 mod size;
 mod text;
-mod text_file;
 
 pub use self::command::Command;
 pub use self::confirm::confirm;

@@ -7,7 +7,6 @@ use std::str::FromStr;
 use quorate_client::{MemberAddress, MemberSpec, Membership};
 
 use crate::exit::Failure;
-use crate::text_file;
 
 /// `ID=HOST:PORT[:observer][;grpc=HOST:PORT][;http=HOST:PORT][;zookeeper=HOST:PORT]`, as in a server's `--member`; or
 /// `ID=participant` or `ID=observer` for a member that keeps its addresses. ZooKeeper's notation is accepted, too:
@@ -99,7 +98,7 @@ pub(crate) fn parse_version(text: &str) -> Result<u64, String> {
 pub(crate) fn read_file(path: &Path) -> Result<Vec<SpecArg>, Failure> {
     let name = path.display();
     let bytes = fs::read(path).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?;
-    let text = text_file::decode(&bytes).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
+    let text = quorate_text::to_string(&bytes[..]).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
     let lines = text.lines().enumerate().map(|(at, line)| (at + 1, line.split('#').next().unwrap_or_default().trim()));
     let specs = lines.filter(|(_, line)| !line.is_empty()).map(|(at, line)| {
         line.parse::<SpecArg>().map_err(|error| Failure::Usage(format!("{name}, line {at}: {error}")))

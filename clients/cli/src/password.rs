@@ -7,7 +7,6 @@ use std::path::Path;
 use quorate_client::{Builder, Client};
 
 use crate::exit::Failure;
-use crate::text_file;
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Password {
@@ -25,8 +24,7 @@ impl Password {
     /// Reads a file with one line.
     pub(crate) fn read(file: &Path) -> Result<Password, Failure> {
         let failed = |reason: &dyn fmt::Display| Failure::Usage(format!("password file {}: {reason}", file.display()));
-        let bytes = std::fs::read(file).map_err(|error| failed(&error))?;
-        let text = text_file::decode(&bytes).map_err(|reason| failed(&reason))?;
+        let text = quorate_text::read_to_string(file).map_err(|error| failed(&error))?;
         Password::parse(text.trim_end_matches(['\r', '\n'])).map_err(|reason| failed(&reason))
     }
 

@@ -96,7 +96,7 @@ pub(super) fn choose_collector(configured: Option<&str>) -> Option<String> {
 fn tls_config() -> anyhow::Result<ClientTlsConfig> {
     let read = |name: &str| {
         let file = ["TRACES_", ""].iter().find_map(|signal| variable(&format!("OTEL_EXPORTER_OTLP_{signal}{name}")));
-        file.map(|file| std::fs::read(&file).with_context(|| format!("cannot read {file}"))).transpose()
+        file.map(|file| quorate_text::read(&file).with_context(|| format!("cannot read {file}"))).transpose()
     };
     let config = match read("CERTIFICATE")? {
         Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca)),

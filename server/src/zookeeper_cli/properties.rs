@@ -29,7 +29,7 @@ pub(super) fn read(options: &str, file: Option<&Path>) -> Result<Properties, Str
     let mut properties: Properties = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     if let Some(file) = file {
         let error = |error: &dyn std::fmt::Display| format!("{}: {error}", file.display());
-        let bytes = std::fs::read(file).map_err(|reason| error(&reason))?;
+        let bytes = quorate_text::read(file).map_err(|reason| error(&reason))?;
         properties.extend(java_properties(&bytes).map_err(|reason| error(&reason))?);
     }
     Ok(properties)

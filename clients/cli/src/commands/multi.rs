@@ -14,7 +14,7 @@ use crate::document::hex;
 use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::usage_message;
-use crate::{text, text_file};
+use crate::text;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -109,7 +109,7 @@ impl Multi {
 
 /// Returns the changes in a file, each from a line. `name` is the name of the file.
 fn lines_of(bytes: &[u8], name: &str) -> Result<Vec<String>, Failure> {
-    let text = text_file::decode(bytes).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
+    let text = quorate_text::to_string(bytes).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     Ok(lines.map(str::to_owned).collect())
 }

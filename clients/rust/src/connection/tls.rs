@@ -124,7 +124,9 @@ impl Tls {
 impl Pem {
     fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, String> {
         let read: Result<Vec<_>, pem::Error> = match self {
-            Pem::File(path) => CertificateDer::pem_file_iter(path).and_then(Iterator::collect),
+            Pem::File(path) => quorate_text::read(path)
+                .map_err(pem::Error::Io)
+                .and_then(|text| CertificateDer::pem_slice_iter(&text).collect()),
             Pem::Text(text) => CertificateDer::pem_slice_iter(text).collect(),
         };
         match read {
@@ -136,7 +138,9 @@ impl Pem {
 
     fn private_key(&self) -> Result<PrivateKeyDer<'static>, String> {
         let read = match self {
-            Pem::File(path) => PrivateKeyDer::from_pem_file(path),
+            Pem::File(path) => {
+                quorate_text::read(path).map_err(pem::Error::Io).and_then(|text| PrivateKeyDer::from_pem_slice(&text))
+            }
             Pem::Text(text) => PrivateKeyDer::from_pem_slice(text),
         };
         read.map_err(|error| match error {

@@ -13,8 +13,9 @@ use super::REREAD_INTERVAL;
 use crate::credentials::token::Token;
 use crate::{Error, Reason};
 
-/// Maximum number of bytes to read. No token is as long, so a large file is rejected without filling the memory.
-const READ_BYTES_MAX: u64 = 16 * 1024;
+/// Maximum number of bytes to read. No token is as long, even in UTF-16, so a large file is rejected without filling
+/// the memory.
+const READ_BYTES_MAX: u64 = 32 * 1024;
 
 #[derive(Debug)]
 pub(super) struct TokenFile {
@@ -88,7 +89,5 @@ fn read_text(path: &Path, is_first: bool) -> io::Result<String> {
     if !is_first && !fs::metadata(path)?.is_file() {
         return Err(io::Error::other("a pipe can be read only once"));
     }
-    let mut text = String::new();
-    File::open(path)?.take(READ_BYTES_MAX).read_to_string(&mut text)?;
-    Ok(text)
+    quorate_text::to_string(File::open(path)?.take(READ_BYTES_MAX))
 }

@@ -161,7 +161,7 @@ impl IssuerSettings {
 
 impl AuthFile {
     pub(super) fn read(path: &Path) -> Result<AuthFile, AuthFileError> {
-        let text = std::fs::read_to_string(path).map_err(|error| AuthFileError::new(path, error))?;
+        let text = quorate_text::read_to_string(path).map_err(|error| AuthFileError::new(path, error))?;
         let dir = path.parent().unwrap_or(Path::new(""));
         AuthFile::parse(&text, dir).map_err(|reason| AuthFileError::new(path, reason))
     }

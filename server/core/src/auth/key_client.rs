@@ -216,7 +216,7 @@ fn find_keys(issuer: &str, url: &KeyUrl, document: &[u8]) -> Result<KeyUrl, Stri
 
 /// Returns the value of the header `authorization`, which is not shown in logs.
 fn read_token(file: &Path) -> io::Result<HeaderValue> {
-    let token = std::fs::read_to_string(file)?;
+    let token = quorate_text::read_to_string(file)?;
     let value = HeaderValue::try_from(format!("Bearer {}", token.trim()));
     let mut value = value.map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "it is not a token"))?;
     value.set_sensitive(true);

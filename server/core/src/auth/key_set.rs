@@ -13,7 +13,7 @@ use super::public_key::{Jwk, PublicKey};
 /// End of the first line of every private key in PEM.
 const PRIVATE_KEY: &str = "PRIVATE KEY-----";
 
-/// The first bytes of a file from some editors and shells.
+/// The first bytes of a key set from some web servers.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Has at least one key.
@@ -43,7 +43,7 @@ pub(super) enum MissingKey {
 
 impl KeySet {
     pub(super) fn read(path: &Path) -> Result<KeySet, AuthFileError> {
-        let bytes = std::fs::read(path).map_err(|error| AuthFileError::new(path, error))?;
+        let bytes = quorate_text::read(path).map_err(|error| AuthFileError::new(path, error))?;
         if String::from_utf8_lossy(&bytes).contains(PRIVATE_KEY) {
             let public = path.with_extension("pub");
             let reason = format!(

@@ -120,7 +120,7 @@ pub fn generate_key(name: &Path) -> Result<KeyFiles, String> {
 pub fn mint(key: &Path, request: &TokenRequest) -> Result<String, String> {
     crypto::install();
     let unusable = |reason: &str| format!("cannot use {}: {reason}", key.display());
-    let text = std::fs::read(key).map_err(|error| unusable(&error.to_string()))?;
+    let text = quorate_text::read(key).map_err(|error| unusable(&error.to_string()))?;
     let der = PrivatePkcs8KeyDer::from_pem_slice(&text);
     let der = der.map_err(|_| unusable("it has no private key; `quorate token keygen` writes one"))?;
     let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der());

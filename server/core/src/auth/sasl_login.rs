@@ -20,7 +20,7 @@ impl SaslLogin {
     /// # Errors
     /// If the file cannot be read, or is malformed, or the section has no login.
     pub fn read(file: &Path, section: &str) -> Result<Option<SaslLogin>, AuthFileError> {
-        let bytes = std::fs::read(file).map_err(|error| AuthFileError::new(file, error))?;
+        let bytes = quorate_text::read(file).map_err(|error| AuthFileError::new(file, error))?;
         SaslLogin::parse(&String::from_utf8_lossy(&bytes), section).map_err(|reason| AuthFileError::new(file, reason))
     }
 

@@ -32,7 +32,7 @@ impl SaslUsers {
     /// # Errors
     /// If the file cannot be read, or is malformed.
     pub(crate) fn read(file: &Path, section: &str) -> Result<Option<SaslUsers>, AuthFileError> {
-        let bytes = std::fs::read(file).map_err(|error| AuthFileError::new(file, error))?;
+        let bytes = quorate_text::read(file).map_err(|error| AuthFileError::new(file, error))?;
         let users = SaslUsers::parse(&String::from_utf8_lossy(&bytes), section);
         users.map_err(|reason| AuthFileError::new(file, reason))
     }

@@ -8,7 +8,7 @@ use super::{ConfigError, LocationError, Settings, volumes, zoo_cfg};
 /// Reads a configuration file, in TOML or a `zoo.cfg`, and adds the settings that follow from Java properties. `flags`
 /// has these properties, and the other settings from flags and the environment.
 pub(super) fn read(path: &Path, flags: &Settings) -> Result<Settings, ConfigError> {
-    let bytes = std::fs::read(path).map_err(|source| ConfigError::Unreadable { path: path.to_owned(), source })?;
+    let bytes = quorate_text::read(path).map_err(|source| ConfigError::Unreadable { path: path.to_owned(), source })?;
     let malformed = |message| ConfigError::Malformed { path: path.to_owned(), message };
     let text = zoo_cfg::decode(&bytes);
     if zoo_cfg::is_zoo_cfg(path, &text) {
@@ -16,11 +16,8 @@ pub(super) fn read(path: &Path, flags: &Settings) -> Result<Settings, ConfigErro
         let explain = |message| missing_data_dir(&text).map_or_else(|| malformed(message), ConfigError::Location);
         return zoo_cfg::read(&text, flags).map_err(explain);
     }
-    let text = std::str::from_utf8(&bytes).map_err(|error| {
-        let line = bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;
-        malformed(format!("line {line} is not in UTF-8: save the file as UTF-8"))
-    })?;
-    let settings = parse_toml(text).map_err(|problem| match problem {
+    let text = quorate_text::to_string(&bytes[..]).map_err(|error| malformed(error.to_string()))?;
+    let settings = parse_toml(&text).map_err(|problem| match problem {
         TomlError::UnknownKey { key, nearest } => ConfigError::UnknownKey { path: path.to_owned(), key, nearest },
         TomlError::Malformed(message) => malformed(message),
     })?;

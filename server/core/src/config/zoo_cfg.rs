@@ -18,7 +18,6 @@ mod translation;
 mod unimported_data;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 pub use self::certificates::find_store;
@@ -94,7 +93,8 @@ pub(super) fn read(text: &str, flags: &Settings) -> Result<Settings, String> {
         .extend(properties::parse(text)?.into_iter().map(|(key, value)| (without_prefix(&key).to_owned(), value)));
     let path_warning = flags.config.as_deref().and_then(|file| relative_paths::resolve(&mut properties, file));
     if let Some(path) = properties.get("dynamicConfigFile") {
-        let bytes = fs::read(path).map_err(|error| format!("cannot read dynamicConfigFile {path}: {error}"))?;
+        let bytes =
+            quorate_text::read(path).map_err(|error| format!("cannot read dynamicConfigFile {path}: {error}"))?;
         let is_dynamic = |key: &str| DYNAMIC_PREFIXES.iter().any(|prefix| key.starts_with(prefix));
         properties.extend(properties::parse(&decode(&bytes))?.into_iter().filter(|(key, _)| is_dynamic(key)));
     }

@@ -118,7 +118,7 @@ impl Store {
     }
 
     fn read(&self) -> Result<Vec<u8>, TlsError> {
-        std::fs::read(&self.path)
+        quorate_text::read(&self.path)
             .map_err(|error| TlsError::File { path: self.path.clone(), reason: pem::Error::Io(error) })
     }
 
@@ -127,7 +127,7 @@ impl Store {
             None => Ok(String::new()),
             Some(Password::Text(password)) => Ok(password.clone()),
             Some(Password::InFile(path)) => {
-                let text = std::fs::read_to_string(path).map_err(|error| TlsError::unusable(path, error))?;
+                let text = quorate_text::read_to_string(path).map_err(|error| TlsError::unusable(path, error))?;
                 Ok(text.trim_end_matches(['\r', '\n']).to_owned())
             }
         }

@@ -1,7 +1,5 @@
 //! Commands about the members of the ensemble.
 
-use std::fs;
-
 use super::usage;
 use crate::zookeeper_cli::arguments::Arguments;
 use crate::zookeeper_cli::client::Client;
@@ -74,7 +72,8 @@ pub(super) async fn reconfigure(words: &[String], client: &Client, out: &mut Out
 
 /// Returns the lines of a configuration file that describe members.
 fn read_members(file: &str) -> Result<String, Failure> {
-    let text = fs::read_to_string(file).map_err(|error| Failure::Other(format!("Error processing {file}: {error}")))?;
+    let text = quorate_text::read_to_string(file)
+        .map_err(|error| Failure::Other(format!("Error processing {file}: {error}")))?;
     let is_member = |line: &&str| MEMBER_KEYS.iter().any(|prefix| line.starts_with(prefix));
     Ok(text.lines().map(str::trim).filter(is_member).collect::<Vec<_>>().join("\n"))
 }

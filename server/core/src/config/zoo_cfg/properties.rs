@@ -7,8 +7,6 @@ pub(super) type Properties = BTreeMap<String, String>;
 
 /// Decodes each line as UTF-8 if it is valid UTF-8, so that paths are correct, and otherwise as ISO-8859-1, like Java.
 pub(in crate::config) fn decode(bytes: &[u8]) -> String {
-    // Editors on Windows begin a file with a byte order mark.
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let is_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
     let decode_line = |line: &[u8]| match std::str::from_utf8(line) {
         Ok(line) => line.to_owned(),
@@ -128,7 +126,7 @@ mod tests {
 
     #[test]
     fn decodes_each_line_as_utf_8_or_latin_1() {
-        let text = decode(b"\xef\xbb\xbf# caf\xe9\ndataDir=/srv/caf\xc3\xa9\rdataLogDir=/log/caf\xe9\r\n");
+        let text = decode(b"# caf\xe9\ndataDir=/srv/caf\xc3\xa9\rdataLogDir=/log/caf\xe9\r\n");
         assert_eq!(text, "# caf\u{e9}\ndataDir=/srv/caf\u{e9}\rdataLogDir=/log/caf\u{e9}\r\n");
     }
 }

@@ -438,7 +438,7 @@ fn keys_by_setting(properties: &Properties, overriding: &Settings) -> Vec<(&'sta
 /// Reads the server's id from the file `myid`.
 fn read_own_id(data_dir: &std::path::Path) -> Result<ZooKeeperId, String> {
     let path = data_dir.join("myid");
-    let text = std::fs::read_to_string(&path)
+    let text = quorate_text::read_to_string(&path)
         .map_err(|error| format!("cannot read {}, the id of this server: {error}", path.display()))?;
     text.parse().map_err(|reason| format!("in {}: {reason}", path.display()))
 }
