@@ -121,6 +121,10 @@ test("an export is read as editors save it, and refused if it is not whole", () 
     [text.replace('"ü"', '"ü","encoding":"base64"'), /base64/],
     [text.replace('"/a/b"}', ""), /line 3 is not JSON/],
     ["a,b\n1,2", /not an export/],
+    [text.replace('"data"', '"Data"'), /unknown key "Data"; did you mean "data"/],
+    [text.replace('"data":"ü"', '"acls":[]'), /unknown key "acls"; did you mean "acl"/],
+    [text.replace("/a/b", `/a/${"b".repeat(4094)}`), /limit of a path is 4096/],
+    [text.replace('"data":"ü"', `"acl":[{"scheme":"x509","id":"${"x".repeat(509)}"}]`), /limit of an ACL/],
   ];
   for (const [file, message] of refusals) assert.throws(() => parseExport(bytes(file)), message);
 });

@@ -88,6 +88,18 @@ test("a move neither undoes a change of an ACL nor loses its digests", async (t)
   assert.equal(await client.get("/moved"), undefined);
 });
 
+test("an import with too much data in a znode is refused before its preview", async (t) => {
+  const { client, page } = await start(t, "#/tree");
+  const znodes = [{ path: "/new" }, { path: "/new/large", data: "x".repeat(1_048_488) }];
+  const file = join(directory(t), "znodes.json");
+  writeFileSync(file, JSON.stringify({ quorate_export: 1, path: "/new", znodes }));
+  await button(page, "Import").click();
+  await page.getByLabel(/^File/).setInputFiles(file);
+  await button(page, "Preview").click();
+  await shows(dialog(page), "/new/large is too large");
+  assert.equal(await client.get("/new"), undefined);
+});
+
 test("a repeated import protects the parents that an interrupted one has left open", async (t) => {
   const { client, page } = await start(t, "#/tree");
   const children = Array.from({ length: 4094 }, (_, at) => ({ path: `/new/${at}` }));

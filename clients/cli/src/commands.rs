@@ -1,5 +1,5 @@
 //! The commands: their arguments, examples and implementations. Also parts that they share: `change` is an operation of
-//! `multi`, and `export_document`, `export_file` and `export_tar` are the formats of `export` and `import`.
+//! `multi`, and the modules `export_*` are the formats of `export` and `import`.
 
 pub(crate) mod acl;
 pub(crate) mod add_watch;
@@ -14,6 +14,7 @@ pub(crate) mod ephemerals;
 pub(crate) mod export;
 pub(crate) mod export_document;
 pub(crate) mod export_file;
+pub(crate) mod export_keys;
 pub(crate) mod export_tar;
 pub(crate) mod history;
 pub(crate) mod import;

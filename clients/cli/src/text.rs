@@ -88,10 +88,16 @@ pub(crate) fn format_duration(milliseconds: u128) -> String {
 pub(crate) fn count_of(count: u64, noun: &str) -> String {
     let ending = match count {
         1 => "",
-        _ if noun.ends_with("ch") => "es",
+        _ if noun.ends_with("ch") || noun.ends_with("ss") => "es",
         _ => "s",
     };
     format!("{count} {noun}{ending}")
+}
+
+/// Returns the start of a path or a name that may be too long for a message.
+pub(crate) fn shorten(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 200;
+    text.char_indices().nth(CHARACTERS_MAX).map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
 }
 
 #[cfg(test)]

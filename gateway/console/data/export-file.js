@@ -1,10 +1,18 @@
 // Reads a file of `quorate export`, as JSON lines or as one JSON document, and checks that it is whole.
 
-import { decode } from "./bytes.js";
+import { decode, fromText } from "./bytes.js";
 import { isWithin, parentOf } from "./paths.js";
 
 /** @import { Bytes } from "./bytes.js" */
 /** @import { Copy } from "../tree/actions/subtrees.js" */
+
+/** The keys of a znode. The last two are for the remarks of users. */
+const KEYS = ["path", "data", "encoding", "mode", "ttl_ms", "acl", "stat", "note", "comment"];
+
+/** The limits that no setting changes. */
+const PATH_BYTES_MAX = 4096;
+const ACL_ENTRIES_MAX = 128;
+const ACL_ENTRY_BYTES_MAX = 512;
 
 /** Returns the top path, and the znodes without the ephemeral ones, parents first. @param {Bytes} bytes */
 export function parseExport(bytes) {
@@ -40,7 +48,9 @@ export function parseExport(bytes) {
   const top = head.path;
   /** @type {Map<string, Copy>} */
   const znodes = new Map();
-  for (const { path, data = null, encoding, mode, ttl_ms, acl } of entries) {
+  for (const entry of entries) {
+    const { path, data = null, encoding, mode, ttl_ms, acl } = entry;
+    checkKeys(entry);
     if (typeof path !== "string" || !isWithin(path, top)) fail(`the path ${path} is not below ${top}`);
     if (znodes.has(path)) fail(`${path} is in the export twice`);
     if (path !== top && parentOf(path) !== "/" && !znodes.has(parentOf(path))) fail(`${path} has no parent before it`);
@@ -51,10 +61,31 @@ export function parseExport(bytes) {
     } catch {
       fail(`${path}: the data is not valid base64`);
     }
-    if (mode !== "ephemeral")
-      znodes.set(path, { path, data, encoding, mode, ttl_ms: mode === "ttl" ? ttl_ms : undefined, acl });
+    if (mode === "ephemeral") continue;
+    checkLimits(entry);
+    znodes.set(path, { path, data, encoding, mode, ttl_ms: mode === "ttl" ? ttl_ms : undefined, acl });
   }
   return { top, znodes: [...znodes.values()] };
+}
+
+/** With a misspelt `acl`, a znode would be open to all clients. @param {Copy} znode */
+function checkKeys(znode) {
+  const unknown = Object.keys(znode).find((key) => !KEYS.includes(key));
+  if (unknown === undefined) return;
+  const meant = KEYS.find((key) => unknown.toLowerCase().startsWith(key.slice(0, 3)));
+  const advice = meant ? `did you mean "${meant}"?` : `the keys are ${KEYS.join(", ")}`;
+  fail(`${znode.path}: unknown key "${unknown}"; ${advice}`);
+}
+
+/** @param {Copy} znode */
+function checkLimits({ path, acl }) {
+  if (fromText(path).length > PATH_BYTES_MAX) {
+    fail(`${path.slice(0, 80)}…: the limit of a path is ${PATH_BYTES_MAX} bytes`);
+  }
+  const sizes = (acl ?? []).map(({ scheme, id = "" }) => fromText(scheme + id).length);
+  if (sizes.length > ACL_ENTRIES_MAX || sizes.some((bytes) => bytes > ACL_ENTRY_BYTES_MAX)) {
+    fail(`${path}: the limit of an ACL is ${ACL_ENTRIES_MAX} entries of ${ACL_ENTRY_BYTES_MAX} bytes`);
+  }
 }
 
 /** Editors save UTF-8, or UTF-16 with a byte order mark. @param {Bytes} bytes */

@@ -156,26 +156,26 @@ fn parent_whose_acl_was_not_set_is_reported_and_completed_by_a_repeated_import()
     cli.run_lines(&["create -p /app/a/below x", "set /app/a data", "setAcl /app/a world:anyone:r"]);
     cli.run_lines(&["create -p /app/b/below x", "set /app/b data", "setAcl /app/b world:anyone:cr"]);
     let export = cli.run_ok(&["export", "/app"]);
-    let valid = r#""scheme":"world","id":"anyone","perms":"cr""#;
-    assert_eq!(export.matches(valid).count(), 1, "{export}");
-    let invalid = export.replace(valid, r#""scheme":"moon","id":"anyone","perms":"cr""#);
     let import = |options: &[&str], file: &str| {
         cli.run_with(&[&["import", "-", "--to", "/copy"], options].concat(), file.as_bytes())
     };
+    // The quota leaves no room for the data of the second parent.
+    cli.run_lines(&["create /copy", "setquota -B 8 /copy"]);
 
-    let failed = import(&[], &invalid);
-    let summary = "5 znodes created\n\
+    let failed = import(&["--existing", "skip"], &export);
+    let summary = "4 znodes created, 1 skipped\n\
                    setting the ACL and data failed for 1 znode, which may be open to all clients:\n  /copy/b: ";
     let advice =
         "\nto set the ACL and data, repeat the command with --existing skip; to set only an ACL, use `setAcl`\n";
-    assert_eq!((failed.code, failed.stderr.starts_with(summary)), (2, true), "{failed:?}");
+    assert_eq!((failed.code, failed.stderr.starts_with(summary)), (1, true), "{failed:?}");
     assert!(failed.stderr.contains(advice), "{failed:?}");
     assert_eq!(cli.run_ok(&["getAcl", "/copy/a"]), "world:anyone:r\n");
     assert_eq!(cli.run_ok(&["getAcl", "/copy/b"]), "world:anyone:cdrwa\n");
-    let failed = import(&["--existing", "skip", "--output", "json"], &invalid);
+    let failed = import(&["--existing", "skip", "--output", "json"], &export);
     let document: Value = serde_json::from_str(&failed.stdout).unwrap();
-    assert_eq!((failed.code, &document["without_acl"]), (2, &json!(["/copy/b"])), "{failed:?}");
+    assert_eq!((failed.code, &document["without_acl"]), (1, &json!(["/copy/b"])), "{failed:?}");
 
+    cli.run_ok(&["delquota", "/copy"]);
     let predicted = import(&["--existing", "skip", "--dry-run"], &export);
     assert_eq!(predicted.stderr, "0 znodes would be created, 1 overwritten, 4 skipped\n");
     let completed = import(&["--existing", "skip"], &export);

@@ -10,8 +10,9 @@ use quorate_json::{Encoding, Mode, StatDocument};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::{Map, Value};
 
+use super::export_keys;
 use crate::document::{data_text, hex};
-use crate::text::count_of;
+use crate::text::{count_of, shorten};
 
 /// Version of the export format.
 const FORMAT: u32 = 1;
@@ -81,10 +82,14 @@ impl Attributes {
     }
 }
 
-/// Reads an ACL. Users may have added fields, as to the rest of a znode.
+/// Reads an ACL, without the remarks of users.
 fn read_acl<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<AclEntryDocument>>, D::Error> {
     let Some(mut entries) = Option::<Vec<Map<String, Value>>>::deserialize(deserializer)? else { return Ok(None) };
-    entries.iter_mut().for_each(|entry| entry.retain(|name, _| ["scheme", "id", "perms"].contains(&name.as_str())));
+    for entry in &mut entries {
+        let checked = entry.keys().try_for_each(|key| export_keys::check_key(key, export_keys::ACL_ENTRY));
+        checked.map_err(de::Error::custom)?;
+        entry.retain(|key, _| export_keys::ACL_ENTRY.contains(&key.as_str()));
+    }
     let entries = entries.into_iter().map(|entry| serde_json::from_value(Value::Object(entry)));
     entries.collect::<Result<_, _>>().map(Some).map_err(de::Error::custom)
 }
@@ -109,7 +114,12 @@ pub(super) struct ImportedZnode {
     pub(super) data: Option<Bytes>,
     pub(super) mode: CreateMode,
     pub(super) acl: Option<Acl>,
+    /// The line in which it begins; `None` in an archive.
+    pub(super) line: Option<usize>,
 }
+
+/// Takes the size of a znode's data. Returns the servers' limit if the size exceeds it, and otherwise at least the size.
+pub(super) type DataLimit<'a> = &'a dyn Fn(usize) -> usize;
 
 impl ImportedZnode {
     pub(super) fn new(path: String, data: Option<Bytes>, attributes: Attributes) -> Result<ImportedZnode, String> {
@@ -123,7 +133,20 @@ impl ImportedZnode {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
         }
         let acl = attributes.acl.map(acl::parse).transpose().map_err(with_path)?;
-        Ok(ImportedZnode { path, data, mode, acl })
+        Ok(ImportedZnode { path, data, mode, acl, line: None })
+    }
+
+    pub(super) fn check_data(&self, limit: DataLimit<'_>) -> Result<(), String> {
+        // Ephemeral znodes are not imported.
+        let data = self.data.as_ref().filter(|_| !self.mode.is_ephemeral());
+        check_data_size(&self.path, data.map_or(0, Bytes::len), limit)
+    }
+}
+
+pub(super) fn check_data_size(path: &str, bytes: usize, limit: DataLimit<'_>) -> Result<(), String> {
+    match limit(bytes) {
+        max if bytes > max => Err(format!("{} has {bytes} bytes of data; the limit is {max}", shorten(path))),
+        _ => Ok(()),
     }
 }
 
@@ -156,9 +179,9 @@ pub(super) fn check_end(end: Option<End>, znodes: usize) -> Result<(), String> {
     }
 }
 
-pub(super) fn check_format(head: &Head) -> Result<(), String> {
-    match head.quorate_export {
-        FORMAT => Ok(()),
-        newer => Err(format!("its export format has version {newer}, but this program supports only {FORMAT}")),
+pub(super) fn check_format(version: u64) -> Result<(), String> {
+    if version == u64::from(FORMAT) {
+        return Ok(());
     }
+    Err(format!("its export format has version {version}, but this program supports only {FORMAT}"))
 }

@@ -3,95 +3,136 @@
 //! In NDJSON, each line is an object: the head, a znode or the end. In JSON, the whole export is one object. For tar
 //! archives, see `export_tar`. People edit exports, so errors name the line and what is wrong with it.
 
+mod json_input;
+
 use std::io::Read;
 
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Map, Value};
 
-use super::export_document::{Contents, EndLine, Head, ImportedZnode, Node, check_end, check_format};
+use self::json_input::{JsonInput, PIECE_BYTES_MAX, Piece, ReadError};
+use super::export_document::{Contents, DataLimit, EndLine, Head, ImportedZnode, Node, check_end, check_format};
+use super::export_keys::{self, FIELDS_BYTES_MAX};
 use super::export_tar;
-use crate::text_file;
 
-/// The first line of an NDJSON export, or a JSON export that is a single line.
+/// Size of the header of a tar archive.
+const TAR_HEADER_BYTES: u64 = 512;
+
+/// Recognizes the first line of an export.
 #[derive(Deserialize)]
 struct FirstLine {
     #[serde(rename = "quorate_export")]
     _format: u32,
-    /// Only in a JSON export.
-    znodes: Option<IgnoredAny>,
 }
 
-/// A JSON export.
-#[derive(Deserialize)]
-struct JsonExport {
-    #[serde(flatten)]
-    head: Head,
-    znodes: Vec<Node>,
-}
-
-/// Reads and checks a complete export, so that an invalid or incomplete file creates nothing.
-pub(super) fn read(mut input: impl Read) -> Result<Contents, String> {
-    let mut bytes = Vec::new();
-    input.read_to_end(&mut bytes).map_err(|error| format!("cannot read the file: {error}"))?;
-    if export_tar::is_tar(&bytes) {
-        return export_tar::read(&bytes.into());
+/// Reads and checks a complete export, so that an invalid or incomplete file creates nothing. Stops at the first znode
+/// with too much data, so the memory holds only what the servers can store.
+pub(super) fn read(mut input: impl Read, limit: DataLimit<'_>) -> Result<Contents, String> {
+    let unreadable = |error| format!("cannot read the file: {error}");
+    let mut first = Vec::new();
+    input.by_ref().take(TAR_HEADER_BYTES).read_to_end(&mut first).map_err(unreadable)?;
+    let input = first.as_slice().chain(input);
+    if export_tar::is_tar(&first) {
+        return export_tar::read(input, limit);
     }
-    let text = text_file::decode(&bytes)?;
-    let mut lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
-    let (at, first) = lines.next().ok_or_else(|| "it is empty".to_owned())?;
-    match serde_json::from_str(first) {
-        Ok(FirstLine { znodes: None, .. }) => read_ndjson(parse(first, at)?, lines),
-        Ok(FirstLine { znodes: Some(_), .. }) | Err(_) => read_json(&text),
+    let mut input = JsonInput::new(quorate_text::decode(input).map_err(unreadable)?);
+    read_text(&mut input, limit).map_err(|error| match error {
+        ReadError::Invalid(message) => message,
+        ReadError::TooLong { line } => format!(
+            "line {line}: it has more than {PIECE_BYTES_MAX} bytes; the limit is {} bytes of data for a znode; {}",
+            limit(usize::MAX),
+            export_keys::OTHER_LIMITS
+        ),
+    })
+}
+
+fn read_text(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Contents, ReadError> {
+    let foreign = |cause: String| format!("it is not a valid file of `quorate export`: {cause}");
+    if !input.skip(b'{')? {
+        let line = input.line()?.ok_or_else(|| "it is empty".to_owned())?;
+        let cause = export_keys::check(&line.text, &[]).err().map(|error| line.describe(&error));
+        return Err(foreign(cause.unwrap_or_default()).into());
     }
-}
-
-fn read_json(text: &str) -> Result<Contents, String> {
-    let JsonExport { head, znodes } =
-        parse(text, 0).map_err(|error| format!("it is not a valid file of `quorate export`: {error}"))?;
-    check_format(&head)?;
-    let nodes = znodes.into_iter().map(ImportedZnode::try_from).collect::<Result<_, _>>()?;
-    Ok(Contents { head, nodes })
-}
-
-/// Reads the lines after the head, each with its index.
-fn read_ndjson<'a>(head: Head, lines: impl Iterator<Item = (usize, &'a str)>) -> Result<Contents, String> {
-    check_format(&head)?;
-    let mut nodes = Vec::new();
-    let mut end = None;
-    for (at, line) in lines {
-        let with_line = |text: String| format!("line {}: {text}", at + 1);
-        if end.is_some() {
-            return Err(with_line("there is data after the end".to_owned()));
-        }
-        if let Ok(line) = serde_json::from_str::<EndLine>(line) {
-            end = Some(line.end);
-        } else if serde_json::from_str::<FirstLine>(line).is_ok() {
-            return Err(with_line("another export starts here".to_owned()));
+    // The first object is the head, and in a JSON export also has the znodes.
+    let (mut head, mut nodes) = (Map::new(), None);
+    read_list(input, b'}', |input| {
+        let key = input.value()?;
+        let with_line = |text: String| format!("line {}: {text}", key.line());
+        let name: String = key.parse()?;
+        export_keys::check_key(&name, export_keys::HEAD).map_err(|cause| foreign(with_line(cause)))?;
+        input.expect(b':')?;
+        let is_repeated = if name == "znodes" {
+            input.expect(b'[')?;
+            let mut list = Vec::new();
+            read_list(input, b']', |input| {
+                list.push(read_znode(&input.value()?, limit)?);
+                Ok(())
+            })?;
+            nodes.replace(list).is_some()
         } else {
-            nodes.push(parse::<Node>(line, at)?.try_into().map_err(with_line)?);
+            let value = input.value()?;
+            if value.text.len() > FIELDS_BYTES_MAX {
+                return Err(with_line(export_keys::too_long(&name)).into());
+            }
+            let value: Value = value.parse()?;
+            // A later format may have other keys.
+            value.as_u64().filter(|_| name == "quorate_export").map_or(Ok(()), check_format)?;
+            head.insert(name.clone(), value).is_some()
+        };
+        if is_repeated { Err(with_line(format!("`{name}` occurs twice")).into()) } else { Ok(()) }
+    })?;
+    let head: Head = serde_json::from_value(Value::Object(head)).map_err(|error| foreign(error.to_string()))?;
+    let nodes = match nodes {
+        Some(nodes) => nodes,
+        None => read_lines(input, limit)?,
+    };
+    match input.line()? {
+        Some(line) => Err(format!("line {}: there is data after the end", line.line()).into()),
+        None => Ok(Contents { head, nodes }),
+    }
+}
+
+/// Reads the elements of an array or an object, and its closing bracket.
+fn read_list(
+    input: &mut JsonInput<'_>,
+    bracket: u8,
+    mut read_element: impl FnMut(&mut JsonInput<'_>) -> Result<(), ReadError>,
+) -> Result<(), ReadError> {
+    let mut is_first = true;
+    while !input.skip(bracket)? {
+        if !std::mem::take(&mut is_first) {
+            input.expect(b',')?;
+        }
+        read_element(input)?;
+    }
+    Ok(())
+}
+
+/// Reads the znodes and the end of an NDJSON export.
+fn read_lines(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Vec<ImportedZnode>, ReadError> {
+    let (mut nodes, mut end) = (Vec::new(), None);
+    while end.is_none()
+        && let Some(line) = input.line()?
+    {
+        match read_znode(&line, limit) {
+            Ok(node) => nodes.push(node),
+            Err(_) if line.parse::<FirstLine>().is_ok() => {
+                return Err(format!("line {}: another export starts here", line.line()).into());
+            }
+            Err(_) if line.text.starts_with(r#"{"end""#) => end = Some(line.parse::<EndLine>()?.end),
+            Err(error) => end = Some(line.parse::<EndLine>().map_err(|_| error)?.end),
         }
     }
     check_end(end, nodes.len())?;
-    Ok(Contents { head, nodes })
+    Ok(nodes)
 }
 
-/// Parses JSON that begins in the line with the index `at`. The error is a message for users.
-fn parse<T: DeserializeOwned>(json: &str, at: usize) -> Result<T, String> {
-    serde_json::from_str(json).map_err(|error| {
-        let index = error.line().saturating_sub(1);
-        let line = json.lines().nth(index).unwrap_or_default();
-        let text = error.to_string();
-        // The line in the text is relative to the start of `json`.
-        let text = text.rsplit_once(" at line ").map_or(&*text, |(cause, _)| cause);
-        let cause = if line.trim_start().starts_with("\"{\"\"") {
-            "a spreadsheet has changed the quotation marks: edit exports with a text editor".to_owned()
-        } else if error.is_eof() {
-            "the text ends too early: a quotation mark or a closing bracket is missing".to_owned()
-        } else {
-            text.replace("unknown variant", "unknown value")
-        };
-        format!("line {}, column {}: {cause}", at + index + 1, error.column())
-    })
+fn read_znode(piece: &Piece, limit: DataLimit<'_>) -> Result<ImportedZnode, String> {
+    export_keys::check(&piece.text, export_keys::ZNODE).map_err(|error| piece.describe(&error))?;
+    let with_line = |text: String| format!("line {}: {text}", piece.line());
+    let node = ImportedZnode::try_from(piece.parse::<Node>()?).map_err(with_line)?;
+    node.check_data(limit).map_err(with_line)?;
+    Ok(ImportedZnode { line: Some(piece.line()), ..node })
 }
 
 #[cfg(test)]
@@ -102,6 +143,10 @@ mod tests {
 
     use super::super::export_document::End;
     use super::*;
+
+    fn read(input: &[u8]) -> Result<Contents, String> {
+        super::read(input, &|_| 1_000_000)
+    }
 
     fn node(path: &str) -> TreeNode {
         TreeNode {
@@ -133,7 +178,7 @@ mod tests {
     /// The JSON export with the content of `lines`.
     fn json_export() -> String {
         let [head, first, second, _] = lines();
-        format!("{},\"znodes\":[{first},\n{second}]}}", head.trim_end_matches('}'))
+        format!("{},\"znodes\":[\n{first},\n{second}]}}", head.trim_end_matches('}'))
     }
 
     #[test]
@@ -146,8 +191,9 @@ mod tests {
                 data: Some(Bytes::from_static(&[0xfe])),
                 mode: CreateMode::Container,
                 acl: Some("world:anyone:r".parse().expect("valid")),
+                line: Some(2),
             },
-            ImportedZnode { path: "/a/b".into(), data: None, mode: CreateMode::Container, acl: None },
+            ImportedZnode { path: "/a/b".into(), data: None, mode: CreateMode::Container, acl: None, line: Some(3) },
         ];
         assert_eq!(contents.nodes, expected);
         assert_eq!(read(json_export().as_bytes()).expect("complete").nodes, expected);
@@ -167,6 +213,15 @@ mod tests {
     }
 
     #[test]
+    fn values_are_read_across_the_ends_of_the_buffer() {
+        let export = json_export().replace(r#""mode""#, r#""note":-12.5e3,"mode""#);
+        for padding in 0..export.len() {
+            let padded = format!("{}{export}", " ".repeat(64 * 1024 - padding));
+            assert_eq!(read(padded.as_bytes()).expect("complete").nodes.len(), 2);
+        }
+    }
+
+    #[test]
     fn invalid_and_incomplete_files_are_rejected() {
         let check = |text: &str, part: &str| {
             let error = read(text.as_bytes()).expect_err("invalid");
@@ -180,7 +235,7 @@ mod tests {
         check(&invalid_mode, "unknown value `contained`");
         check(&invalid_mode.replace('\n', ""), "unknown value `contained`");
         check(&json_export().replace("container", "sequential"), "the mode of an exported znode is");
-        check(&json_export()[..json_export().len() - 1], "line 2, column");
+        check(&json_export()[..json_export().len() - 1], "line 3, column");
         check(&json_export()[..json_export().len() - 1], "ends too early");
         check(&file(&[head.clone(), first.clone()]), "cut off");
         check(&file(&[head.clone(), first.clone(), end.clone()]), "1 znode instead of 2");

@@ -13,12 +13,11 @@
 //! The mode, the ACL and the stat of a znode are JSON in the extended attribute `user.quorate` of its entry, which
 //! `tar --xattrs` keeps.
 //!
-//! Archives are untrusted input: sizes are checked against the bytes that are present, paths outside of the tree are
+//! Archives are untrusted input: sizes are checked before memory is reserved for them, paths outside of the tree are
 //! rejected, and so are entries that are neither files nor directories.
 
 use std::collections::HashMap;
-use std::io;
-use std::ops::Range;
+use std::io::{self, BufReader, Read};
 
 use bytes::Bytes;
 use quorate_client::TreeNode;
@@ -27,7 +26,10 @@ use tar::{Archive, Builder, EntryType, Header, PaxExtensions};
 
 use crate::input::DATA_BYTES_MAX;
 
-use super::export_document::{Attributes, Contents, End, EndLine, Head, ImportedZnode, check_end, check_format};
+use super::export_document::{
+    Attributes, Contents, DataLimit, End, EndLine, Head, ImportedZnode, check_data_size, check_end, check_format,
+};
+use super::export_keys;
 
 /// Name of the first entry.
 const HEAD: &str = "quorate-export.json";
@@ -134,24 +136,31 @@ pub(super) fn is_tar(bytes: &[u8]) -> bool {
 }
 
 /// Reads and checks a complete archive.
-pub(super) fn read(bytes: &Bytes) -> Result<Contents, String> {
+pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, String> {
     let mut reader = ArchiveReader::default();
-    let mut archive = Archive::new(&bytes[..]);
+    let mut archive = Archive::new(BufReader::new(input));
+    let damaged = |error| format!("it is damaged or cut off: {error}");
     let entries = archive.entries().map_err(|error| format!("it is not an archive: {error}"))?;
     for entry in entries.raw(true) {
-        let entry = entry.map_err(|error| format!("it is damaged or cut off: {error}"))?;
-        let range = data_range(entry.raw_file_position(), entry.size()).filter(|range| range.end <= bytes.len());
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let range = range.ok_or_else(|| format!("it is cut off in {name}"))?;
-        reader.add_entry(&entry.header().entry_type(), &entry.path_bytes(), bytes.slice(range))?;
+        let mut entry = entry.map_err(damaged)?;
+        let (entry_type, path) = (entry.header().entry_type(), entry.path_bytes().into_owned());
+        let name = String::from_utf8_lossy(reader.extensions.path.as_ref().unwrap_or(&path)).into_owned();
+        let bytes = usize::try_from(entry.size()).unwrap_or(usize::MAX);
+        if entry_type == EntryType::XHeader && bytes > EXTENSIONS_BYTES_MAX {
+            return Err(format!("an extended header has {bytes} bytes; {}", export_keys::OTHER_LIMITS));
+        }
+        if bytes > DATA_BYTES_MAX {
+            check_data_size(&name, bytes, limit)?;
+        }
+        let mut content = Vec::with_capacity(bytes);
+        if entry.read_to_end(&mut content).map_err(damaged)? < bytes {
+            return Err(format!("it is cut off in {name}"));
+        }
+        reader.add_entry(&entry_type, &path, content.into(), limit)?;
     }
+    // A program that writes the archive to a pipe fails if the padding is not read.
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
     reader.finish()
-}
-
-/// Returns the range of an entry's data; `None` if it overflows.
-fn data_range(start: u64, size: u64) -> Option<Range<usize>> {
-    let end = start.checked_add(size)?;
-    Some(usize::try_from(start).ok()?..usize::try_from(end).ok()?)
 }
 
 /// Checks the entries of an archive and collects their znodes.
@@ -169,11 +178,18 @@ struct ArchiveReader {
 #[derive(Default)]
 struct Extensions {
     path: Option<Vec<u8>>,
-    attributes: Option<Attributes>,
+    /// JSON.
+    attributes: Option<String>,
 }
 
 impl ArchiveReader {
-    fn add_entry(&mut self, entry_type: &EntryType, path: &[u8], content: Bytes) -> Result<(), String> {
+    fn add_entry(
+        &mut self,
+        entry_type: &EntryType,
+        path: &[u8],
+        content: Bytes,
+        limit: DataLimit<'_>,
+    ) -> Result<(), String> {
         if *entry_type == EntryType::XHeader {
             self.extensions = parse_extensions(&content)?;
             return Ok(());
@@ -185,9 +201,8 @@ impl ArchiveReader {
             EntryType::Directory => true,
             other => return Err(format!("{path} is neither a file nor a directory, but {other:?}")),
         };
-        let bytes_max = if is_directory { 0 } else { DATA_BYTES_MAX };
-        if content.len() > bytes_max {
-            return Err(format!("{path} has {} bytes; the limit is {bytes_max}", content.len()));
+        if is_directory && !content.is_empty() {
+            return Err(format!("{path} has {} bytes; the limit is 0", content.len()));
         }
         if self.end.is_some() {
             return Err(format!("{path} comes after the end"));
@@ -195,8 +210,8 @@ impl ArchiveReader {
         let with_path = |error: serde_json::Error| format!("{path}: {error}");
         match path.as_str() {
             HEAD if self.head.is_none() => {
-                let head = serde_json::from_slice(&content).map_err(with_path)?;
-                check_format(&head)?;
+                let head: Head = serde_json::from_slice(&content).map_err(with_path)?;
+                check_format(head.quorate_export.into())?;
                 self.head = Some(head);
                 Ok(())
             }
@@ -206,7 +221,7 @@ impl ArchiveReader {
                 self.end = Some(end);
                 Ok(())
             }
-            _ => self.add_znode(&path, is_directory, attributes, content),
+            _ => self.add_znode(&path, is_directory, attributes, content, limit),
         }
     }
 
@@ -214,8 +229,9 @@ impl ArchiveReader {
         &mut self,
         path: &str,
         is_directory: bool,
-        attributes: Option<Attributes>,
+        attributes: Option<String>,
         content: Bytes,
+        limit: DataLimit<'_>,
     ) -> Result<(), String> {
         let directory = path.strip_suffix(DATA).and_then(|directory| directory.strip_suffix('/'));
         if let Some(directory) = directory.filter(|_| !is_directory) {
@@ -224,7 +240,7 @@ impl ArchiveReader {
             let node = known.map(|(at, _)| &mut self.nodes[*at]);
             let node = node.ok_or_else(|| format!("there is no directory {directory}/ before {path}"))?;
             return match node.data.replace(content) {
-                None => Ok(()),
+                None => node.check_data(limit),
                 Some(_) => Err(format!("{path} occurs twice")),
             };
         }
@@ -240,7 +256,12 @@ impl ArchiveReader {
         if self.index_by_path.insert(znode.clone(), (self.nodes.len(), is_directory)).is_some() {
             return Err(format!("{path} occurs twice"));
         }
-        self.nodes.push(ImportedZnode::new(znode, (!is_directory).then_some(content), attributes)?);
+        let with_name = |error: serde_json::Error| format!("{path}: its attribute user.quorate is invalid: {error}");
+        export_keys::check(&attributes, export_keys::ATTRIBUTES).map_err(with_name)?;
+        let attributes = serde_json::from_str(&attributes).map_err(with_name)?;
+        let node = ImportedZnode::new(znode, (!is_directory).then_some(content), attributes)?;
+        node.check_data(limit)?;
+        self.nodes.push(node);
         Ok(())
     }
 
@@ -259,19 +280,15 @@ impl ArchiveReader {
 }
 
 fn parse_extensions(content: &Bytes) -> Result<Extensions, String> {
-    if content.len() > EXTENSIONS_BYTES_MAX {
-        let bytes = content.len();
-        return Err(format!("an extended header has {bytes} bytes; the limit is {EXTENSIONS_BYTES_MAX}"));
-    }
     let mut found = Extensions::default();
     for extension in PaxExtensions::new(content) {
         let extension = extension.map_err(|error| format!("an extended header is damaged: {error}"))?;
         match extension.key_bytes() {
             key if key == LONG_PATH.as_bytes() => found.path = Some(extension.value_bytes().to_vec()),
             key if key == ATTRIBUTE.as_bytes() => {
-                let parsed = serde_json::from_slice(extension.value_bytes());
-                let with_name = |error: serde_json::Error| format!("an attribute user.quorate is invalid: {error}");
-                found.attributes = Some(parsed.map_err(with_name)?);
+                let text =
+                    extension.value().map_err(|error| format!("an attribute user.quorate is invalid: {error}"))?;
+                found.attributes = Some(text.to_owned());
             }
             b"size" => return Err("an extended header changes a size".to_owned()),
             _ => {}

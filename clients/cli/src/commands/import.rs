@@ -1,21 +1,24 @@
 //! The command `import`.
 
 mod deferred_parents;
+mod rehearsal;
 mod results;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::future;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_client::{Client, Error, Reason, Stat};
+use tokio::runtime::Handle;
 
 use self::deferred_parents::{create_znode, is_unfinished, parents_with_acl, repeat_create, set_data_and_acl};
+use self::rehearsal::DataProbe;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
 use crate::commands::export_document::{Contents, ImportedZnode};
 use crate::commands::export_file;
@@ -84,7 +87,8 @@ impl Import {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Source { top, nodes, ephemeral } = self.read_file()?;
+        let Source { top, nodes, ephemeral } = self.read_source(client).await?;
+        rehearsal::check_znodes(client, &self.file.display().to_string(), &nodes).await?;
         check_parents(client, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
         if self.dry_run {
@@ -116,16 +120,11 @@ impl Import {
         Ok(())
     }
 
-    fn read_file(&self) -> Result<Source, Failure> {
-        let name = self.file.display();
-        let contents = if self.reads_stdin() {
-            export_file::read(io::stdin().lock())
-        } else {
-            let file = File::open(&self.file);
-            export_file::read(file.map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?)
-        };
-        let with_file_name = |text: String| Failure::Other(format!("{name}: {text}"));
-        let Contents { head, nodes } = contents.map_err(with_file_name)?;
+    async fn read_source(&self, client: &Client) -> Result<Source, Failure> {
+        let with_file_name = |text: String| Failure::Other(format!("{}: {text}", self.file.display()));
+        let (file, client) = (self.file.clone(), client.clone());
+        let read = tokio::task::spawn_blocking(move || read_file(&file, &client)).await;
+        let Contents { head, nodes } = read.map_err(|error| with_file_name(error.to_string()))??;
         let all = nodes.len();
         let nodes = nodes.into_iter().filter(|node| !node.mode.is_ephemeral());
         // Znodes outside of the exported tree are refused even without --to: an import of /app must not create /etc/x.
@@ -135,6 +134,11 @@ impl Import {
             None => Err(with_file_name(format!("{} is not below {}, the top of the export", node.path, head.path))),
         });
         let nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
+        let mut paths = BTreeSet::new();
+        if let Some(node) = nodes.iter().find(|node| self.existing == Existing::Fail && !paths.insert(&node.path)) {
+            let line = node.line.map(|line| format!("line {line}: ")).unwrap_or_default();
+            return Err(with_file_name(format!("{line}{} occurs twice", node.path)));
+        }
         let ephemeral = (all - nodes.len()) as u64;
         Ok(Source { top: head.path, nodes, ephemeral })
     }
@@ -305,6 +309,30 @@ impl Import {
     }
 }
 
+/// Reads a file, or standard input for `-`. Blocks, also while it asks the servers for their limit of data.
+fn read_file(file: &Path, client: &Client) -> Result<Contents, Failure> {
+    let (probe, failure) = (RefCell::new(DataProbe::new()), RefCell::new(None));
+    let limit = |bytes| {
+        let limit = Handle::current().block_on(probe.borrow_mut().limit_for(client, bytes));
+        // The limit of 0 ends the reading.
+        limit.map_err(|error| failure.replace(Some(error))).unwrap_or(0)
+    };
+    let name = file.display();
+    let contents = if file.as_os_str() == "-" {
+        export_file::read(io::stdin().lock(), &limit)
+    } else {
+        export_file::read(
+            File::open(file).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?,
+            &limit,
+        )
+    };
+    contents.map_err(|text| match failure.take() {
+        Some(error) => error.into(),
+        None if probe.borrow().is_limit => Error::new(Reason::TooLarge, format!("{name}: {text}")).into(),
+        None => Failure::Other(format!("{name}: {text}")),
+    })
+}
+
 /// Checks that all parents exist, except those that the import creates.
 async fn check_parents(client: &Client, nodes: &[ImportedZnode]) -> Result<(), Error> {
     let mut parents: BTreeSet<&str> = nodes.iter().filter_map(|node| Some(node.path.rsplit_once('/')?.0)).collect();
@@ -365,7 +393,7 @@ mod tests {
     fn root_counts_as_an_existing_znode_if_it_has_data() {
         let predict = |existing, data: Option<&'static str>, data_length| {
             let (path, data) = ("/".to_owned(), data.map(Into::into));
-            let root = ImportedZnode { path, data, mode: CreateMode::Persistent, acl: None };
+            let root = ImportedZnode { path, data, mode: CreateMode::Persistent, acl: None, line: None };
             let stat = Stat { data_length, ..Stat::default() };
             Import { file: PathBuf::new(), to: None, existing, dry_run: true }.predict(&root, Some(&stat)).ok()
         };

@@ -1,6 +1,7 @@
 // Imports an export. A preview shows all that changes, and nothing is written before the user confirms it.
 
-import { ancestorCreations, toTransactions } from "../../api/znodes.js";
+import { isProblem } from "../../api/request.js";
+import { ancestorCreations, toTransactions, transact } from "../../api/znodes.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { openContent } from "../../data/content.js";
 import { parseExport } from "../../data/export-file.js";
@@ -18,6 +19,9 @@ import { applyInSteps, creations, hasHiddenDigest, isOpen, readSubtrees } from "
 /** The preview lists this many changes of each kind, and counts the others. */
 const LISTED_MAX = 200;
 
+/** Size of data that all servers accept. */
+const USUAL_DATA_BYTES = 1_048_487;
+
 /** Returns the top path of the imported znodes. @param {string} selected */
 export async function importZnodes(selected) {
   const file = h.input({ type: "file", required: true, autofocus: true });
@@ -32,6 +36,7 @@ export async function importZnodes(selected) {
 
   async function run() {
     const { top, znodes } = parseExport(new Uint8Array((await file.files?.[0]?.arrayBuffer()) ?? new ArrayBuffer(0)));
+    await checkLargeData(znodes);
     const to = target.value.trim() ? typedPath(target.value) : top;
     const moved = znodes.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
     return compare(
@@ -43,6 +48,22 @@ export async function importZnodes(selected) {
 
   const plan = await ask({ title: "Import znodes", body, choices: [{ label: "Preview", run }] });
   return plan && confirm(plan);
+}
+
+/** The limit of data is a setting, so large data is tried in a txn that cannot succeed. @param {Copy[]} znodes */
+async function checkLargeData(znodes) {
+  let accepted = USUAL_DATA_BYTES;
+  for (const { path, data = null, encoding } of znodes) {
+    const bytes = decode({ data, encoding })?.length ?? 0;
+    if (bytes <= accepted) continue;
+    await transact([
+      { op: "set", path: "/", data, encoding },
+      { op: "check", path: "/", not_exists: true },
+    ]).catch((error) => {
+      if (isProblem(error, "TOO_LARGE")) throw new Error(`${path} is too large: ${error.message}`);
+    });
+    accepted = bytes;
+  }
 }
 
 /** @param {string} top @param {Copy[]} wanted @param {boolean} deletesOthers */

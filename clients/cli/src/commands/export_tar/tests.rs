@@ -4,6 +4,10 @@ use quorate_client::{CreateMode, Stat};
 
 use super::*;
 
+fn read(bytes: &Bytes) -> Result<Contents, String> {
+    super::read(&bytes[..], &|_| DATA_BYTES_MAX)
+}
+
 fn node(path: &str, data: Option<&'static [u8]>, num_children: u32) -> TreeNode {
     TreeNode {
         path: path.to_owned(),
@@ -109,7 +113,7 @@ fn hostile_archives_are_rejected() {
     check_entry(b"znodes/b", file, b"", "it has 9 znodes instead of 8");
 
     // The header of the entry declares more data than the archive has.
-    let mut add = Some(hostile(b"znodes/b", file, 8 << 40, b""));
+    let mut add = Some(hostile(b"znodes/b", file, 8 << 20, b""));
     check(&mut |archive| add.take().expect("called once")(archive), "cut off in znodes/b");
 }
 

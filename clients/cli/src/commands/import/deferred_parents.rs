@@ -76,7 +76,13 @@ mod tests {
     fn parents_with_an_acl_are_deferred() {
         let node = |path: &str, acl: Option<&str>| {
             let acl = acl.map(|acl| acl.parse().expect("an ACL"));
-            ImportedZnode { path: path.to_owned(), data: Some("x".into()), mode: CreateMode::Persistent, acl }
+            ImportedZnode {
+                path: path.to_owned(),
+                data: Some("x".into()),
+                mode: CreateMode::Persistent,
+                acl,
+                line: None,
+            }
         };
         let read = Some("world:anyone:r");
         let nodes = [node("/a", read), node("/a/b", read), node("/a/b/c", read), node("/d", None), node("/d/e", None)];
