@@ -8,6 +8,7 @@ mod compression;
 pub(crate) mod cors;
 mod grpc_refusal;
 mod large_response;
+mod location;
 pub(crate) mod omitted_body;
 mod origin_check;
 mod unread_body;
@@ -170,6 +171,7 @@ struct InFlightRequest {
     is_event_source: bool,
     is_idempotent: bool,
     accepts_gzip: bool,
+    shows_proxy: bool,
     /// The request's web origin, if it is allowed.
     origin: Option<HeaderValue>,
     trace: Option<TraceContext>,
@@ -192,6 +194,8 @@ impl InFlightRequest {
             problem_format: if accepts_page(request.headers()) { ProblemFormat::Html } else { ProblemFormat::Json },
             is_event_source: event_source::is_event_source(request),
             is_idempotent: is_idempotent(request),
+            // Only a change can create a resource.
+            shows_proxy: !request.method().is_safe() && location::shows_proxy(request),
             accepts_gzip: gateway.config.compression && compression::accepts_gzip(request.headers()),
             origin: gateway.cors.allowed_origin(request.headers()),
             route: span.as_ref().and_then(|_| request.extensions().get().cloned()),
@@ -318,9 +322,10 @@ impl InFlightRequest {
             None
         });
         if response.status() == StatusCode::CREATED
-            && let Some(location) = response.headers_mut().get_mut(LOCATION)
+            && self.shows_proxy
+            && let Some(path) = response.headers_mut().get_mut(LOCATION)
         {
-            *location = relative_to(self.uri.path(), location);
+            *path = location::relative_to(self.uri.path(), path);
         }
         if !response.headers().contains_key(header::ZXID)
             && let Some(newest) = self.newest_header()
@@ -445,11 +450,4 @@ fn is_idempotent(request: &Request) -> bool {
     request.method().is_safe()
         || request.headers().contains_key(header::IDEMPOTENCY_KEY)
         || Resource::of(request.uri().path()) == Resource::Sessions
-}
-
-/// Turns a path of the API into a reference from the request's path, because a proxy may serve both below a prefix.
-fn relative_to(request: &str, path: &HeaderValue) -> HeaderValue {
-    let depth = request.bytes().skip(API_PREFIX.len()).filter(|byte| *byte == b'/').count();
-    let reference = ["../".repeat(depth).as_bytes(), &path.as_bytes()[API_PREFIX.len()..]].concat();
-    HeaderValue::try_from(reference).expect("it has the characters of a header")
 }

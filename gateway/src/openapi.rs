@@ -221,8 +221,9 @@ const SHARED_PARAMETERS: &[SharedParameter] = &[
         name: "Idempotency-Key",
         location: ParameterIn::Header,
         applies_to: |method, path| is_write(method, path),
-        description: "Identifies the write. A retry with the same key is not applied again and gets the response of \
-                      the first attempt. With a session, the key is a number from 1 that grows with every write. \
+        description: "Identifies the write. Once the write is applied, a retry with the same key is not applied again \
+                      and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. \
+                      With a session, the key is a number from 1 that grows with every write. \
                       Without a session, a key should be random, such as a UUID, so that no other caller uses the same \
                       key. For all callers without a session together, the servers remember only the newest 100,000 \
                       writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry \
@@ -351,7 +352,10 @@ fn response_headers(path: &str, method: &str, status: &str) -> Vec<(String, &'st
         headers.push((header::PREFERENCE_APPLIED, "The applied part of `Prefer`."));
     }
     if status == "201" {
-        headers.push((LOCATION, "URL of the new resource, relative to that of the request."));
+        headers.push((
+            LOCATION,
+            "Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.",
+        ));
     }
     if matches!(status, "401" | "403") {
         headers.push((

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
@@ -19,8 +20,9 @@ use tokio::sync::Semaphore;
 use tokio::time;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use tower::util::MapRequest;
 
-use self::handshake::Handshake;
+use self::handshake::{BareHandshake, Handshake};
 use self::timeout_stream::TimeoutStream;
 use crate::config::Config;
 
@@ -94,9 +96,9 @@ pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
         let (handshake, abort) = (config.handshake.clone(), abort.clone());
         tasks.spawn(async move {
             let serve = async {
-                let Some(stream) = perform_handshake(handshake, stream, &shutdown).await else { return };
+                let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
                 let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
-                serve_connection(builder, stream, router, shutdown).await;
+                serve_connection(builder, stream, bare, router, shutdown).await;
             };
             tokio::select! {
                 () = serve => {}
@@ -147,8 +149,8 @@ async fn perform_handshake(
     handshake: Option<Handshake>,
     stream: TcpStream,
     shutdown: &CancellationToken,
-) -> Option<handshake::Transport> {
-    let Some(handshake) = handshake else { return Some(handshake::Transport::Left(stream)) };
+) -> Option<(handshake::Transport, Option<BareHandshake>)> {
+    let Some(handshake) = handshake else { return Some((handshake::Transport::Left(stream), None)) };
     tokio::select! {
         result = handshake.perform(stream) => result.ok(),
         () = shutdown.cancelled() => None,
@@ -158,10 +160,16 @@ async fn perform_handshake(
 async fn serve_connection(
     builder: Builder<TokioExecutor>,
     stream: TimeoutStream,
+    bare: Option<BareHandshake>,
     router: Router,
     shutdown: CancellationToken,
 ) {
-    let service = TowerToHyperService::new(router);
+    let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: http::Request<Incoming>| {
+        if let Some(bare) = bare {
+            request.extensions_mut().insert(bare);
+        }
+        request
+    }));
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,

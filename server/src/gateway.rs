@@ -221,13 +221,14 @@ pub(crate) async fn serve(
     tls: Option<Acceptor>,
 ) {
     let Some(tls) = tls else { return quorate_gateway::serve(listener, router, &config).await };
-    let handshake = Handshake::new({
+    let accept = {
         let tls = tls.clone();
         move |stream| {
             let tls = tls.clone();
             async move { tls.accept(stream).await.map_err(std::io::Error::other) }
         }
-    });
+    };
+    let handshake = Handshake::tls(accept, quorate_server::tls::is_bare);
     let config = quorate_gateway::Config { handshake: Some(handshake), ..config };
     tokio::join!(quorate_gateway::serve(listener, router, &config), tls.keep_fresh(config.shutdown.cancelled()));
 }

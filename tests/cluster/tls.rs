@@ -387,3 +387,30 @@ async fn certificates_are_replaced_under_load_without_failed_requests() {
     load.wait_for_progress().await;
     load.stop().await;
 }
+
+#[test]
+fn location_is_absolute_unless_the_request_shows_a_proxy() {
+    let authority = CertificateAuthority::new();
+    let (plain, encrypted) = (Server::start(), start_server(&authority.issue(HOST), &[]));
+    let (http, https) = (format!("http://{}", plain.address("http")), format!("https://{}", encrypted.address("http")));
+    let ca = authority.ca();
+    let check = |base: &str, options: &[&str], prefix: &str| {
+        let url = format!("{base}/v1/znodes/item-?mode=sequential");
+        let created = run_curl(&[&["--cacert", path_text(&ca), "--include", "-X", "POST", &url], options].concat());
+        assert!(created.stdout.contains(&format!("location: {prefix}/znodes/item-0")), "{options:?}: {created:?}");
+    };
+    // A mapped port, such as that of a container, is no proxy.
+    let other_port = "Host: 127.0.0.1:8443";
+    for base in [&http, &https] {
+        check(base, &[], "/v1");
+        check(base, &["--header", other_port], "/v1");
+    }
+    check(&https, &["--no-alpn"], "/v1");
+    for header in ["Forwarded: for=192.0.2.1", "X-Forwarded-Proto: https", "Via: 1.1 proxy"] {
+        check(&http, &["--header", header], "..");
+    }
+    check(&http, &["--http1.0"], "..");
+    // nginx and HAProxy, as `conf/proxies` configures them.
+    check(&https, &["--no-alpn", "--header", other_port], "..");
+    check(&https, &["--no-alpn", "--header", "Host: localhost"], "..");
+}

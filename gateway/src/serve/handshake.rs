@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
-type HandshakeFuture = Pin<Box<dyn Future<Output = io::Result<Box<dyn ByteStream>>> + Send>>;
+type HandshakeFuture = Pin<Box<dyn Future<Output = io::Result<(Box<dyn ByteStream>, bool)>> + Send>>;
 
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -32,15 +32,39 @@ impl Handshake {
         R: Future<Output = io::Result<T>> + Send + 'static,
         T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
+        Handshake::tls(perform, |_| false)
+    }
+
+    /// As [`Handshake::new`], for TLS. `is_bare` tells whether the client has named neither a server (SNI) nor a
+    /// protocol (ALPN), which helps to recognize a proxy.
+    pub fn tls<F, R, T>(perform: F, is_bare: fn(&T) -> bool) -> Handshake
+    where
+        F: Fn(TcpStream) -> R + Send + Sync + 'static,
+        R: Future<Output = io::Result<T>> + Send + 'static,
+        T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    {
         Handshake(Arc::new(move |stream| {
             let handshake = perform(stream);
-            Box::pin(async move { Ok(Box::new(handshake.await?) as Box<dyn ByteStream>) })
+            Box::pin(async move {
+                let stream = handshake.await?;
+                let is_bare = is_bare(&stream);
+                Ok((Box::new(stream) as Box<dyn ByteStream>, is_bare))
+            })
         }))
     }
 
-    pub(crate) async fn perform(&self, stream: TcpStream) -> io::Result<Transport> {
-        Ok(Transport::Right(self.0(stream).await?))
+    pub(crate) async fn perform(&self, stream: TcpStream) -> io::Result<(Transport, Option<BareHandshake>)> {
+        let port = stream.local_addr()?.port();
+        let (stream, is_bare) = self.0(stream).await?;
+        Ok((Transport::Right(stream), is_bare.then_some(BareHandshake { port })))
     }
+}
+
+/// Marks the requests of a connection whose handshake was [bare](Handshake::tls).
+#[derive(Clone, Copy)]
+pub(crate) struct BareHandshake {
+    /// The gateway's port.
+    pub(crate) port: u16,
 }
 
 impl fmt::Debug for Handshake {

@@ -45,7 +45,7 @@ async fn session_is_opened_kept_alive_and_closed() {
     let gateway = gateway(&fake);
     let builder = request("POST", "/v1/sessions").header("content-type", "application/json");
     let opened = send(&gateway, builder, r#"{"timeout_ms":5000}"#).await;
-    assert_eq!((opened.status.as_u16(), opened.header("location")), (201, "sessions/0x1f"));
+    assert_eq!((opened.status.as_u16(), opened.header("location")), (201, "/v1/sessions/0x1f"));
     let compressed = request("POST", "/v1/sessions").header("content-type", "application/json");
     assert_eq!(send(&gateway, compressed.header("content-encoding", "gzip"), "compressed").await.status, 415);
     assert_eq!(opened.json(), json!({ "session_id": "0x1f", "secret": SECRET, "timeout_ms": 5_000 }));

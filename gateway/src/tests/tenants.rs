@@ -72,7 +72,7 @@ async fn tenant_is_created() {
         (r#"{"name":"new","limits":{"znodes":5,"bytes":null},"adopt":true}"#, Some(limits), true),
     ] {
         let created = send_json(&gateway, "POST", "/v1/tenants", body).await;
-        assert_eq!((created.status, created.header("location")), (StatusCode::CREATED, "tenants/new"), "{body}");
+        assert_eq!((created.status, created.header("location")), (StatusCode::CREATED, "/v1/tenants/new"), "{body}");
         assert_eq!((created.header("etag"), created.json()), (TAG, document("new")));
         let sent = v1::CreateTenantRequest { name: "new".to_owned(), limits, adopt };
         assert_eq!(fake.take_tenant_requests(), [TenantRequest::Create(sent)], "{body}");

@@ -149,7 +149,7 @@ async fn put_creates_or_updates() {
     assert_eq!((sent.upsert, sent.precondition), (true, None));
 
     let response = send(&gateway(&set(true)), request("PUT", "/v1/znodes/a/ü%20b"), "").await;
-    assert_eq!((response.status.as_u16(), response.header("location")), (201, "../../znodes/a/%C3%BC%20b"));
+    assert_eq!((response.status.as_u16(), response.header("location")), (201, "/v1/znodes/a/%C3%BC%20b"));
 }
 
 #[tokio::test]
@@ -191,7 +191,7 @@ async fn put_creates_missing_ancestors_on_request() {
     });
     let gateway = gateway(&fake);
     let response = send(&gateway, request("PUT", "/v1/znodes/a/b?parents=true"), "x").await;
-    assert_eq!((response.status.as_u16(), response.header("location")), (201, "../../znodes/a/b"));
+    assert_eq!((response.status.as_u16(), response.header("location")), (201, "/v1/znodes/a/b"));
     let sent = fake.take_operations();
     assert!(
         matches!(&sent[..], [Operation::SetData(_), Operation::Create(create)] if create.create_parents),
@@ -238,7 +238,7 @@ async fn write_conditions_are_forwarded() {
     check("/v1/znodes/a?version=3", "x", "", (false, Some(Precondition::Version(3)))).await;
 
     let response = send(&gateway, request("PUT", "/v1/znodes/a").header("if-none-match", "*"), "x").await;
-    assert_eq!((response.status.as_u16(), response.header("location")), (201, "../znodes/a"));
+    assert_eq!((response.status.as_u16(), response.header("location")), (201, "/v1/znodes/a"));
     assert!(matches!(take_only_operation(&fake), Operation::Create(_)));
     let never = send(&gateway, request("PUT", "/v1/znodes/a").header("if-match", "\"foreign\""), "x").await;
     assert_eq!(never.status_and_code(), (412, "BAD_VERSION".to_owned()));
@@ -303,7 +303,7 @@ async fn write_response_follows_prefer() {
     assert_eq!((&envelope.json()["data"], envelope.header("content-type")), (&json!("sent"), ENVELOPE));
     let created = request("POST", "/v1/znodes/a").header("prefer", "return=minimal");
     let created = send(&gateway, created, "x").await;
-    assert_eq!((created.status.as_u16(), created.body.len(), created.header("location")), (201, 0, "../znodes/a"));
+    assert_eq!((created.status.as_u16(), created.body.len(), created.header("location")), (201, 0, "/v1/znodes/a"));
 }
 
 #[tokio::test]
@@ -340,7 +340,7 @@ async fn sequential_create_returns_new_name() {
     });
     let gateway = gateway(&fake);
     let response = send(&gateway, request("POST", "/v1/znodes/q/?mode=sequential"), "").await;
-    assert_eq!((response.status.as_u16(), response.header("location")), (201, "../../znodes/q/0000000007"));
+    assert_eq!((response.status.as_u16(), response.header("location")), (201, "/v1/znodes/q/0000000007"));
     assert_eq!(response.json()["path"], "/q/0000000007");
     let Operation::Create(sent) = take_only_operation(&fake) else { panic!("not a create") };
     assert_eq!(sent.path, "/q/");

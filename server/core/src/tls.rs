@@ -40,6 +40,7 @@ use rustls::crypto::CryptoProvider;
 pub use acceptor::Acceptor;
 pub use expiry::{Expiries, Expiry};
 pub use files::{ClientVerification, TlsError, TlsFiles};
+pub use io::is_bare;
 pub use store::{Password, Store};
 
 /// TLS versions of connections between servers.
