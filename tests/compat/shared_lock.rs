@@ -1,25 +1,32 @@
 //! Locks shared by clients of gRPC and of ZooKeeper's protocol: the lock recipe of quorate-client excludes those of
-//! kazoo and of Curator. Curator ignores kazoo's locks, so these two use different ones.
+//! kazoo and of Curator. Curator ignores kazoo's locks, so these two use different ones. The table in
+//! `docs/recipes.md` says for each kind of lock which holders it waits for.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_client::recipes::Lock;
+use quorate_client::recipes::{LeaderLatch, Lock, RwLock};
 use quorate_client::{Client, CreateMode, Session};
 use quorate_tests::harness::Server;
 use quorate_tests::harness::zookeeper::Installation;
-use tokio::process::Command;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{Child, Command};
+use tokio::sync::Mutex;
 
-use super::clients::{curator, run, source};
+use super::clients::{curator, java, run, source};
 
 /// Number of increments by the client of the other library.
 const INCREMENTS: usize = 20;
 
 /// Session timeout of the gRPC clients.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A lock of the Rust client that is not held after this time counts as waiting.
+const WAITING_AFTER: Duration = Duration::from_millis(500);
 
 #[tokio::test]
 async fn lock_is_exclusive_across_client_libraries() {
@@ -62,4 +69,87 @@ async fn increment_under_lock(session: &Session, lock: &str, has_ended: &Cell<bo
         increments += 1;
     }
     increments
+}
+
+/// A row of the table in `docs/recipes.md`.
+struct Kind<'a> {
+    library: &'a str,
+    name: &'a str,
+    marker: &'a str,
+    waits_for: &'a str,
+}
+
+impl<'a> Kind<'a> {
+    fn parse(row: &'a str) -> Option<Kind<'a>> {
+        let ["", library, names, marker, waits_for, ""] = row.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        Some(Kind { library, name: names.split('`').nth(1)?, marker, waits_for })
+    }
+
+    fn waits_for(&self, holder: &Kind<'_>) -> bool {
+        self.waits_for.starts_with("all") != self.waits_for.contains(holder.marker)
+    }
+}
+
+struct Libraries {
+    session: Session,
+    curator: Mutex<Child>,
+    kazoo: Mutex<Child>,
+}
+
+impl Libraries {
+    /// Returns what keeps the lock; `None` if the lock is not held. `time` limits the wait of the Rust client.
+    async fn ask(&self, kind: &Kind<'_>, path: &str, time: Duration) -> Option<Box<dyn Any>> {
+        let mut program = match kind.library {
+            "Curator" => self.curator.lock().await,
+            "kazoo" => self.kazoo.lock().await,
+            _ => return tokio::time::timeout(time, self.acquire(kind.name, path)).await.ok(),
+        };
+        program.stdin.as_mut().unwrap().write_all(format!("{} {path}\n", kind.name).as_bytes()).await.unwrap();
+        let answer = BufReader::new(program.stdout.as_mut().unwrap()).lines().next_line().await.unwrap();
+        answer.expect("the program runs").parse::<bool>().unwrap().then(|| Box::new(()) as Box<dyn Any>)
+    }
+
+    async fn acquire(&self, name: &str, path: &str) -> Box<dyn Any> {
+        match name {
+            "Lock" => Box::new(Lock::new(&self.session, path).acquire().await.unwrap()),
+            "RwLock::read" => Box::new(RwLock::new(&self.session, path).read().await.unwrap()),
+            "RwLock::write" => Box::new(RwLock::new(&self.session, path).write().await.unwrap()),
+            _ => {
+                let latch = LeaderLatch::start(&self.session, path, "");
+                latch.wait().await.unwrap();
+                Box::new(latch)
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn locks_wait_for_the_holders_that_the_manual_names() {
+    let installation = Installation::prepare(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
+    let server = Server::start();
+    let start = |program: &mut Command| {
+        program.arg(server.address("zookeeper")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        Mutex::new(program.kill_on_drop(true).spawn().unwrap())
+    };
+    let client = Client::builder().addresses([server.address("grpc")]).build();
+    let libraries = &Libraries {
+        session: client.open_session(TIMEOUT).await.unwrap(),
+        curator: start(java(&installation).arg(source("TryLock.java"))),
+        kazoo: start(Command::new(source("../kazoo/run")).arg("python").arg(source("try_lock.py"))),
+    };
+    let page = include_str!("../../docs/recipes.md");
+    let table = page.lines().skip_while(|line| !line.starts_with("| library |")).take_while(|line| !line.is_empty());
+    let kinds: Vec<Kind<'_>> = table.filter_map(Kind::parse).collect();
+    assert_eq!(kinds.len(), 11);
+    let pairs = kinds.iter().flat_map(|holder| kinds.iter().map(move |asker| (holder, asker)));
+    let checks = pairs.enumerate().map(async |(number, (holder, asker))| {
+        let (path, waits) = (format!("/{number}"), asker.waits_for(holder));
+        let _held = libraries.ask(holder, &path, TIMEOUT).await.expect("the lock is free");
+        let asked = libraries.ask(asker, &path, if waits { WAITING_AFTER } else { TIMEOUT }).await;
+        let (asker, holder) = ((asker.library, asker.name), (holder.library, holder.name));
+        assert_eq!(asked.is_none(), waits, "whether {asker:?} waits for {holder:?}");
+    });
+    join_all(checks).await;
 }

@@ -1,11 +1,13 @@
 //! `GuardedCommand`: the common part of `lock` and `elect`. A command runs while a session holds a lock or leadership.
 //!
-//! Invariant: when this program ends, the command ends too (on Linux even after `kill -9`), and the lock is released or
-//! expires with the session. Even then, other systems can receive late changes: from a machine that was suspended, or
-//! from processes that outlive the command that started them. So the command gets a fencing token, which it sends with
-//! its changes, and these systems can reject old tokens.
+//! Invariant: when this program ends, the command and its processes end too (on Linux even after `kill -9`), and the
+//! lock is released or expires with the session. Even then, other systems can receive late changes: from a machine that
+//! was suspended, or from a daemon that the command has started. So the command gets a fencing token, which it sends
+//! with its changes, and these systems can reject old tokens.
 
 mod child_process;
+mod run_with_parent;
+mod supervisor;
 
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -19,7 +21,7 @@ use quorate_json::Timestamp;
 use serde::Serialize;
 
 use self::child_process::ChildProcess;
-pub(crate) use self::child_process::RunWithParent;
+pub(crate) use self::run_with_parent::RunWithParent;
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
@@ -47,7 +49,10 @@ The exit code is that of the command: 128 plus the signal's number if a signal
 ended it, 126 or 127 if it could not be started. Signals are forwarded to the
 command. It has its own process group, unless standard input is a terminal: then
 SIGINT, SIGQUIT and SIGHUP are not forwarded, because the terminal sends them to
-the command, too.";
+the command, too.
+
+On Linux, the processes that the command starts end with it, also after kill -9
+of this program. To keep one running, start it with setsid.";
 
 /// Arguments that `lock` and `elect` share.
 #[derive(Args, Debug)]
@@ -68,7 +73,7 @@ pub(crate) struct GuardedCommand {
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub(crate) session_timeout: Duration,
 
-    /// Time between SIGTERM and SIGKILL when the lock or leadership is lost while the command runs
+    /// Time between SIGTERM and SIGKILL when the lock or leadership is lost, or the command leaves processes behind
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     grace: Duration,
 
@@ -154,7 +159,7 @@ impl GuardedCommand {
     async fn run(&self, what: &str, guard: &Guard, client: &Client, signals: &mut Signals) -> Result<Outcome, Failure> {
         let fence = guard.fence();
         let (_, path) = client.outside_chroot(fence.path());
-        let mut child = ChildProcess::start(&self.command, &fence, &path)?;
+        let mut child = ChildProcess::start(&self.command, &fence, &path, self.grace)?;
         let mut lost = pin!(guard.lost());
         let mut is_interrupted = false;
         loop {
@@ -163,13 +168,13 @@ impl GuardedCommand {
                 code = child.wait() => return Ok(Outcome::Done { code: code?, is_interrupted }),
                 signal = signals.next() => {
                     is_interrupted |= signals::asks_to_end(signal);
-                    child.forward(signal);
+                    child.signal(signal);
                 }
                 error = &mut lost => {
                     // A full pipe or a paused terminal can block the message. The command must end nevertheless.
                     let message = format!("quorate: lost {what}: stopping the command");
                     let printed = tokio::task::spawn_blocking(move || print_message(message));
-                    child.stop(self.grace).await?;
+                    child.stop().await?;
                     let _ = printed.await;
                     return Ok(Outcome::Lost(error));
                 }

@@ -15,7 +15,7 @@ use crate::shell;
 pub async fn run(command: Command, global: Global) -> ExitCode {
     match command {
         Command::Shell(shell) => shell::run(shell, &global).await,
-        Command::RunWithParent(command) => command.run(),
+        Command::RunWithParent(command) => command.run().await,
         Command::Bench(bench) => {
             let options = global.clone();
             run_with(global, async |client, printer| bench.run(&options, client, printer).await).await

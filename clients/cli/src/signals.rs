@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::task::Poll;
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
 
 use crate::exit::Failure;
@@ -22,12 +22,16 @@ impl Signals {
     /// # Errors
     /// The system refuses the handlers.
     pub fn new() -> Result<Signals, Failure> {
+        Signals::with(&[]).map_err(|error| Failure::io("cannot handle signals", &error))
+    }
+
+    /// Begins to handle the usual signals and these further ones.
+    pub(crate) fn with(further: &[Signal]) -> io::Result<Signals> {
         // A handler would cancel `nohup`, for this program and for the commands that it starts.
         let ignores_hangup = ignores_hangup();
         let handled = HANDLED.into_iter().filter(|handled| *handled != Signal::HUP || !ignores_hangup);
         let stream = |handled: Signal| Ok((handled, signal(SignalKind::from_raw(handled.as_raw()))?));
-        let streams: io::Result<Vec<_>> = handled.map(stream).collect();
-        streams.map(Signals).map_err(|error| Failure::io("cannot handle signals", &error))
+        handled.chain(further.iter().copied()).map(stream).collect::<io::Result<_>>().map(Signals)
     }
 
     /// Waits for the next signal.
@@ -57,6 +61,11 @@ impl Signals {
 /// Linux, and after a handler was set.
 pub fn ignores_hangup() -> bool {
     is_hangup_ignored(&fs::read_to_string("/proc/self/status").unwrap_or_default())
+}
+
+/// Whether another process ignores SIGHUP.
+pub(crate) fn process_ignores_hangup(pid: Pid) -> bool {
+    is_hangup_ignored(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/status")).unwrap_or_default()))
 }
 
 /// Whether a process with this `/proc/PID/status` ignores SIGHUP.

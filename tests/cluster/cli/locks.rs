@@ -19,7 +19,7 @@ const SESSION_TIMEOUT: &str = "3s";
 const DETECTED_AFTER_MAX: Duration = Duration::from_secs(5);
 
 #[track_caller]
-fn wait_for(what: &str, mut is_fulfilled: impl FnMut() -> bool) {
+pub(super) fn wait_for(what: &str, mut is_fulfilled: impl FnMut() -> bool) {
     let deadline = Instant::now() + WAIT_MAX;
     while !is_fulfilled() {
         assert!(Instant::now() < deadline, "timed out waiting for {what}");
@@ -36,12 +36,12 @@ fn contenders(cli: &Cli, path: &str) -> Vec<String> {
 }
 
 /// Deletes the znode of the lock's holder, which loses the lock.
-fn take_lock_away(cli: &Cli, path: &str) {
+pub(super) fn take_lock_away(cli: &Cli, path: &str) {
     cli.run_ok(&["delete", &format!("{path}/{}", contenders(cli, path)[0])]);
 }
 
 /// Waits until the command exits. Checks its exit code, and that its standard error contains `stderr`.
-fn check_exit(running: RunningCommand, code: i32, stderr: &str) -> CommandOutput {
+pub(super) fn check_exit(running: RunningCommand, code: i32, stderr: &str) -> CommandOutput {
     let output = running.wait();
     assert_eq!(output.code, code, "{output:?}");
     assert!(output.stderr.contains(stderr), "no {stderr:?}: {output:?}");
@@ -70,7 +70,7 @@ fn command_gets_a_fencing_token_and_its_lock_is_released() {
     let output = cli.run(&["lock", "/locks/a", "--exec", "--", "sh", "-c", "kill -9 $$"]);
     assert_eq!((output.code, output.stderr.as_str()), (128 + 9, ""), "{output:?}");
     let output = cli.run(&["lock", "/locks/a", "--exec", "--", "/nonexistent/program"]);
-    assert_eq!(output.code, 127, "{output:?}");
+    assert_eq!((output.code, cli.run(&["lock", "/locks/a", "--exec", "--", "/"]).code), (127, 126), "{output:?}");
     assert!(output.stderr.starts_with("quorate: cannot run /nonexistent/program: "), "{output:?}");
     assert_eq!(contenders(&cli, "/locks/a"), [""; 0]);
 }
@@ -323,4 +323,22 @@ fn waiting_candidate_whose_session_expired_becomes_a_candidate_again() {
     assert_eq!(candidate.next_line(), "leads");
     candidate.terminate();
     check_exit(candidate, 128 + 15, "; becoming a candidate again\n");
+}
+
+#[test]
+fn fenced_multi_fails_after_the_lock_has_passed_to_another_holder() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    cli.run_ok(&["create", "/report", "first"]);
+    let hold = || {
+        let mut holder = cli.start(&["lock", "/a"]);
+        let check = format!("check {}", holder.next_line().split_once(' ').unwrap().0);
+        (holder, check)
+    };
+    let (_first, outdated) = hold();
+    take_lock_away(&cli, "/a");
+    let (_second, current) = hold();
+    cli.run_ok(&["multi", &current, "set /report second"]);
+    assert_eq!(cli.run(&["multi", &outdated, "set /report late"]).code, 3);
+    assert_eq!(cli.run_ok(&["get", "/report"]), "second");
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::recipes::{Lock, RwLock, Semaphore};
-use quorate_client::{Consistency, Session};
+use quorate_client::{Client, Consistency, Reason, Session};
+use quorate_tests::harness::Server;
 use tokio::sync::Mutex;
 
 use super::{WAIT_MAX, open_sessions, start_ensemble};
@@ -93,6 +94,17 @@ async fn lock_has_one_holder_at_a_time_with_increasing_tokens() {
         .await;
     held.release().await.unwrap();
     assert!(wanted.try_acquire().await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn fence_of_an_earlier_holder_refuses_changes() {
+    let server = Server::start();
+    let client = Client::builder().addresses([server.address("grpc")]).build();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
+    let fence = Lock::new(&session, "/lock").acquire().await.unwrap().fence();
+    let _next = Lock::new(&session, "/lock").acquire().await.unwrap();
+    let late = client.multi().add(fence.check()).add(client.create("/late", "")).await.unwrap();
+    assert_eq!(late.into_result().unwrap_err().reason(), Reason::NoNode);
 }
 
 #[tokio::test]

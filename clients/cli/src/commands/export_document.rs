@@ -118,7 +118,7 @@ pub(super) struct ImportedZnode {
     pub(super) line: Option<usize>,
 }
 
-/// Takes the size of a znode's data. Returns the servers' limit if the size exceeds it, and otherwise at least the size.
+/// Takes the size of a znode's data. Returns the servers' limit if the size exceeds it, else at least the size.
 pub(super) type DataLimit<'a> = &'a dyn Fn(usize) -> usize;
 
 impl ImportedZnode {

@@ -1,0 +1,216 @@
+//! `Supervisor`: the process between `lock` or `elect` and the user's command. It ends the command's processes, which
+//! `lock` cannot do after `kill -9`.
+//!
+//! On Linux the supervisor adopts orphans, so all processes of the command stay its descendants, in any process group.
+//! It exits, and the lock is released, only after they have ended. Daemons, which have a session of their own, are left
+//! alone.
+
+use std::collections::HashMap;
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, IsTerminal as _};
+use std::os::unix::process::CommandExt as _;
+use std::time::{Duration, Instant};
+
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process, wait};
+
+use super::run_with_parent;
+use crate::report::print_message;
+use crate::signals::{self, Signals};
+use crate::text::count_of;
+
+/// Tells the supervisor that the lock is lost: all processes get SIGTERM, and SIGKILL after the grace period.
+pub(super) const STOP_ALL: Signal = Signal::ALARM;
+
+/// Tells the supervisor that the holder of the lock is gone: all processes get SIGKILL.
+pub(super) const KILL_ALL: Signal = Signal::VTALARM;
+
+/// Interval of checks whether stopped processes have ended. Only the end of a child causes a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Time that processes get after the command's exit to end by themselves, or to become daemons: a script can exit
+/// before the `setsid` in its last line has run.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
+
+pub(super) struct Supervisor {
+    command: Pid,
+    /// Whether the command has its own process group, to which signals are then sent. If standard input is a terminal,
+    /// the command stays in the group of `lock`: in its own group, it could not read from the terminal, and Ctrl-C
+    /// would not reach it.
+    has_group: bool,
+    /// The command's exit code, once it has ended.
+    code: Option<u8>,
+    grace: Duration,
+    signals: Signals,
+}
+
+impl Supervisor {
+    pub(super) fn start(command: &[OsString], grace: Duration) -> io::Result<Supervisor> {
+        let signals = Signals::with(&[STOP_ALL, KILL_ALL, Signal::CHILD])?;
+        #[cfg(target_os = "linux")]
+        rustix::process::set_child_subreaper(Some(getpid()))?;
+        let has_group = !io::stdin().is_terminal();
+        let mut run = run_with_parent::start_again()?;
+        if has_group {
+            run.process_group(0);
+        }
+        let command = Pid::from_child(&run.arg("--").args(command).spawn()?);
+        Ok(Supervisor { command, has_group, code: None, grace, signals })
+    }
+
+    /// Returns the command's exit code.
+    pub(super) async fn run(mut self) -> u8 {
+        loop {
+            match self.signals.next().await {
+                STOP_ALL => self.stop(self.grace, |_| true).await,
+                KILL_ALL => self.stop(Duration::ZERO, |_| true).await,
+                Signal::CHILD => {
+                    if self.reap() && self.code.is_some() {
+                        self.stop_leftovers().await;
+                    }
+                }
+                // A terminal sends these signals to the whole process group, which includes the command.
+                Signal::INT | Signal::QUIT | Signal::HUP if !self.has_group => {}
+                signal => self.signal_command(signal),
+            }
+            if let Some(code) = self.code {
+                return code;
+            }
+        }
+    }
+
+    /// Stops the processes that outlive the command. Those that were started with `nohup` are meant to.
+    async fn stop_leftovers(&mut self) {
+        let is_leftover = |process: &Process| !signals::process_ignores_hangup(process.pid);
+        let count = || descendants().into_iter().filter(is_leftover).count() as u64;
+        let (started, mut grace) = (Instant::now(), self.grace);
+        while count() > 0 && started.elapsed() < SETTLE_TIME {
+            if self.is_told_to_kill().await {
+                grace = Duration::ZERO;
+                break;
+            }
+        }
+        let leftovers = count();
+        if leftovers > 0 {
+            self.stop(grace, is_leftover).await;
+            let advice = "to keep a process running, start it with setsid or nohup";
+            let leftovers = count_of(leftovers, "process");
+            print_message(format_args!("quorate: stopped {leftovers} that the command left behind; {advice}"));
+        }
+    }
+
+    /// Waits for a signal, or until it is time for the next check of the processes.
+    async fn is_told_to_kill(&mut self) -> bool {
+        tokio::time::timeout(POLL_INTERVAL, self.signals.next()).await == Ok(KILL_ALL)
+    }
+
+    /// Ends the command and the selected processes, and waits for their end.
+    async fn stop(&mut self, grace: Duration, is_selected: impl Fn(&Process) -> bool) {
+        let (started, mut grace) = (Instant::now(), grace);
+        let selected = || descendants().into_iter().filter(&is_selected).collect::<Vec<_>>();
+        if !grace.is_zero() {
+            self.signal_all(Signal::TERM, &selected());
+        }
+        let mut was_empty = false;
+        // A process can start others until it is killed.
+        loop {
+            let has_children = self.reap();
+            let remaining = if has_children { selected() } else { Vec::new() };
+            // A listing is no snapshot: it misses a process whose parent starts it and exits meanwhile.
+            let is_empty = self.code.is_some() && remaining.is_empty();
+            if is_empty && (was_empty || !has_children) {
+                return;
+            }
+            was_empty = is_empty;
+            if started.elapsed() >= grace {
+                self.signal_all(Signal::KILL, &remaining);
+            }
+            if self.is_told_to_kill().await {
+                grace = Duration::ZERO;
+            }
+        }
+    }
+
+    /// Sends a signal once to the command and to each of these processes.
+    fn signal_all(&self, signal: Signal, processes: &[Process]) {
+        self.signal_command(signal);
+        for process in processes {
+            let id = if self.has_group { process.group } else { process.pid.as_raw_pid() };
+            if self.code.is_some() || id != self.command.as_raw_pid() {
+                // An error means that the process has ended.
+                let _ = kill_process(process.pid, signal);
+            }
+        }
+    }
+
+    fn signal_command(&self, signal: Signal) {
+        // Until the command is reaped, its id is not reused. An error means that it has ended.
+        if self.code.is_none() {
+            let send = if self.has_group { kill_process_group } else { kill_process };
+            let _ = send(self.command, signal);
+        }
+    }
+
+    /// Reaps the children that have ended. Returns whether others remain.
+    fn reap(&mut self) -> bool {
+        loop {
+            match wait(WaitOptions::NOHANG) {
+                Ok(Some((pid, status))) if pid == self.command => {
+                    self.code = Some(exit_code(status.exit_status(), status.terminating_signal()));
+                }
+                Ok(Some(_)) | Err(Errno::INTR) => {}
+                Ok(None) => return true,
+                Err(_) => return false,
+            }
+        }
+    }
+}
+
+/// Exit code of a process that has exited with `code` or was ended by `signal`, as in shells.
+pub(super) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
+    code.or(signal.map(|signal| 128 + signal)).and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
+}
+
+struct Process {
+    pid: Pid,
+    parent: i32,
+    group: i32,
+    session: i32,
+    is_zombie: bool,
+}
+
+impl Process {
+    /// Returns `None` if the process has ended.
+    fn read(pid: Pid) -> Option<Process> {
+        let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+        let stat = String::from_utf8_lossy(&stat);
+        // The name before these fields is in parentheses, and can have any characters.
+        let mut fields = stat.rsplit(')').next()?.split_whitespace();
+        let is_zombie = fields.next()? == "Z";
+        let mut number = || fields.next()?.parse().ok();
+        Some(Process { pid, parent: number()?, group: number()?, session: number()?, is_zombie })
+    }
+}
+
+/// Returns the running descendants of this process that are in its session, and that it may send signals to. Without
+/// `/proc`, none is found.
+fn descendants() -> Vec<Process> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
+    let mut children: HashMap<i32, Vec<Process>> = HashMap::new();
+    for process in pids.filter_map(Process::read) {
+        children.entry(process.parent).or_default().push(process);
+    }
+    let (mut found, mut parents) = (Vec::new(), vec![getpid()]);
+    while let Some(parent) = parents.pop() {
+        let children = children.remove(&parent.as_raw_pid()).unwrap_or_default();
+        parents.extend(children.iter().map(|child| child.pid));
+        found.extend(children);
+    }
+    let session = Process::read(getpid()).map(|own| own.session);
+    found.retain(|process| {
+        Some(process.session) == session && !process.is_zombie && test_kill_process(process.pid).is_ok()
+    });
+    found
+}

@@ -1,0 +1,80 @@
+//! The processes that the command of `lock` or `elect` starts do not run beside the next holder.
+
+use std::process::Command;
+
+use quorate_tests::harness::{Server, is_running, remove_settings, send_signal, server_binary};
+
+use super::locks::{check_exit, take_lock_away, wait_for};
+use super::{Cli, RunningCommand, ignores_hangup};
+
+/// Prints the ids of a child that ignores SIGTERM, of an orphan, and of a process in another process group.
+const PROCESSES: &str = "sh -c 'trap \"\" TERM; echo $$; exec sleep 60' & \
+                         (sleep 60 & echo $!); \
+                         timeout 60 sh -c 'echo $$; exec sleep 60' &";
+
+fn read_pids(mut next_line: impl FnMut() -> String) -> [u32; 3] {
+    let pids = [(); 3].map(|()| next_line().trim().parse().unwrap());
+    assert!(pids.iter().all(|pid| is_running(*pid)));
+    pids
+}
+
+fn start(cli: &Cli, guard: [&str; 2], grace: &str, script: &str) -> RunningCommand {
+    cli.start(&[&guard[..], &["--grace", grace, "--exec", "--", "sh", "-c", script]].concat())
+}
+
+#[test]
+fn all_processes_end_when_the_holder_is_killed() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let script = format!("{PROCESSES} wait");
+    let wait_for_end = |pids: [u32; 3]| wait_for("the end of the processes", || !pids.into_iter().any(is_running));
+    for guard in [["lock", "/a"], ["elect", "/b"]] {
+        let mut holder = start(&cli, guard, "60s", &script);
+        let pids = read_pids(|| holder.next_line());
+        holder.signal("KILL");
+        wait_for_end(pids);
+    }
+    // At a terminal, the command has no process group of its own. The shell keeps the terminal from hanging up.
+    let mut shell = Command::new("sh");
+    remove_settings(&mut shell);
+    let line = r#"sh -c 'echo $$; exec "$@"' - "$0" --server "$1" lock /c --exec -- sh -c "$2"; read -r line"#;
+    shell.args(["-c", line]).arg(server_binary()).args([server.address("grpc"), &script]);
+    let mut terminal = rexpect::session::spawn_command(shell, Some(20_000)).unwrap();
+    let holder = terminal.read_line().unwrap().trim().parse().unwrap();
+    let pids = read_pids(|| terminal.read_line().unwrap());
+    send_signal(holder, "KILL");
+    wait_for_end(pids);
+}
+
+#[test]
+fn all_processes_have_ended_when_the_loss_of_the_lock_is_reported() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let mut holder = start(&cli, ["lock", "/a"], "100ms", &format!("{PROCESSES} wait"));
+    let pids = read_pids(|| holder.next_line());
+    take_lock_away(&cli, "/a");
+    assert_eq!(holder.child.wait().unwrap().code(), Some(8));
+    assert!(!pids.into_iter().any(is_running));
+}
+
+#[test]
+fn processes_left_behind_end_before_the_next_command_starts_except_daemons() {
+    // Under `nohup`, all processes count as daemons.
+    if ignores_hangup() {
+        return;
+    }
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let daemon = "sh -c 'echo $$; exec sleep 60 >/dev/null 2>&1' &";
+    let script = format!("echo $$; trap 'exit 3' USR1; setsid {daemon} nohup {daemon} {PROCESSES} wait");
+    let mut holder = start(&cli, ["lock", "/a"], "200ms", &script);
+    let command = holder.next_line().parse().unwrap();
+    let pids = [(); 5].map(|()| holder.next_line());
+    let running = format!("for pid in {}; do if [ -e /proc/$pid ]; then echo $pid; fi; done", pids.join(" "));
+    let next = start(&cli, ["lock", "/a"], "1s", &running);
+    send_signal(command, "USR1");
+    let survivors = check_exit(next, 0, "").stdout;
+    survivors.lines().for_each(|pid| send_signal(pid.parse().unwrap(), "KILL"));
+    assert_eq!(survivors.lines().count(), 2, "{survivors}");
+    check_exit(holder, 3, "processes that the command left behind");
+}
