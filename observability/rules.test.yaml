@@ -247,8 +247,8 @@ tests:
         values: "1728000x80"
       - series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="b", door="grpc"}'
         values: "950400x80"
-      - { series: 'quorate_build_info{job="quorate", instance="a", version="0.1.0"}', values: "1x80" }
-      - { series: 'quorate_build_info{job="quorate", instance="b", version="0.2.0"}', values: "1x80" }
+      - { series: 'quorate_build_info{job="quorate", instance="a", version="0.1.3", commit="5eed"}', values: "1x80" }
+      - { series: 'quorate_build_info{job="quorate", instance="b", version="0.1.3", commit="c0de"}', values: "1x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="a", hash="0123abcd"}', values: "1x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="b", hash="none"}', values: "1x80" }
       # The tenant `bank` has no limit of znodes.

@@ -100,12 +100,12 @@ groups:
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-follower-lags
 
       - alert: QuorateVersionsDiffer
-        expr: count by (job) (count by (job, version) (quorate_build_info)) > 1
+        expr: count by (job) (count by (job, version, commit) (quorate_build_info)) > 1
         for: 6h
         labels: { severity: info }
         annotations:
           summary: "the servers of {{ $labels.job }} run different versions"
-          action: "`quorate version --server HOST:PORT` shows the version of a server. Finish the update."
+          action: "`quorate status --server HOST:PORT` shows the version and commit of a server. Finish the update."
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/updates.md#update-an-ensemble
 
       - alert: QuorateAuthFilesDiffer

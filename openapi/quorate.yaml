@@ -30,7 +30,7 @@ info:
   license:
     name: Apache-2.0
     identifier: Apache-2.0
-  version: 0.1.0
+  version: 0.1.3
 servers:
 - url: http://localhost:7180
   description: A server on this machine
@@ -616,7 +616,7 @@ paths:
         example: '"acl-0x100000002-0x100000002-0"'
       - name: Idempotency-Key
         in: header
-        description: Identifies the write. A retry with the same key is not applied again and gets the response of the first attempt. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
         required: false
         schema:
           type: string
@@ -1751,7 +1751,7 @@ paths:
         example: AAECAwQFBgcICQoLDA0ODw
       - name: Idempotency-Key
         in: header
-        description: Identifies the write. A retry with the same key is not applied again and gets the response of the first attempt. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
         required: false
         schema:
           type: string
@@ -2223,7 +2223,7 @@ paths:
             Location:
               schema:
                 type: string
-              description: URL of the new resource, relative to that of the request.
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
             Quorate-Zxid:
               schema:
                 type: string
@@ -2997,7 +2997,7 @@ paths:
             Location:
               schema:
                 type: string
-              description: URL of the new resource, relative to that of the request.
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
             Quorate-Zxid:
               schema:
                 type: string
@@ -4188,7 +4188,7 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: Identifies the write. A retry with the same key is not applied again and gets the response of the first attempt. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
         required: false
         schema:
           type: string
@@ -4294,7 +4294,7 @@ paths:
             Location:
               schema:
                 type: string
-              description: URL of the new resource, relative to that of the request.
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
             Preference-Applied:
               schema:
                 type: string
@@ -4554,7 +4554,7 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: Identifies the write. A retry with the same key is not applied again and gets the response of the first attempt. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
         required: false
         schema:
           type: string
@@ -4589,7 +4589,7 @@ paths:
             Location:
               schema:
                 type: string
-              description: URL of the new resource, relative to that of the request.
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
             Preference-Applied:
               schema:
                 type: string
@@ -4780,7 +4780,7 @@ paths:
         example: '"0x100000002"'
       - name: Idempotency-Key
         in: header
-        description: Identifies the write. A retry with the same key is not applied again and gets the response of the first attempt. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
         required: false
         schema:
           type: string
@@ -5413,6 +5413,10 @@ components:
           description: The ensemble's id.
           example: '0x5eed'
           pattern: ^0x[0-9a-f]{1,16}$
+        commit:
+          type: string
+          description: The commit from which that server was built. Missing if it is not known.
+          example: 5eed0c0ffee1
         enforces_quotas:
           type: boolean
           description: |-
@@ -5480,7 +5484,7 @@ components:
         version:
           type: string
           description: The version of that server.
-          example: 0.1.0
+          example: 0.1.3
         watches:
           type: integer
           format: int64
@@ -5821,7 +5825,7 @@ components:
         version:
           type: string
           description: Release of the gateway.
-          example: 0.1.0
+          example: 0.1.3
     History:
       type: object
       description: A page of the changes of a znode.

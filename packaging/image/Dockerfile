@@ -3,10 +3,12 @@
 #   docker build --file packaging/image/Dockerfile --tag quorate .
 #
 # `--build-context build=DIR` uses the program `quorate` in DIR instead of compiling it.
+# `--build-arg QUORATE_BUILD_COMMIT=$(git rev-parse HEAD)` puts the commit into `quorate --version`.
 
 FROM rust:1-slim-bookworm AS build
 WORKDIR /source
 COPY . .
+ARG QUORATE_BUILD_COMMIT
 RUN CARGO_PROFILE_DIST_STRIP=symbols cargo build --locked --profile dist --package quorate --bin quorate \
     && mv target/dist/quorate /quorate
 

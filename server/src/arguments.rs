@@ -12,7 +12,7 @@ use crate::{backups, dev_cluster, gateway, import_zookeeper, logs, manuals, toke
 /// Quorate: a coordination service with ZooKeeper's model. Without a command it runs a server, as `quorate serve` does:
 /// with its data in ./quorate-data.
 #[derive(Parser)]
-#[command(name = "quorate", version, about)]
+#[command(name = "quorate", version = env!("VERSION_WITH_COMMIT"), about)]
 struct Cli {
     #[command(flatten)]
     client: quorate_cli::Global,

@@ -6,14 +6,18 @@ mod changes;
 mod ensembles;
 mod exports;
 mod failures;
+mod import_checks;
+mod lock_processes;
 mod locks;
 mod logs;
 mod manuals;
 mod multis;
 mod point_in_time;
 mod shell;
+mod text_files;
 mod transcripts;
 mod trouble;
+mod versions;
 mod watching;
 mod znodes;
 
@@ -263,5 +267,8 @@ fn help_and_version_are_printed() {
     assert_eq!(names, expected);
     let help = print(&["create", "--help"]);
     assert!(help.contains("Exit codes:\n  0  done") && help.contains("  quorate create"), "{help}");
-    assert_eq!(print(&["--version"]), format!("quorate {}\n", env!("CARGO_PKG_VERSION")));
+    assert_eq!(
+        print(&["--version"]).split_whitespace().take(2).collect::<Vec<_>>(),
+        ["quorate", env!("CARGO_PKG_VERSION")]
+    );
 }

@@ -1116,8 +1116,10 @@ type StatusResponse struct {
 	// The servers to which the last connection has failed. While this server does not serve, also itself, if it knows why
 	// the others cannot connect to it.
 	ConnectionFailures []*ConnectionFailure `protobuf:"bytes,16,rep,name=connection_failures,json=connectionFailures,proto3" json:"connection_failures,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The commit from which the server program was built, in hexadecimal; empty if it is not known.
+	Commit        string `protobuf:"bytes,17,opt,name=commit,proto3" json:"commit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1260,6 +1262,13 @@ func (x *StatusResponse) GetConnectionFailures() []*ConnectionFailure {
 		return x.ConnectionFailures
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
 }
 
 // Why no connection to a server can be made.
@@ -2465,7 +2474,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\bIdentity\x12\x16\n" +
 	"\x06scheme\x18\x01 \x01(\tR\x06scheme\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x0f\n" +
-	"\rStatusRequest\"\x82\x05\n" +
+	"\rStatusRequest\"\x9a\x05\n" +
 	"\x0eStatusResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -2484,7 +2493,8 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"awaitedIds\x12,\n" +
 	"\x0fenforces_quotas\x18\x0e \x01(\bH\x00R\x0eenforcesQuotas\x88\x01\x01\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x04R\x06timeMs\x12N\n" +
-	"\x13connection_failures\x18\x10 \x03(\v2\x1d.quorate.v1.ConnectionFailureR\x12connectionFailuresB\x12\n" +
+	"\x13connection_failures\x18\x10 \x03(\v2\x1d.quorate.v1.ConnectionFailureR\x12connectionFailures\x12\x16\n" +
+	"\x06commit\x18\x11 \x01(\tR\x06commitB\x12\n" +
 	"\x10_enforces_quotas\"b\n" +
 	"\x11ConnectionFailure\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x12\x16\n" +

@@ -32,8 +32,12 @@ pub(crate) struct ClusterDocument<'a> {
     #[schema(example = "leading")]
     role: &'a str,
     /// The version of that server.
-    #[schema(example = "0.1.0")]
+    #[schema(example = json!(env!("CARGO_PKG_VERSION")))]
     version: &'a str,
+    /// The commit from which that server was built. Missing if it is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = "5eed0c0ffee1")]
+    commit: Option<String>,
     /// The server accepts writes now.
     serving: bool,
     /// Time since the start of the server.
@@ -110,6 +114,7 @@ impl<'a> ClusterDocument<'a> {
             server_id: status.header.server_id,
             role: status.header.role.as_str(),
             version: &status.version,
+            commit: Some(details.commit.clone()).filter(|commit| !commit.is_empty()),
             serving: status.serving,
             uptime_ms: u64::try_from(status.uptime.as_millis()).unwrap_or(u64::MAX),
             zxid: Hex(status.header.zxid),

@@ -19,7 +19,7 @@ use crate::representation::JSON_TYPE;
 #[schema(as = GatewayInfo)]
 pub(crate) struct GatewayDocument {
     /// Release of the gateway.
-    #[schema(example = "0.1.0")]
+    #[schema(example = json!(env!("CARGO_PKG_VERSION")))]
     version: &'static str,
     /// The gateway refuses all changes.
     read_only: bool,

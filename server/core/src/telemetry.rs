@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 pub(crate) mod captured_log;
+mod commit;
 pub(crate) mod log_rate_limiter;
 pub(crate) mod metrics;
 pub(crate) mod operations;
@@ -12,6 +13,8 @@ pub(crate) mod stage_times;
 pub(crate) mod status_reporter;
 pub(crate) mod summary;
 
+pub(crate) use self::commit::commit;
+pub use self::commit::set_commit;
 use self::process::TextFormat;
 
 /// Returns the standard metrics of the process, without the end mark of the OpenMetrics text format.

@@ -12,7 +12,8 @@ use snapbox::{Assert, Data, Redactions};
 use super::{Cli, run_to_end};
 
 /// Placeholders for output that differs between runs, and regular expressions that match this output.
-const PLACEHOLDERS: [(&str, &str); 11] = [
+const PLACEHOLDERS: [(&str, &str); 12] = [
+    ("[COMMIT]", r"(?m)^ commit +(?<redacted>[0-9a-f]+|unknown)$"),
     ("[TIME]", r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"),
     ("[MS]", r#""[cm]time_ms":(?<redacted>\d{13})"#),
     ("[DIGEST]", r"(?<redacted>\b[0-9a-f]{32}\b)"),
@@ -48,6 +49,7 @@ fn check_transcript(name: &str) {
     }
     let mut redactions = Redactions::new();
     redactions.insert("[SERVER]", server.address("grpc").to_owned()).unwrap();
+    redactions.insert("[VERSION]", env!("CARGO_PKG_VERSION")).unwrap();
     for (name, pattern) in PLACEHOLDERS {
         redactions.insert(name, regex::Regex::new(pattern).unwrap()).unwrap();
     }

@@ -37,6 +37,7 @@ struct StatusDocument<'a> {
     role: &'a str,
     serving: bool,
     version: &'a str,
+    commit: Option<String>,
     cluster_id: String,
     epoch: u32,
     zxid: String,
@@ -76,6 +77,7 @@ impl<'a> StatusDocument<'a> {
             role: status.header.role.as_str(),
             serving: status.serving,
             version: &status.version,
+            commit: Some(details.commit.clone()).filter(|commit| !commit.is_empty()),
             cluster_id: hex(status.header.cluster_id),
             epoch: status.header.epoch,
             zxid: hex(status.header.zxid),
@@ -154,6 +156,7 @@ fn table(status: &StatusDocument<'_>) -> Table {
     };
     let rows = [
         ("server", format!("{} ({}), version {}", status.server_id, status.role, status.version)),
+        ("commit", status.commit.clone().unwrap_or_else(|| "unknown".to_owned())),
         ("serving", serving),
         ("leader", leader),
         ("up", format_duration(status.uptime_ms)),

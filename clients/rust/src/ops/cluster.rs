@@ -114,6 +114,7 @@ impl ClusterCall<GetStatus> {
             volume_bytes: (storage.available_bytes, storage.capacity_bytes),
             memory_bytes: (state.memory_bytes, state.memory_limit_bytes),
             time_ms: response.time_ms,
+            commit: response.commit.clone(),
             low_disks: low_disks(&response.members),
             connection_failures: response.connection_failures.clone(),
         };
@@ -153,6 +154,8 @@ pub struct StatusDetails {
     pub memory_bytes: (u64, u64),
     /// The server's wall clock; 0 if it is not known.
     pub time_ms: u64,
+    /// The commit from which the server was built; empty if it is not known.
+    pub commit: String,
     /// Ids of the servers that are low on disk space.
     pub low_disks: Vec<u32>,
     /// Why no connections to servers can be made.

@@ -38,7 +38,7 @@ spec:
       terminationGracePeriodSeconds: 300
       containers:
       - name: quorate
-        image: quorate:0.1.0
+        image: quorate:0.1.3
         command: [bash, /chart/membership, start, /docker-entrypoint.sh]
         args: [quorate, serve]
         lifecycle:

@@ -219,6 +219,7 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
     Some(v1::StatusResponse {
         header,
         version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: crate::telemetry::commit().to_owned(),
         serving: serving && !amnesiac,
         leader_id: leader.0.into(),
         state: Some(v1::StateSummary {

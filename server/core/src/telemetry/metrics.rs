@@ -98,7 +98,8 @@ impl Metrics {
             registry.register(name, help, counter.clone());
             counter
         };
-        registry.register("build", "Version of the server", Info::new([("version", env!("CARGO_PKG_VERSION"))]));
+        let build = [("version", env!("CARGO_PKG_VERSION")), ("commit", super::commit())];
+        registry.register("build", "Version and commit of the server", Info::new(build));
         let connections = Gauge::default();
         registry.register("connections", "Open client connections", connections.clone());
         let quotas_exceeded = Gauge::default();
