@@ -4,6 +4,7 @@ mod compacted;
 mod durability;
 mod failing_disk;
 mod full_disk;
+mod last_batch;
 mod malformed_data;
 mod recovery;
 mod replaced_data;

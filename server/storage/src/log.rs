@@ -145,8 +145,6 @@ pub struct Log<D: Disk> {
     shortage: Option<LogError>,
     last: LogPosition,
     next_sequence: u64,
-    /// Whether the last batch is empty, and so proves that all earlier batches are durable.
-    is_confirmed: bool,
     next_segment_id: u64,
     hints: LogHints,
     writer: BatchWriter,
@@ -196,7 +194,6 @@ impl<D: Disk> Log<D> {
             shortage: None,
             last: scan.last,
             next_sequence: scan.next_sequence,
-            is_confirmed: false,
             hints: scan.hints,
             writer: BatchWriter::default(),
             has_failed_batch: false,
@@ -269,6 +266,12 @@ impl<D: Disk> Log<D> {
         self.next_sequence - 1
     }
 
+    /// The generation that the log belongs to. The sequences of batches begin anew in each generation.
+    #[must_use]
+    pub fn generation(&self) -> u64 {
+        self.identity.generation
+    }
+
     /// The result of the last [`Log::prepare_spare`]; [`Space::Unfinished`] if a ready spare was used since.
     #[must_use]
     pub fn space(&self) -> Space {
@@ -298,21 +301,6 @@ impl<D: Disk> Log<D> {
             rest = later;
         }
         Ok(())
-    }
-
-    /// Whether an empty batch marks all records as durable; see [`Log::confirm_durable`].
-    #[must_use]
-    pub fn is_confirmed(&self) -> bool {
-        self.is_confirmed
-    }
-
-    /// Appends an empty batch that marks earlier records as durable. To be called when no records arrive for a while:
-    /// without it, recovery cannot distinguish damage to the last record from an unfinished write.
-    ///
-    /// # Errors
-    /// See [`Log::append`].
-    pub fn confirm_durable(&mut self, hints: &LogHints) -> Result<(), LogError> {
-        self.append_batch(&[], batch::batch_header(self.last, &[], hints))
     }
 
     /// Marks the end of the log at a clean shutdown, so that the next start has nothing to repair.
@@ -380,11 +368,12 @@ impl<D: Disk> Log<D> {
     }
 
     /// Checks that the data directory, the segments and the meta record are still where the next start will look for
-    /// them. Writes a deleted meta record again, and returns whether that was necessary.
+    /// them. Writes a deleted meta record again, and returns whether that was necessary. Without `meta`, checks only
+    /// the other files.
     ///
     /// # Errors
     /// [`LogError::Missing`]. All are fatal, except that a full disk delays the new meta record.
-    pub fn check_files(&self, meta: &mut MetaFile<D>) -> Result<bool, LogError> {
+    pub fn check_files(&self, meta: Option<&mut MetaFile<D>>) -> Result<bool, LogError> {
         if !self.dir.disk.is_in_place().during("find", "the data directory")? {
             return Err(LogError::Missing("the data directory".to_owned()));
         }
@@ -393,7 +382,7 @@ impl<D: Disk> Log<D> {
                 return Err(LogError::Missing(path.clone()));
             }
         }
-        meta.restore_if_deleted(&self.dir)
+        meta.map_or(Ok(false), |meta| meta.restore_if_deleted(&self.dir))
     }
 
     /// Removes the segments that hold no record after `oldest_snapshot`, the oldest snapshot that is kept.
@@ -448,7 +437,6 @@ impl<D: Disk> Log<D> {
         self.has_failed_batch = false;
         self.last = self.segments.last().expect("a log has a segment").last;
         self.next_sequence += 1;
-        self.is_confirmed = frames.is_empty();
         self.hints = hints;
         Ok(())
     }

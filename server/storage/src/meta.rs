@@ -56,8 +56,8 @@ pub struct Meta {
     /// The current generation of log and snapshots.
     pub generation: u64,
     /// The sequence of a batch: all batches of this generation's log up to this one are durable. With it, recovery
-    /// distinguishes lost records from records that were never acknowledged. The value may lag behind, because
-    /// each batch in the log also names the last durable one.
+    /// distinguishes lost records from records that were never acknowledged. The value may lag behind while
+    /// batches follow each other, because each batch also names the last durable one. See [`MetaFile::confirm`].
     pub durable_batch: u64,
     /// Part of every batch of the log. Chosen when the directory is initialized, and never changed.
     pub salt: Salt,
@@ -126,14 +126,12 @@ impl<D: Disk> MetaFile<D> {
     ///
     /// # Errors
     /// If the disk is full, the next start may find the old or the new record, and the call may be repeated. After any
-    /// other error the process has to end: the kernel may have dropped the written data, so the write must not be
-    /// repeated.
+    /// other error the process has to end: the kernel may have dropped the written data, so all later writes fail,
+    /// too.
     ///
     /// # Panics
-    /// If an earlier write failed for another reason than a full disk, if the identity differs, or if the accepted
-    /// epoch or the generation would decrease.
+    /// If the identity differs, or if the accepted epoch or the generation would decrease.
     pub fn write(&mut self, meta: &Meta) -> Result<(), IoError> {
-        assert!(!self.failed, "meta record written after a failed write");
         let old = &self.meta;
         let identity = |meta: &Meta| (meta.cluster_id, meta.server_id, meta.salt);
         assert_eq!(identity(meta), identity(old), "the identity of a data directory cannot change");
@@ -142,9 +140,20 @@ impl<D: Disk> MetaFile<D> {
         self.replace(meta)
     }
 
+    /// Records that the log of `generation` is durable up to the batch `durable_batch`. From then on, recovery reports
+    /// any loss of these batches as damage. Writes nothing if the record says so already, or names a later generation.
+    ///
+    /// # Errors
+    /// See [`MetaFile::write`].
+    pub fn confirm(&mut self, generation: u64, durable_batch: u64) -> Result<(), IoError> {
+        if generation != self.meta.generation || durable_batch <= self.meta.durable_batch {
+            return Ok(());
+        }
+        self.replace(&Meta { durable_batch, ..self.meta.clone() })
+    }
+
     /// Replaces the record with the record of another server, which takes over the directory with a new generation.
     pub(crate) fn reassign(&mut self, meta: &Meta) -> Result<(), IoError> {
-        assert!(!self.failed, "meta record written after a failed write");
         assert!(meta.generation > self.meta.generation, "{meta:?} has no later generation than {:?}", self.meta);
         self.replace(meta)
     }
@@ -166,6 +175,10 @@ impl<D: Disk> MetaFile<D> {
     }
 
     fn replace(&mut self, meta: &Meta) -> Result<(), IoError> {
+        if self.failed {
+            // No assertion: the thread whose write has failed may not have ended the process yet.
+            return Err(std::io::Error::other("an earlier write has failed")).during("write", META);
+        }
         let sequence = self.sequence + 1;
         self.write_slot(&encode_slot(meta, sequence), sequence)?;
         self.sequence = sequence;

@@ -13,12 +13,12 @@ use crate::cluster::startup::{Configuration, count_voters, put, run_failing_serv
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-fn quorate(arguments: &[&str]) -> Output {
+pub(super) fn quorate(arguments: &[&str]) -> Output {
     quorate_command().args(arguments).output().unwrap()
 }
 
 /// Runs `quorate recover` with the arguments that a message of the server names.
-fn recover_as_advised(message: &str, data_dir: &Path) -> Value {
+pub(super) fn recover_as_advised(message: &str, data_dir: &Path) -> Value {
     let command = message.split('`').find_map(|text| text.strip_prefix("quorate recover "));
     assert_eq!(command, data_dir.to_str(), "{message}");
     let before = files(data_dir);
@@ -33,7 +33,7 @@ fn recover_as_advised(message: &str, data_dir: &Path) -> Value {
     recovered
 }
 
-fn files(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<PathBuf> =
         entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect();
@@ -41,11 +41,11 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn stderr(output: &Output) -> String {
+pub(super) fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-async fn status_of(server: &Server, path: &str) -> u16 {
+pub(super) async fn status_of(server: &Server, path: &str) -> u16 {
     server.rest().get(&format!("/v1/znodes{path}")).await.unwrap().status.as_u16()
 }
 

@@ -15,6 +15,7 @@ use quorate_zab::{Member, MemberRole, Members, PeerOutput};
 
 use super::administrator::UNAVAILABLE_ADDRESS;
 use super::clients::{Client, Connection};
+use super::confirmations::Confirmations;
 use super::server::{Id, Inbox, Process, SnapshotSlot};
 use super::world::{CLUSTER, Event, World};
 
@@ -22,10 +23,7 @@ use super::world::{CLUSTER, Event, World};
 const PREPARE_US: u64 = 1_000;
 
 /// Interval at which the log thread checks a full disk for space.
-const FULL_RETRY_US: u64 = 200_000;
-
-/// Idle time after which the log thread marks all records as durable.
-const CONFIRM_US: u64 = 1_000_000;
+pub(crate) const FULL_RETRY_US: u64 = 200_000;
 
 /// Minimum delay between an input and the turn that handles it. The maximum is twice as long.
 const WAKE_US: u64 = 40;
@@ -74,11 +72,10 @@ impl World {
             is_log_due: false,
             hints: LogHints::default(),
             unsynced: VecDeque::new(),
-            needs_log_space: true,
+            prepares_at_us: None,
+            confirmations: Confirmations::default(),
             level: SpaceLevel::Ample,
             refuses_writes: false,
-            idles: 0,
-            idles_when_scheduled: 0,
             snapshots,
             snapshot_queue: VecDeque::new(),
             is_snapshot_due: false,
@@ -95,6 +92,8 @@ impl World {
         let leads = false;
         self.checker.sessions.on_leader_change(id, leads, now.monotonic_ms);
         self.update_members(id);
+        self.note_busy_log(id);
+        self.ask_for_confirmation(id);
         self.tick(id);
         self.check_links_of(id);
     }
@@ -458,6 +457,7 @@ impl World {
 
     /// The log thread writes a batch.
     pub(crate) fn run_log_work(&mut self, id: Id) {
+        self.note_busy_log(id);
         let Some(process) = &mut self.servers[id.0].process else { return };
         process.is_log_due = false;
         let ops = process.log_batch.clone();
@@ -470,6 +470,12 @@ impl World {
         let synced = done.inputs.iter().filter_map(synced_token).max();
         self.mark_durable(id, ops, synced);
         self.report(id, done.inputs, done.unfinished);
+    }
+
+    fn note_busy_log(&mut self, id: Id) {
+        if let Some(Process { confirmations, .. }) = &mut self.servers[id.0].process {
+            confirmations.busy_at_us = confirmations.busy_at_us.max(self.now_us);
+        }
     }
 
     fn mark_durable(&mut self, id: Id, ops: Vec<DiskOp>, synced: Option<u64>) {
@@ -516,30 +522,27 @@ impl World {
         }
         self.schedule_log_work(id);
         let Some(process) = &mut self.servers[id.0].process else { return };
-        let idle_us = match (unfinished, process.log.is_low()) {
-            (true, false) => Some(PREPARE_US),
-            (true, true) => Some(FULL_RETRY_US),
-            (false, _) => (!process.log.is_confirmed()).then_some(CONFIRM_US),
-        };
-        process.idles += 1;
-        process.needs_log_space = unfinished;
-        if let Some(idle_us) = idle_us.filter(|_| !process.is_log_due) {
-            process.idles_when_scheduled = process.idles;
+        let idle_us = if process.log.is_low() { FULL_RETRY_US } else { PREPARE_US };
+        process.prepares_at_us = (unfinished && !process.is_log_due).then_some(self.now_us + idle_us);
+        if process.prepares_at_us.is_some() {
             self.schedule(idle_us, Some(id), Event::IdleLogWork(id));
         }
+        self.ask_for_confirmation(id);
     }
 
-    /// The log thread has been idle for some time, and prepares space or marks its records as durable.
+    /// Does the work that is due without a batch: confirmations, and the preparation of space.
     pub(crate) fn run_idle_log_work(&mut self, id: Id) {
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if process.is_log_due || process.idles_when_scheduled != process.idles {
+        self.finish_confirmation(id);
+        self.ask_for_confirmation(id);
+        let Some(process) = &self.servers[id.0].process else { return };
+        if process.is_log_due || process.prepares_at_us.is_none_or(|at_us| at_us > self.now_us) {
             return;
         }
-        let done = match process.needs_log_space {
-            true => process.log.idle(&process.hints),
-            false => process.log.confirm_durable(&process.hints),
-        };
-        let done = match done {
+        if !process.unsynced.is_empty() {
+            self.note_busy_log(id);
+        }
+        let Some(process) = &mut self.servers[id.0].process else { return };
+        let done = match process.log.idle(&process.hints) {
             Ok(done) if !self.is_stopped(id) => done,
             Ok(_) | Err(_) => return self.crash_by_disk(id),
         };
@@ -548,7 +551,7 @@ impl World {
         self.report(id, done.inputs, done.unfinished);
     }
 
-    fn sync_us(&self, id: Id) -> u64 {
+    pub(crate) fn sync_us(&self, id: Id) -> u64 {
         if self.faults_stopped { 0 } else { self.servers[id.0].sync_us }
     }
 

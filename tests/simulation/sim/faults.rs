@@ -190,18 +190,24 @@ impl World {
         self.is_running(id) && (!is_voter || live.iter().all(|configs| is_enough(configs)))
     }
 
-    /// Damages durable data, which the server detects at its next start. If the damage could not be distinguished from
-    /// a torn write, it is only tried on a copy of the disk.
+    /// Damages durable data, which the server detects at its next start. Unless the server is idle, damage may look
+    /// like a torn write: such damage is only tried on a copy of the disk.
     fn damage_if_allowed(&mut self, id: Id) {
         if !self.may_lose_data(id) {
             return;
         }
+        let is_idle = self.is_idle(id);
+        let hits_end = is_idle && self.rngs.faults.coin();
+        if hits_end {
+            self.count("last batches damaged");
+        }
+        let damage = if hits_end { damage_end_of_log } else { damage };
         self.crash_and_restart(id);
         let (seed, copy) = (self.rngs.faults.next_u64(), self.servers[id.0].disk.fork());
         copy.set_faults(self.swarm.faultless_disk());
         damage(&copy, seed);
         match self.recover(id, copy).map(|recovered| recovered.found) {
-            Ok(found) if !self.checker.history.is_intact(id, &found, self.servers[id.0].completeness) => {
+            Ok(found) if !is_idle && !self.checker.history.is_intact(id, &found, self.servers[id.0].completeness) => {
                 return self.count("damage like a torn write");
             }
             Ok(_) => self.count_fault(id, "damage without harm"),
@@ -301,6 +307,32 @@ impl World {
         self.count_fault(id, "clogged");
         let until_us = self.now_us + self.rngs.faults.below(self.swarm.network.clog_ms * 1000);
         self.network.clog(id, other, until_us);
+    }
+}
+
+/// Flips a bit near the end of the newest segment with batches, clears its last sector, or cuts its end off.
+fn damage_end_of_log(disk: &SimDisk, seed: u64) {
+    /// The length of the header of a segment, and that of a few short batches.
+    const HEADER_BYTES: usize = 4096;
+    const END_BYTES: u64 = 400;
+    let mut rng = Rng::new(seed);
+    let sector = disk.faults().sector_bytes;
+    let mut is_damaged = false;
+    for path in disk.paths().iter().rev().filter(|path| path.starts_with("gen-") && path.ends_with(".qlog")) {
+        disk.tamper(path, |content| {
+            let last = content.iter().rposition(|byte| *byte != 0);
+            let Some(last) = last.filter(|last| *last >= HEADER_BYTES) else { return };
+            let at = last - rng.below(END_BYTES) as usize;
+            match rng.below(3) {
+                0 => content[at] ^= 1 << rng.below(8),
+                1 => content[last / sector * sector..=last].fill(0),
+                _ => content.truncate(at),
+            }
+            is_damaged = true;
+        });
+        if is_damaged {
+            return;
+        }
     }
 }
 

@@ -8,6 +8,8 @@ use quorate_storage::{Completeness, Disk, DiskFile, SimDisk};
 use quorate_types::{LogHints, Now, OutboxId, ServerId, WatchId, Zxid};
 use quorate_zab::ConnectionId;
 
+use super::confirmations::Confirmations;
+
 /// Index of a server in `World::servers`. Its [`ServerId`] is greater by one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Id(pub(crate) usize);
@@ -109,17 +111,14 @@ pub(crate) struct Process {
     pub(crate) hints: LogHints,
     /// Operations that the log thread has received and not made durable. A full disk may delay them.
     pub(crate) unsynced: VecDeque<DiskOp>,
-    /// The log thread has to prepare space for later records when it is idle.
-    pub(crate) needs_log_space: bool,
+    /// When the log thread prepares space for later records, unless it has a batch to write.
+    pub(crate) prepares_at_us: Option<u64>,
+    pub(crate) confirmations: Confirmations,
     /// The last space level that the log thread has reported.
     pub(crate) level: SpaceLevel,
     /// Whether the replica refused writes for lack of space at the end of its last turn. It also does so if only the
     /// next snapshot lacks space.
     pub(crate) refuses_writes: bool,
-    /// Number of times that the log thread has become idle.
-    pub(crate) idles: u64,
-    /// The value of `idles` when idle work was scheduled. The work is skipped if `idles` has changed since.
-    pub(crate) idles_when_scheduled: u64,
     pub(crate) snapshots: SnapshotWork<SimDisk>,
     pub(crate) snapshot_queue: VecDeque<SnapshotOp>,
     pub(crate) is_snapshot_due: bool,

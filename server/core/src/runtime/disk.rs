@@ -2,7 +2,8 @@
 //!
 //! The log thread writes all submitted records as one batch and syncs once. Records that are submitted during a sync
 //! form the next batch. The snapshot thread writes the state in the background, with pauses in which the log has the
-//! device. This module schedules the work of both threads; [`crate::runtime::durable`] does the work.
+//! device. A third thread writes each [`Confirmation`]. This module schedules the work of these threads;
+//! [`crate::runtime::durable`] does the work.
 //!
 //! A failed write or sync of the log ends the process, because the content of the device is then unknown, and the
 //! kernel reports such a failure only once. A deleted or replaced data directory also ends the process, because the
@@ -19,7 +20,7 @@ use quorate_storage::{LogError, RealDisk, SnapshotError, SnapshotInfo};
 use quorate_types::LogHints;
 
 use crate::peers::ReceivePermit;
-use crate::runtime::durable::{LogDone, LogWork, SnapshotWork};
+use crate::runtime::durable::{Confirmation, LogDone, LogWork, NextConfirmation, SnapshotWork};
 use crate::runtime::inbox::Inbox;
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::summary::Summary;
@@ -34,12 +35,8 @@ const FULL_RETRY: Duration = Duration::from_millis(200);
 /// sooner, so this request does not wait for the reservation.
 const IDLE_AFTER: Duration = Duration::from_millis(1);
 
-/// Idle time after which the log thread marks its last records as durable, so that the next start can distinguish
-/// damage from an unfinished write.
-const CONFIRM_AFTER: Duration = Duration::from_secs(1);
-
-/// A write that arrives while the log thread reserves space or marks records has to wait for that. After a step that took
-/// at least [`SLOW_STEP`], the next one begins only once the log thread was idle for this multiple of its duration.
+/// A write that arrives while the log thread reserves space has to wait for that. After a step that took at least
+/// [`SLOW_STEP`], the next one begins only once the log thread was idle for this multiple of its duration.
 const SLOW_STEP_PAUSE: u32 = 20;
 const SLOW_STEP: Duration = Duration::from_millis(20);
 
@@ -80,8 +77,7 @@ enum SnapshotJob {
 pub(crate) struct Disk {
     log: Arc<DiskQueue<LogJob>>,
     snapshots: Arc<DiskQueue<SnapshotJob>>,
-    log_thread: JoinHandle<()>,
-    snapshot_thread: JoinHandle<()>,
+    threads: [JoinHandle<()>; 3],
 }
 
 impl Disk {
@@ -92,8 +88,10 @@ impl Disk {
         inbox: &Inbox,
     ) -> std::io::Result<Disk> {
         let (log, snapshots) = (Arc::new(DiskQueue::default()), Arc::new(DiskQueue::default()));
+        let confirmations = Arc::new(DiskQueue::default());
         let log_thread = LogThread {
             jobs: Arc::clone(&log),
+            confirmations: Arc::clone(&confirmations),
             work: log_work,
             hints: LogHints::default(),
             inbox: inbox.clone(),
@@ -108,12 +106,12 @@ impl Disk {
             metrics: Arc::clone(&inbox.shared().metrics),
         };
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
-        Ok(Disk {
-            log,
-            snapshots,
-            log_thread: thread("log").spawn(move || log_thread.run())?,
-            snapshot_thread: thread("snapshot").spawn(move || snapshot_thread.run())?,
-        })
+        let threads = [
+            thread("log").spawn(move || log_thread.run())?,
+            thread("snapshot").spawn(move || snapshot_thread.run())?,
+            thread("confirmation").spawn(move || write_confirmations(&confirmations))?,
+        ];
+        Ok(Disk { log, snapshots, threads })
     }
 
     /// Queues the disk operations of a turn. Never blocks.
@@ -142,7 +140,7 @@ impl Disk {
     pub(crate) async fn stop(self) {
         self.snapshots.close();
         self.log.close();
-        let join = || [self.snapshot_thread, self.log_thread].into_iter().all(|thread| thread.join().is_ok());
+        let join = || self.threads.into_iter().all(|thread| thread.join().is_ok());
         if !matches!(tokio::task::spawn_blocking(join).await, Ok(true)) {
             tracing::error!("a disk thread has panicked: report this as a bug");
         }
@@ -151,6 +149,7 @@ impl Disk {
 
 struct LogThread {
     jobs: Arc<DiskQueue<LogJob>>,
+    confirmations: Arc<DiskQueue<Confirmation<RealDisk>>>,
     work: LogWork<RealDisk>,
     hints: LogHints,
     inbox: Inbox,
@@ -162,16 +161,21 @@ impl LogThread {
         let (mut jobs, mut ops) = (Vec::new(), Vec::new());
         // Whether `LogWork::idle` has more to do. At the start it may have to reserve a spare segment.
         let mut unfinished = true;
-        let mut last_check = Instant::now();
-        let (mut idle_since, mut pause) = (Instant::now(), Duration::ZERO);
+        let started = Instant::now();
+        let (mut last_check, mut idle_since, mut pause) = (started, started, Duration::ZERO);
         loop {
             let idle_after = match (unfinished, self.work.is_low()) {
                 (true, false) => IDLE_AFTER.max(pause),
                 (true, true) => FULL_RETRY,
-                (false, _) if self.work.is_confirmed() => CHECK_FILES_INTERVAL,
-                (false, _) => CONFIRM_AFTER.max(pause),
+                (false, _) => CHECK_FILES_INTERVAL,
             };
-            let wait = idle_after.saturating_sub(idle_since.elapsed()).min(CHECK_FILES_INTERVAL);
+            let now = Instant::now();
+            let mut wait = idle_after.saturating_sub(now - idle_since).min(CHECK_FILES_INTERVAL);
+            match self.work.next_confirmation(now - started) {
+                NextConfirmation::Nothing => {}
+                NextConfirmation::After(time) => wait = wait.min(time),
+                NextConfirmation::Due(confirmation) => self.confirmations.push([confirmation]),
+            }
             let taken = self.jobs.take(&mut jobs, Some(wait));
             let began = Instant::now();
             let is_idle_work_due = began - idle_since >= idle_after;
@@ -183,8 +187,7 @@ impl LogThread {
                 TakeResult::Closed => break,
                 TakeResult::Nothing if !is_idle_work_due => Ok(LogDone { unfinished, ..LogDone::default() }),
                 TakeResult::Nothing if unfinished => self.work.idle(&self.hints),
-                TakeResult::Nothing if self.work.is_confirmed() => Ok(LogDone::default()),
-                TakeResult::Nothing => self.work.confirm_durable(&self.hints),
+                TakeResult::Nothing => Ok(LogDone::default()),
             };
             if taken == TakeResult::Items || is_idle_work_due {
                 idle_since = Instant::now();
@@ -204,6 +207,7 @@ impl LogThread {
                 last_check = Instant::now();
             }
         }
+        self.confirmations.close();
         if let Err(error) = self.work.close() {
             tracing::warn!(error = %error, "cannot close the log; the next start will verify it");
         }
@@ -250,6 +254,15 @@ impl LogThread {
             self.inbox.shared().report(input);
         }
         done.unfinished
+    }
+}
+
+/// Writes the newest confirmation in the queue, until the queue is closed.
+fn write_confirmations(queue: &DiskQueue<Confirmation<RealDisk>>) {
+    let (mut taken, mut unwritten) = (Vec::new(), None);
+    while queue.take(&mut taken, unwritten.is_some().then_some(FULL_RETRY)) != TakeResult::Closed {
+        let newest = taken.drain(..).next_back().or(unwritten);
+        unwritten = newest.filter(|newest| !newest.write().unwrap_or_else(|error| exit_with_io_error(&error)));
     }
 }
 

@@ -4,8 +4,8 @@
 //! that was durable. It is corruption if there is proof that the batch was durable. Every later batch and segment is
 //! such a proof: they are written only after all earlier batches were synced, and contain the last durable sequence.
 //! But the batches at the beginning of a segment prove nothing if a starting server has copied them there, because
-//! these batches are synced together. `Meta::durable_batch` is a proof, too. Without a proof the batch is torn, and its
-//! records were never acknowledged.
+//! these batches are synced together. `Meta::durable_batch` is a proof, too: the only one for the last batch, and the
+//! only one that survives the loss of the end of the log. Without a proof the batch counts as torn.
 
 use std::collections::VecDeque;
 

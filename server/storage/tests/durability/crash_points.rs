@@ -12,8 +12,9 @@ use super::run::{Interrupted, Run, Step};
 /// Crashes that are tried for each stop.
 const CRASHES: u64 = 8;
 
-const SEQUENCE: [fn(&mut Run) -> Step; 20] = [
+const SEQUENCE: [fn(&mut Run) -> Step; 23] = [
     Run::append,
+    Run::confirm,
     Run::prepare_spare,
     Run::append,
     Run::snapshot,
@@ -23,6 +24,7 @@ const SEQUENCE: [fn(&mut Run) -> Step; 20] = [
     Run::snapshot,
     Run::append,
     Run::truncate,
+    Run::confirm,
     Run::append,
     Run::purge,
     Run::append,
@@ -31,6 +33,7 @@ const SEQUENCE: [fn(&mut Run) -> Step; 20] = [
     Run::truncate,
     Run::install,
     Run::append,
+    Run::confirm,
     Run::snapshot,
     Run::shut_down,
 ];

@@ -218,29 +218,6 @@ fn error_names_file_and_offset() {
 }
 
 #[test]
-fn damage_to_confirmed_record_is_detected() {
-    for is_confirmed in [false, true] {
-        let disk = SimDisk::new(3, Faults::default());
-        let (mut storage, _) = initialized(&disk);
-        let frames = Model::new().new_frames(&mut Rng::new(4), 3);
-        storage.log.append(&frames, &hints(Zxid::ZERO)).unwrap();
-        assert!(!storage.log.is_confirmed());
-        if is_confirmed {
-            storage.log.confirm_durable(&hints(Zxid::ZERO)).unwrap();
-            assert!(storage.log.is_confirmed());
-        }
-        drop(storage);
-        let disk = disk.crash(Crash::Process);
-        let path = disk.paths().into_iter().rfind(|path| path.ends_with(".qlog")).unwrap();
-        disk.tamper(&path, |content| content[SEGMENT_HEADER_BYTES + RECORD_BYTE] ^= 1);
-        match open(&disk) {
-            Ok((_, recovered)) => assert!(!is_confirmed && recovered.torn_tail.is_some(), "records are silently lost"),
-            Err(error) => assert!(is_confirmed && matches!(error, OpenError::Corrupt(_)), "{error}"),
-        }
-    }
-}
-
-#[test]
 fn damaged_newest_snapshot_falls_back_to_previous() {
     let disk = SAMPLE.disk.fork();
     let newest = disk.paths().into_iter().rfind(|path| path.ends_with(".qsnap")).unwrap();

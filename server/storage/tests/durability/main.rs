@@ -6,6 +6,7 @@ mod crash_points;
 mod damage;
 mod faulty_disk;
 mod full_disk;
+mod last_batch;
 mod meta_record;
 mod model;
 mod open_files;

@@ -150,7 +150,8 @@ impl Run {
             68..74 => self.snapshot(),
             74..78 => self.purge(),
             78..82 => self.truncate(),
-            82..88 => self.write_meta(),
+            82..85 => self.write_meta(),
+            85..88 => self.confirm(),
             88..91 => self.shut_down(),
             91..92 => self.install(),
             92..96 => self.read_random_range(),
@@ -283,6 +284,17 @@ impl Run {
         after.meta.durable_batch = self.storage().log.durable_batch();
         let meta = after.meta.clone();
         if self.storage().meta.write(&meta).is_err() {
+            return Err(Interrupted(vec![after, self.model.clone()]));
+        }
+        self.model = after;
+        Ok(())
+    }
+
+    pub(crate) fn confirm(&mut self) -> Step {
+        let mut after = self.model.clone();
+        let Storage { log, meta, .. } = self.storage();
+        after.meta.durable_batch = log.durable_batch();
+        if meta.confirm(log.generation(), log.durable_batch()).is_err() {
             return Err(Interrupted(vec![after, self.model.clone()]));
         }
         self.model = after;

@@ -1,11 +1,16 @@
 //! `LogWork`: writes the log, with one sync for a whole batch, and the meta record, which has the accepted epoch.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_replica::{DiskInput, DiskOp, SpaceLevel};
 use quorate_storage::{Completeness, Disk, Log, LogError, Meta, MetaFile, SnapshotInfo, Space};
 use quorate_types::{Frame, LogHints, ServerId, Zxid};
 use quorate_zab::LogRead;
+
+use super::confirmation::{Confirmation, ConfirmationTimer, NextConfirmation};
 
 /// Number of batches without idle time after which the log thread reserves a spare segment anyway.
 const BUSY_BATCHES_MAX: u32 = 4;
@@ -22,7 +27,9 @@ const ROOM_BYTES_MAX: u64 = 1 << 30;
 /// The state of the log thread.
 pub struct LogWork<D: Disk> {
     log: Log<D>,
-    meta: MetaFile<D>,
+    /// Locked while a [`Confirmation`] is written. Only operations that have to change the record wait for that.
+    meta: Arc<Mutex<MetaFile<D>>>,
+    confirmation_timer: ConfirmationTimer,
     incarnation: u64,
     /// Operations that wait for disk space, in order.
     waiting: VecDeque<DiskOp>,
@@ -57,7 +64,8 @@ impl<D: Disk> LogWork<D> {
     pub(crate) fn new(log: Log<D>, meta: MetaFile<D>, incarnation: u64) -> LogWork<D> {
         LogWork {
             log,
-            meta,
+            meta: Arc::new(Mutex::new(meta)),
+            confirmation_timer: ConfirmationTimer::default(),
             incarnation,
             waiting: VecDeque::new(),
             refusal: None,
@@ -163,22 +171,9 @@ impl<D: Disk> LogWork<D> {
         self.log.prepare_spare()
     }
 
-    /// Whether [`LogWork::confirm_durable`] has nothing to do.
-    #[must_use]
-    pub fn is_confirmed(&self) -> bool {
-        self.log.is_confirmed() || !self.waiting.is_empty()
-    }
-
-    /// Marks all records in the log as durable, as the next batch would do. To be called after some idle time. Does
-    /// nothing on a full disk.
-    ///
-    /// # Errors
-    /// The process must end.
-    pub fn confirm_durable(&mut self, hints: &LogHints) -> Result<LogDone, LogError> {
-        match self.log.confirm_durable(hints) {
-            Err(error) if error.is_fatal() => Err(error),
-            Ok(()) | Err(_) => Ok(LogDone { unfinished: self.is_unfinished(), ..LogDone::default() }),
-        }
+    /// To be called whenever the log thread is about to wait for operations. `now` is the time since any fixed moment.
+    pub fn next_confirmation(&mut self, now: Duration) -> NextConfirmation<D> {
+        self.confirmation_timer.next(&self.log, &self.meta, now)
     }
 
     /// Whether the disk is (almost) full, so that an immediate retry is useless.
@@ -193,23 +188,24 @@ impl<D: Disk> LogWork<D> {
         self.refusal.as_ref().or(self.log.shortage())
     }
 
-    /// Checks that the next start will find the log and the meta record. Returns whether the meta record was deleted, and
-    /// is written again. On a full disk, the next check writes it.
+    /// Checks that the next start will find the log and the meta record. Returns whether the meta record was deleted,
+    /// and is written again. On a full disk or during a confirmation, that is left to the next check.
     ///
     /// # Errors
     /// The process must end, because the data directory was deleted, moved or replaced.
     pub fn check_files(&mut self) -> Result<bool, LogError> {
-        match self.log.check_files(&mut self.meta) {
+        match self.log.check_files(self.meta.try_lock().as_deref_mut()) {
             Err(error) if !error.is_fatal() => Ok(false),
             checked => checked,
         }
     }
 
-    /// Closes the log.
+    /// Confirms the last batch, and closes the log.
     ///
     /// # Errors
     /// The next start must verify the log.
     pub fn close(self) -> Result<(), LogError> {
+        Confirmation::of(&self.log, &self.meta).write()?;
         self.log.close()
     }
 
@@ -265,21 +261,15 @@ impl<D: Disk> LogWork<D> {
         match op {
             DiskOp::Append { .. } => unreachable!("appends are written together"),
             DiskOp::Promise { accepted_epoch, accepted_leader, .. } => {
-                let meta = Meta {
-                    accepted_epoch: *accepted_epoch,
-                    accepted_leader: Some(*accepted_leader).filter(|leader| *leader != ServerId::default()),
-                    ..self.meta.get().clone()
-                };
-                self.write_meta(meta)?;
+                let accepted_leader = Some(*accepted_leader).filter(|leader| *leader != ServerId::default());
+                self.write_meta(|meta| Meta { accepted_epoch: *accepted_epoch, accepted_leader, ..meta })?;
             }
-            DiskOp::Readmit { .. } => {
-                self.write_meta(Meta { completeness: Completeness::Complete, ..self.meta.get().clone() })?;
-            }
+            DiskOp::Readmit { .. } => self.write_meta(|meta| Meta { completeness: Completeness::Complete, ..meta })?,
             DiskOp::Truncate { after, .. } => self.log.truncate_after(*after)?,
             DiskOp::Install { base, .. } => {
                 let info = self.received.as_ref().filter(|info| info.position.zxid == base.zxid);
                 let info = info.unwrap_or_else(|| panic!("the snapshot at {base:?} was not received"));
-                self.log.switch_generation(&mut self.meta, info)?;
+                self.log.switch_generation(&mut self.meta.lock(), info)?;
                 // Kept until now, because the operation is repeated if the disk is full.
                 self.received = None;
                 // A purge that has failed belongs to the replaced log.
@@ -292,20 +282,18 @@ impl<D: Disk> LogWork<D> {
             DiskOp::Purge { oldest_kept } => {
                 self.pending_purge = self.pending_purge.max(Some(*oldest_kept));
                 self.purge()?;
-                // Updates the durable batch in the meta record, which may lag behind: see `Meta::durable_batch`.
-                match self.write_meta(self.meta.get().clone()) {
-                    Err(error) if error.is_fatal() => return Err(error),
-                    Ok(()) | Err(_) => {}
-                }
+                // Under constant load there is no other confirmation, so even lost segments would go unnoticed.
+                self.confirmation_timer.is_requested = true;
             }
         }
         self.waiting.pop_front();
         Ok(token)
     }
 
-    fn write_meta(&mut self, meta: Meta) -> Result<(), LogError> {
-        let durable_batch = self.log.durable_batch();
-        match self.meta.write(&Meta { durable_batch, ..meta }) {
+    fn write_meta(&self, change: impl FnOnce(Meta) -> Meta) -> Result<(), LogError> {
+        let mut file = self.meta.lock();
+        let meta = Meta { durable_batch: self.log.durable_batch(), ..change(file.get().clone()) };
+        match file.write(&meta) {
             Err(error) if error.is_full() => Err(LogError::Full(error)),
             written => Ok(written?),
         }
@@ -320,8 +308,8 @@ impl<D: Disk> LogWork<D> {
         }
     }
 
-    /// Executes the appends at the front of the waiting operations, or some of them if not all fit: the replica may have
-    /// applied the first ones, and can only then take the snapshot that frees space. Returns the last token.
+    /// Executes the appends at the front of the waiting operations, or some of them if not all fit: the replica may
+    /// have applied the first ones, and can only then take the snapshot that frees space. Returns the last token.
     fn append_what_fits(&mut self, hints: &LogHints) -> Result<u64, LogError> {
         let mut count = self.waiting.iter().take_while(|op| matches!(op, DiskOp::Append { .. })).count();
         loop {

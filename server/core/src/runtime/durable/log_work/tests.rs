@@ -1,4 +1,4 @@
-//! Tests with a full disk, and with too many open files.
+//! Tests with a full disk, with too many open files, and of confirmations.
 
 use quorate_storage::sim::{Crash, Faults};
 use quorate_storage::{Disk, DiskFile, Options, Salt, SimDisk, Storage};
@@ -332,4 +332,46 @@ fn snapshot_is_installed_when_space_is_free() {
     fixture.last = base;
     let op = fixture.append(10);
     assert_eq!(fixture.write(vec![op]), [synced(fixture.token)], "the log does not continue after the snapshot");
+}
+
+#[test]
+fn last_batch_is_confirmed_once_and_not_under_load() {
+    let mut fixture = Fixture::new();
+    let mut confirmed_at_ms = Vec::new();
+    for now_ms in (0..10_000).step_by(10) {
+        if now_ms <= 1_000 && now_ms % 50 == 0 {
+            let op = fixture.append(10);
+            fixture.write(vec![op]);
+        }
+        // Neither the preparation of space nor reads delay a confirmation.
+        fixture.idle();
+        fixture.write(vec![DiskOp::Read { token: 0, after: Zxid::ZERO, bytes_max: 1 }]);
+        if let NextConfirmation::Due(confirmation) = fixture.work.next_confirmation(Duration::from_millis(now_ms)) {
+            assert!(confirmation.write().unwrap());
+            confirmed_at_ms.push(now_ms);
+        }
+    }
+    assert_eq!(confirmed_at_ms, [1_080]);
+    assert_eq!(fixture.work.meta.lock().get().durable_batch, fixture.work.log.durable_batch());
+}
+
+#[test]
+fn records_do_not_wait_for_a_confirmation() {
+    let mut fixture = Fixture::new();
+    let meta = Arc::clone(&fixture.work.meta);
+    let _being_written = meta.lock();
+    let ops = vec![fixture.append(10), DiskOp::Purge { oldest_kept: Zxid::ZERO }, fixture.append(10)];
+    assert_eq!(fixture.write(ops), [synced(2)]);
+    assert!(!fixture.work.check_files().unwrap());
+    assert!(matches!(fixture.work.next_confirmation(Duration::ZERO), NextConfirmation::Due(_)), "after the purge");
+}
+
+#[test]
+fn clean_stop_confirms_the_last_batch() {
+    let mut fixture = Fixture::new();
+    let op = fixture.append(10);
+    fixture.write(vec![op]);
+    let last_batch = fixture.work.log.durable_batch();
+    fixture.work.close().unwrap();
+    assert_eq!(open(&fixture.disk.crash(Crash::Power)).1.meta.durable_batch, last_batch);
 }
