@@ -9,16 +9,23 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use flate2::read::GzDecoder;
 use http::{Method, StatusCode};
+use quorate_jute::ConnectRequest;
 use quorate_storage::{Options, RealDisk, Storage};
-use quorate_tests::harness::{Faults, RestClient, Server, ServerOptions, examples_dir, quorate_command};
+use quorate_tests::harness::zookeeper::Connection;
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, Faults, RestClient, Server, ServerOptions, examples_dir, free_address, quorate_command,
+};
 use quorate_types::{Frame, FrameKind, LogHints};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The commits of the releases.
-const RELEASES: [&str; 2] = [FIRST_RELEASE, "15481274"];
+const RELEASES: [&str; 3] = [FIRST_RELEASE, "15481274", TAKEOVER_RELEASE];
 
 const FIRST_RELEASE: &str = "9f11184";
+
+/// The first release that can take over a ZooKeeper.
+const TAKEOVER_RELEASE: &str = "eccdc6f0";
 
 /// The recorded content of a data directory.
 #[derive(Deserialize)]
@@ -34,6 +41,14 @@ struct Recorded {
     entity_tag: Option<String>,
     #[serde(flatten)]
     access: Option<Access>,
+    /// A session that ZooKeeper has opened before a takeover.
+    zookeeper_session: Option<ZooKeeperSession>,
+}
+
+#[derive(Deserialize)]
+struct ZooKeeperSession {
+    id: u64,
+    password: [u8; 16],
 }
 
 /// The tenants and the tokens of a server with an auth file.
@@ -97,11 +112,12 @@ fn replay_digest(data_dir: &Path) -> String {
     digest.unwrap_or_else(|| panic!("{text}{}", String::from_utf8_lossy(&output.stderr))).trim().to_owned()
 }
 
-fn run_cli(server: &Server, arguments: &[&str]) {
+fn run_cli(server: &Server, arguments: &[&str]) -> Vec<u8> {
     let mut command = quorate_command();
     command.args(["--server", server.address("grpc")]).args(arguments).stdin(Stdio::null());
     let output = command.output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {output:?}");
+    output.stdout
 }
 
 async fn get(rest: &RestClient, target: &str) -> Value {
@@ -212,8 +228,53 @@ async fn released_logs_with_a_restore_are_read_completely() {
 }
 
 #[tokio::test]
+async fn released_ensembles_that_have_taken_over_zookeeper_go_on() {
+    for phase in ["leading", "ended"] {
+        check_takeover(TAKEOVER_RELEASE, phase).await;
+    }
+}
+
+async fn check_takeover(release: &str, phase: &str) {
+    let (home, mut recorded) = (unpack(release, phase), read_recorded(release, phase));
+    let dir = home.path().join("data");
+    assert_eq!(recorded.state["digest"], replay_digest(&dir.join("server-1")), "{phase}");
+    let mut arguments = vec!["--cluster-name".to_owned(), "released".to_owned()];
+    if phase == "leading" {
+        // ZooKeeper is stopped, and the settings are still there.
+        for option in ["--follow-zookeeper", "--relay-zookeeper"] {
+            arguments.extend([option.to_owned(), free_address().to_string()]);
+        }
+    }
+    let ensemble =
+        Ensemble::start_with(EnsembleOptions { arguments, dir: Some(dir.clone()), ..EnsembleOptions::default() });
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    ensemble.wait_until_converged().await;
+    // The other znodes include `/zookeeper/config`, with the addresses of this run.
+    recorded.tree["znodes"].as_array_mut().unwrap().retain(|znode| znode["path"].as_str().unwrap().starts_with("/app"));
+    for id in 1..=3 {
+        assert_same(&get(&ensemble.server(id).rest(), "/v1/tree/app?with=data,acl").await, &recorded.tree);
+        assert!(!ensemble.server(id).log().contains("damaged"), "{}", ensemble.server(id).log());
+    }
+    let server = ensemble.server(1);
+    let status: Value = serde_json::from_slice(&run_cli(server, &["--output", "json", "takeover", "status"])).unwrap();
+    assert_eq!(status["phase"], phase);
+    let ZooKeeperSession { id, password } = recorded.zookeeper_session.as_ref().unwrap();
+    let resume = ConnectRequest { session_id: *id, password: Some(password), ..Connection::new_session(40_000) };
+    let (_, granted) = Connection::connect(server.address("zookeeper").parse().unwrap(), &resume).await.unwrap();
+    assert_eq!(granted.map(|granted| granted.session_id), Some(*id), "{phase}: ZooKeeper's session is lost");
+    for client_state in &recorded.client_state {
+        assert_client_state(&server.rest(), client_state).await;
+    }
+}
+
+#[tokio::test]
 async fn released_tenants_and_tokens_stay_as_they_are() {
-    let release = "15481274";
+    for release in &RELEASES[1..] {
+        check_tenants(release).await;
+    }
+}
+
+async fn check_tenants(release: &str) {
     let (home, recorded) = (unpack(release, "tenants"), read_recorded(release, "tenants"));
     let access = recorded.access.as_ref().unwrap();
     assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")));
@@ -285,14 +346,15 @@ fn server_names_the_record_of_a_later_release() {
 #[tokio::test]
 async fn released_backups_are_restored_completely() {
     for release in RELEASES {
-        check_backup(release).await;
+        check_backup(release, "data", "backup.qsnap").await;
     }
+    check_backup(TAKEOVER_RELEASE, "ended", "ended.qsnap").await;
 }
 
-async fn check_backup(release: &str) {
-    let recorded = read_recorded(release, "data");
+async fn check_backup(release: &str, name: &str, file: &str) {
+    let recorded = read_recorded(release, name);
     let server = Server::start();
-    let backup = recorded_file(release, "backup.qsnap");
+    let backup = recorded_file(release, file);
     run_cli(&server, &["restore", backup.to_str().unwrap(), "--yes", "--force-cluster"]);
     let restored = get(&server.rest(), "/v1/tree/app?with=data,acl").await;
     // Sessions are not restored, so their ephemerals are not restored, either.

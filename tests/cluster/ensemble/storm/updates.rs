@@ -17,11 +17,16 @@ use tokio::runtime::Handle;
 use super::rolling::{PAUSE, WAIT_MAX, check, run_blocking};
 use super::{Counts, Storm};
 use crate::cluster::auth_files::AuthFiles;
+use crate::cluster::startup::{Configuration, put, wait_for_response};
 
 /// Its servers support neither timelines nor tenants.
 const FIRST_RELEASE: &str = "9f11184";
 
 const SECOND_RELEASE: &str = "15481274";
+
+const THIRD_RELEASE: &str = "eccdc6f0";
+
+const RELEASES: [&str; 3] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -37,13 +42,43 @@ async fn rolling_update_from_the_first_release_works_with_leaders_of_both_versio
 #[tokio::test]
 async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 15481274", SECOND_RELEASE).await;
-    let update = async |ensemble, _| run_blocking(ensemble, update_all_from_second_release).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from eccdc6f0", THIRD_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
 }
 
 async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
     let program = Some(released_program(release).await);
     Storm { name, spares: 0, request_timeout: WAIT_MAX, program, ..Storm::three_voters() }
+}
+
+#[tokio::test]
+async fn updated_server_goes_back_to_its_release_with_the_same_data() {
+    for release in RELEASES {
+        let (program, configuration) = (Some(released_program(release).await), Configuration::new());
+        let start_released = |id: usize| {
+            let options = configuration.options(id, &id.to_string(), &[]);
+            Server::start_with(ServerOptions { program: program.clone(), ..options })
+        };
+        let wait_until_ready =
+            async |server: &Server| wait_for_response(&server.rest(), "/readyz", |status, _| status == 200).await;
+        let mut servers = [1, 2, 3].map(start_released);
+        wait_until_ready(&servers[0]).await;
+        servers[0].stop();
+        servers[0] = configuration.start_member(1, "1", &[]);
+        wait_until_ready(&servers[0]).await;
+        put(&servers[0], "/updated", "written").await;
+        servers[0].stop();
+        servers[0] = start_released(1);
+        wait_for_response(&servers[0].rest(), "/v1/znodes/updated", |_, body| body == "written").await;
+        assert!(!servers[0].log().contains("damaged"), "{release}: {}", servers[0].log());
+    }
 }
 
 /// A backup by a released program contains nothing that this program cannot read, so its servers can restore it.
@@ -58,7 +93,7 @@ async fn released_programs_back_up_updated_servers() {
         output.stdout
     };
     run(server_binary(), server.address("grpc"), &["create", "-p", "/app/color", "blue"]);
-    for release in [FIRST_RELEASE, SECOND_RELEASE] {
+    for release in RELEASES {
         let program = released_program(release).await;
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("backup");
@@ -133,7 +168,7 @@ fn update_all_from_first_release(ensemble: &mut Ensemble, runtime: &Handle) -> C
     counts
 }
 
-fn update_all_from_second_release(ensemble: &mut Ensemble, runtime: &Handle) -> Counts {
+fn update_all_with_timeline(ensemble: &mut Ensemble, runtime: &Handle) -> Counts {
     let timeline = runtime.block_on(common_timeline(ensemble));
     let counts = update_all(ensemble, runtime, Some(timeline));
     assert_eq!(runtime.block_on(common_timeline(ensemble)), timeline);
