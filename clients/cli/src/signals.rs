@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::task::Poll;
 
-use rustix::process::{Pid, Signal};
+use rustix::process::Signal;
 use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
 
 use crate::exit::Failure;
@@ -61,11 +61,6 @@ impl Signals {
 /// Linux, and after a handler was set.
 pub fn ignores_hangup() -> bool {
     is_hangup_ignored(&fs::read_to_string("/proc/self/status").unwrap_or_default())
-}
-
-/// Whether another process ignores SIGHUP.
-pub(crate) fn process_ignores_hangup(pid: Pid) -> bool {
-    is_hangup_ignored(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/status")).unwrap_or_default()))
 }
 
 /// Whether a process with this `/proc/PID/status` ignores SIGHUP.

@@ -5,7 +5,7 @@ use std::process::Command;
 use quorate_tests::harness::{Server, is_running, remove_settings, send_signal, server_binary};
 
 use super::locks::{check_exit, take_lock_away, wait_for};
-use super::{Cli, RunningCommand, ignores_hangup};
+use super::{Cli, RunningCommand};
 
 /// Prints the ids of a child that ignores SIGTERM, of an orphan, and of a process in another process group.
 const PROCESSES: &str = "sh -c 'trap \"\" TERM; echo $$; exec sleep 60' & \
@@ -58,23 +58,11 @@ fn all_processes_have_ended_when_the_loss_of_the_lock_is_reported() {
 }
 
 #[test]
-fn processes_left_behind_end_before_the_next_command_starts_except_daemons() {
-    // Under `nohup`, all processes count as daemons.
-    if ignores_hangup() {
-        return;
-    }
+fn command_that_exits_can_leave_a_service_running() {
     let server = Server::start();
-    let cli = Cli::of(&server);
-    let daemon = "sh -c 'echo $$; exec sleep 60 >/dev/null 2>&1' &";
-    let script = format!("echo $$; trap 'exit 3' USR1; setsid {daemon} nohup {daemon} {PROCESSES} wait");
-    let mut holder = start(&cli, ["lock", "/a"], "200ms", &script);
-    let command = holder.next_line().parse().unwrap();
-    let pids = [(); 5].map(|()| holder.next_line());
-    let running = format!("for pid in {}; do if [ -e /proc/$pid ]; then echo $pid; fi; done", pids.join(" "));
-    let next = start(&cli, ["lock", "/a"], "1s", &running);
-    send_signal(command, "USR1");
-    let survivors = check_exit(next, 0, "").stdout;
-    survivors.lines().for_each(|pid| send_signal(pid.parse().unwrap(), "KILL"));
-    assert_eq!(survivors.lines().count(), 2, "{survivors}");
-    check_exit(holder, 3, "processes that the command left behind");
+    let mut holder = start(&Cli::of(&server), ["lock", "/a"], "200ms", "sleep 60 >/dev/null 2>&1 & echo $!; exit 3");
+    let service = holder.next_line().parse().unwrap();
+    check_exit(holder, 3, "");
+    assert!(is_running(service));
+    send_signal(service, "KILL");
 }

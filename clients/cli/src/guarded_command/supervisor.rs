@@ -2,8 +2,8 @@
 //! `lock` cannot do after `kill -9`.
 //!
 //! On Linux the supervisor adopts orphans, so all processes of the command stay its descendants, in any process group.
-//! It exits, and the lock is released, only after they have ended. Daemons, which have a session of their own, are left
-//! alone.
+//! Daemons, which have a session of their own, are left alone. So is whatever a command leaves behind when it exits by
+//! itself: scripts start services in the background under a lock.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -16,9 +16,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process, wait};
 
 use super::run_with_parent;
-use crate::report::print_message;
-use crate::signals::{self, Signals};
-use crate::text::count_of;
+use crate::signals::Signals;
 
 /// Tells the supervisor that the lock is lost: all processes get SIGTERM, and SIGKILL after the grace period.
 pub(super) const STOP_ALL: Signal = Signal::ALARM;
@@ -28,10 +26,6 @@ pub(super) const KILL_ALL: Signal = Signal::VTALARM;
 
 /// Interval of checks whether stopped processes have ended. Only the end of a child causes a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Time that processes get after the command's exit to end by themselves, or to become daemons: a script can exit
-/// before the `setsid` in its last line has run.
-const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 pub(super) struct Supervisor {
     command: Pid,
@@ -63,13 +57,9 @@ impl Supervisor {
     pub(super) async fn run(mut self) -> u8 {
         loop {
             match self.signals.next().await {
-                STOP_ALL => self.stop(self.grace, |_| true).await,
-                KILL_ALL => self.stop(Duration::ZERO, |_| true).await,
-                Signal::CHILD => {
-                    if self.reap() && self.code.is_some() {
-                        self.stop_leftovers().await;
-                    }
-                }
+                STOP_ALL => self.stop(self.grace).await,
+                KILL_ALL => self.stop(Duration::ZERO).await,
+                Signal::CHILD => _ = self.reap(),
                 // A terminal sends these signals to the whole process group, which includes the command.
                 Signal::INT | Signal::QUIT | Signal::HUP if !self.has_group => {}
                 signal => self.signal_command(signal),
@@ -80,43 +70,22 @@ impl Supervisor {
         }
     }
 
-    /// Stops the processes that outlive the command. Those that were started with `nohup` are meant to.
-    async fn stop_leftovers(&mut self) {
-        let is_leftover = |process: &Process| !signals::process_ignores_hangup(process.pid);
-        let count = || descendants().into_iter().filter(is_leftover).count() as u64;
-        let (started, mut grace) = (Instant::now(), self.grace);
-        while count() > 0 && started.elapsed() < SETTLE_TIME {
-            if self.is_told_to_kill().await {
-                grace = Duration::ZERO;
-                break;
-            }
-        }
-        let leftovers = count();
-        if leftovers > 0 {
-            self.stop(grace, is_leftover).await;
-            let advice = "to keep a process running, start it with setsid or nohup";
-            let leftovers = count_of(leftovers, "process");
-            print_message(format_args!("quorate: stopped {leftovers} that the command left behind; {advice}"));
-        }
-    }
-
     /// Waits for a signal, or until it is time for the next check of the processes.
     async fn is_told_to_kill(&mut self) -> bool {
         tokio::time::timeout(POLL_INTERVAL, self.signals.next()).await == Ok(KILL_ALL)
     }
 
-    /// Ends the command and the selected processes, and waits for their end.
-    async fn stop(&mut self, grace: Duration, is_selected: impl Fn(&Process) -> bool) {
-        let (started, mut grace) = (Instant::now(), grace);
-        let selected = || descendants().into_iter().filter(&is_selected).collect::<Vec<_>>();
+    /// Ends the command and its processes, and waits for their end.
+    async fn stop(&mut self, mut grace: Duration) {
+        let started = Instant::now();
         if !grace.is_zero() {
-            self.signal_all(Signal::TERM, &selected());
+            self.signal_all(Signal::TERM, &descendants());
         }
         let mut was_empty = false;
         // A process can start others until it is killed.
         loop {
             let has_children = self.reap();
-            let remaining = if has_children { selected() } else { Vec::new() };
+            let remaining = if has_children { descendants() } else { Vec::new() };
             // A listing is no snapshot: it misses a process whose parent starts it and exits meanwhile.
             let is_empty = self.code.is_some() && remaining.is_empty();
             if is_empty && (was_empty || !has_children) {
