@@ -12,12 +12,14 @@
 //! | `world` | the clock, the event queue, and the trace |
 //! | `server` | a machine with its disk, its clocks and its process |
 //! | `driver` | the event loop and the disk threads of a server |
+//! | `confirmations` | the thread that records the last batch of an idle server as durable |
 //! | `network` | the state of the network between servers |
 //! | `peer_traffic` | messages between servers |
 //! | `transfer` | snapshot transfers |
 //! | `clients` | clients that write, read and watch |
 //! | `connections` | how clients connect, leave, send requests and read deliveries |
 //! | `anonymous_reader` | a client that connects, reads once and disconnects |
+//! | `contender` | clients that compete for a lock by the rules of the client libraries |
 //! | `administrator` | a client that changes the members and transfers leadership |
 //! | `restorer` | a client that takes and restores backups |
 //! | `backup` | the content of a backup |
@@ -39,7 +41,9 @@ mod anonymous_reader;
 mod backup;
 mod client_links;
 mod clients;
+mod confirmations;
 mod connections;
+mod contender;
 mod coverage;
 mod driver;
 mod faults;
@@ -113,6 +117,7 @@ const REQUIRED_EVENTS: &[&str] = &[
     "restores dropped",
     "backups of another ensemble restored",
     "clients with a tenant",
+    "locks acquired",
     "slow syncs",
 ];
 

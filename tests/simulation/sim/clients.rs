@@ -9,9 +9,9 @@ use quorate_replica::{Delivery, SessionEnd};
 use quorate_simulation::linearizability::Action;
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Acl, Caller, Code, Consistency, CreateMode, ListedSession, LocalOp, Op, Origin, OutboxId, Path, Precondition,
-    ReadOp, Reply, Request, RequestId, Response, SessionId, SessionSecret, Tag, TenantChange, TenantLimits, TenantName,
-    Update, WriteOp, Zxid,
+    Acl, Caller, Code, Consistency, CreateMode, Error, ListedSession, LocalOp, Op, Origin, OutboxId, Path,
+    Precondition, ReadOp, Reply, Request, RequestId, Response, SessionId, SessionSecret, Tag, TenantChange,
+    TenantLimits, TenantName, Update, WriteOp, Zxid,
 };
 
 use super::client_links::ClientLink;
@@ -177,6 +177,15 @@ impl Client {
             checker.order.on_disconnect(connection.server.server_id(), connection.outbox, unanswered);
         }
         Some(connection)
+    }
+
+    /// The server has closed the connection. `error` says whether the unanswered writes may have been applied.
+    pub(crate) fn on_closed(&mut self, error: &Error, checker: &mut Checker) {
+        for in_flight in self.in_flight.values().filter(|_| !error.maybe_applied()) {
+            if let RequestKind::Write(write, None) = &in_flight.kind {
+                checker.writes.on_reply(write, Zxid::ZERO, &Err(error.clone()));
+            }
+        }
     }
 
     pub(crate) fn on_connect(&mut self, connection: Connection, now_us: u64) {

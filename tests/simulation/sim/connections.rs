@@ -207,8 +207,9 @@ impl World {
         }
         for delivery in batch {
             self.print(|| format!("client {index} <- {delivery:?}"));
-            if matches!(delivery, Delivery::Close(_)) {
+            if let Delivery::Close(error) = delivery {
                 self.count("connections closed");
+                self.clients[index].on_closed(&error, &mut self.checker);
                 self.clients[index].on_disconnect(&mut self.checker);
                 let incarnation = Some(self.servers[server.0].incarnation);
                 return self.detect_disconnect(server, incarnation, outbox);
@@ -230,6 +231,7 @@ impl World {
                 client.on_disconnect(&mut self.checker);
             }
         }
+        self.contenders.iter_mut().for_each(|contender| contender.on_crash(id));
         self.administrator.on_crash(id);
         self.restorer.on_crash(id);
         self.anonymous_reader.on_crash(id);

@@ -6,6 +6,7 @@
 //! | LogContinuity, LogMatching, PrefixConsistency, SnapshotTruth, Digest | `history`, at every turn and restart |
 //! | AckTruth, CommitTruth, AppliedBound, NoCommittedTruncation | `history`, at every turn and restart |
 //! | SessionTable, SessionTruth, Ephemerals, NoEarlyExpiry | `sessions` |
+//! | SessionPromise, OneHolder, NotApplied | `promises`, by what the contenders for a lock are told |
 //! | ReadYourWrites, MonotonicReads | `reads`, against every value that a znode had |
 //! | Timeliness | `timeliness`, at every reply to an anonymous reader |
 //! | SessionFifo | `order` |
@@ -38,6 +39,7 @@ pub(crate) mod administration;
 pub(crate) mod history;
 pub(crate) mod lifetimes;
 pub(crate) mod order;
+pub(crate) mod promises;
 pub(crate) mod reads;
 pub(crate) mod restores;
 pub(crate) mod sessions;
@@ -54,6 +56,7 @@ use self::administration::Administration;
 use self::history::EnsembleHistory;
 use self::lifetimes::Lifetimes;
 use self::order::CommitOrder;
+use self::promises::Promises;
 use self::reads::Reads;
 use self::restores::Restores;
 use self::sessions::Sessions;
@@ -66,6 +69,7 @@ use super::server::Id;
 pub(crate) struct Checker {
     pub(crate) history: EnsembleHistory,
     pub(crate) sessions: Sessions,
+    pub(crate) promises: Promises,
     pub(crate) reads: Reads,
     pub(crate) timeliness: Timeliness,
     pub(crate) order: CommitOrder,
@@ -83,6 +87,7 @@ impl Checker {
         Checker {
             history: EnsembleHistory::new(founding, servers),
             sessions: Sessions::new(servers),
+            promises: Promises::new(drift),
             reads: Reads::default(),
             timeliness: Timeliness::new(staleness_ms),
             order: CommitOrder::default(),
@@ -133,6 +138,9 @@ impl Checker {
         self.lifetimes.on_commit(txn, now_us);
         self.sessions.on_commit(zxid, txn);
         self.order.on_commit(txn.route);
+        if let TxnBody::CloseSession { id, .. } = txn.body {
+            self.promises.on_session_ended(id, now_us);
+        }
         if let TxnBody::Restore(step) = &txn.body {
             if let Some(backup) = self.restores.on_commit(zxid, txn.route, step) {
                 self.sessions.on_restore(zxid);
@@ -142,7 +150,10 @@ impl Checker {
             return;
         }
         let changes = txn.changes(zxid).expect("simulated sessions own few ephemerals");
-        changes.into_iter().for_each(|change| self.reads.on_commit(change));
+        for change in changes {
+            self.promises.on_commit(&change);
+            self.reads.on_commit(change);
+        }
     }
 
     fn on_submit(&mut self, id: Id, op: &DiskOp, now_us: u64) {

@@ -12,6 +12,7 @@ use super::administrator::Administrator;
 use super::anonymous_reader::AnonymousReader;
 use super::client_links::LateRequest;
 use super::clients::Client;
+use super::contender::Contender;
 use super::driver::founding_members;
 use super::faults::Fault;
 use super::invariants::{Checker, tenants};
@@ -64,6 +65,7 @@ pub(crate) enum Event {
     Restore,
     ReadRestorerDeliveries,
     AnonymousRead,
+    RunContender(usize),
     ClientDisconnected(Id, OutboxId),
     Fault(Fault),
 }
@@ -117,6 +119,7 @@ pub(crate) struct World {
     pub(crate) administrator: Administrator,
     pub(crate) restorer: Restorer,
     pub(crate) anonymous_reader: AnonymousReader,
+    pub(crate) contenders: Vec<Contender>,
     pub(crate) checker: Checker,
     pub(crate) faults_stopped: bool,
     /// Clients send no new requests, except to restart their watches.
@@ -158,6 +161,10 @@ impl World {
         let new_client = |id| Client::new(id, new_rng(), attaches(), tenant_of(id), swarm.has_operators);
         let clients = (0..swarm.clients.count as u64).map(new_client).collect();
         let slow_disk = Id(later.below(swarm.servers() as u64) as usize);
+        // A restore ends sessions before their time, and so does the way back to ZooKeeper.
+        let has_contenders = swarm.restores.every_ms == 0 && !swarm.follows_zookeeper && seed % 3 == 1;
+        let new_contender = |index| Contender::new(Rng::new(seed.rotate_left(12) ^ index), index == 1);
+        let contenders = (0..if has_contenders { 2 } else { 0 }).map(new_contender).collect();
         let mut world = World {
             is_printed: false,
             now_us: START_US,
@@ -168,6 +175,7 @@ impl World {
             administrator: Administrator::new(Rng::new(later.next_u64())),
             restorer: Restorer::new(latest),
             anonymous_reader: AnonymousReader::new(Rng::new(seed.rotate_left(48))),
+            contenders,
             checker: Checker::new(
                 founding_members(swarm.voters, swarm.observers),
                 swarm.servers(),
@@ -195,6 +203,9 @@ impl World {
         for client in 0..world.clients.len() {
             world.schedule(300_000, None, Event::RunClient(client));
         }
+        for contender in 0..world.contenders.len() {
+            world.schedule(300_000, None, Event::RunContender(contender));
+        }
         world.schedule_administration();
         world.schedule_restore();
         world.schedule_anonymous_read();
@@ -220,6 +231,7 @@ impl World {
         add("reads checked", self.checker.reads.checked);
         add("anonymous reads checked", self.checker.timeliness.checked);
         add("expired sessions", self.checker.sessions.expired);
+        add("locks acquired", self.checker.promises.acquired);
         add("members changed", self.checker.administration.changed);
         add("leadership transferred", self.checker.administration.transferred);
         let (restored, foreign) = self.checker.restores.counts();
@@ -350,6 +362,7 @@ impl World {
             Event::Restore => self.restore(),
             Event::ReadRestorerDeliveries => self.read_restorer_deliveries(),
             Event::AnonymousRead => self.run_anonymous_reader(),
+            Event::RunContender(contender) => self.run_contender(contender),
             Event::ClientDisconnected(id, outbox) => self.detect_disconnect(id, incarnation, outbox),
             Event::Fault(fault) => self.inject(fault),
         }

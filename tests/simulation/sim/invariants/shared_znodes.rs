@@ -83,8 +83,13 @@ impl SharedZnodes {
                 Code::NodeExists => Outcome::Exists,
                 Code::BadVersion => Outcome::BadVersion,
                 // The outcome stays unknown.
-                Code::Unavailable | Code::DeadlineExceeded => return,
-                Code::DiskFull | Code::SessionExpired | Code::SessionMoved | Code::Throttled => {
+                _ if error.maybe_applied() => return,
+                Code::Unavailable
+                | Code::DeadlineExceeded
+                | Code::DiskFull
+                | Code::SessionExpired
+                | Code::SessionMoved
+                | Code::Throttled => {
                     self.operations[index] = None;
                     return;
                 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_tree::Tree;
-use quorate_types::{Caller, Code, Path, ReadOp, Reply, Response, SessionId, Zxid};
+use quorate_types::{Caller, Path, ReadOp, Reply, Response, SessionId, Zxid};
 
 use super::restores::Restores;
 use super::tenants;
@@ -67,7 +67,7 @@ impl Writes {
             Ok(Reply::Created { stat, .. }) => WriteStatus::Acknowledged(stat.czxid),
             Ok(_) => WriteStatus::Acknowledged(zxid),
             Err(_) if is_unresolved => WriteStatus::Unknown,
-            Err(error) if matches!(error.code(), Code::Unavailable | Code::DeadlineExceeded) => WriteStatus::Unknown,
+            Err(error) if error.maybe_applied() => WriteStatus::Unknown,
             Err(_) => WriteStatus::Refused,
         };
         self.set_status(write, status);
@@ -76,8 +76,11 @@ impl Writes {
         }
     }
 
-    /// The connection ended before the response to the write.
+    /// The connection ended before the response to the write, unless the server has refused the write with that.
     pub(crate) fn on_lost(&mut self, write: &Write) {
+        if *self.status_mut(write) == WriteStatus::Refused {
+            return;
+        }
         if let Write::Sequential { token } = write {
             self.unresolved.insert(token.clone());
         }
@@ -91,14 +94,22 @@ impl Writes {
             WriteStatus::Unknown => self.unknown += 1,
             WriteStatus::Sent => {}
         }
-        match write {
-            Write::Unique { path } => drop(self.unique.insert(path.clone(), status)),
-            Write::Sequential { token } => drop(self.sequential.insert(token.clone(), (status, None))),
-            Write::Register { path, value, .. } => {
-                let sent = self.registers.get_mut(path).and_then(|sent| sent.iter_mut().find(|(v, _)| v == value));
-                sent.expect("the write was sent").1 = status;
-            }
-        }
+        *self.status_mut(write) = status;
+    }
+
+    fn status_mut(&mut self, write: &Write) -> &mut WriteStatus {
+        let status = match write {
+            Write::Unique { path } => self.unique.get_mut(path),
+            Write::Sequential { token } => self.sequential.get_mut(token).map(|(status, _)| status),
+            Write::Register { path, value, .. } => self
+                .registers
+                .get_mut(path)
+                .into_iter()
+                .flatten()
+                .find(|(sent, _)| sent == value)
+                .map(|(_, status)| status),
+        };
+        status.expect("the write was sent")
     }
 
     /// Compares all writes with the final state.
