@@ -3,14 +3,21 @@
 //! `tests/mutations/run` adds this module to `quorate-types` in a patched copy of the repository. The patched code
 //! calls [`mutated`] with the name of its error.
 
+extern crate std;
+
 use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::LazyLock;
 
-/// Hash of the name of the enabled mutation; 0 if no mutation is enabled.
-static ENABLED: AtomicU64 = AtomicU64::new(0);
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Hash of the name of the enabled mutation; 0 if no mutation is enabled. A process begins with the one in the
+/// environment variable `MUTATION`.
+static ENABLED: LazyLock<AtomicU64> =
+    LazyLock::new(|| AtomicU64::new(std::env::var("MUTATION").map_or(0, |name| xxh3_64(name.as_bytes()))));
 
 /// Whether the code of the enabled mutation has run.
 static REACHED: AtomicBool = AtomicBool::new(false);
@@ -19,7 +26,7 @@ static REACHED: AtomicBool = AtomicBool::new(false);
 #[must_use]
 pub fn mutated(name: &str) -> bool {
     let enabled = ENABLED.load(Ordering::Relaxed);
-    let is_enabled = enabled != 0 && enabled == xxhash_rust::xxh3::xxh3_64(name.as_bytes());
+    let is_enabled = enabled != 0 && enabled == xxh3_64(name.as_bytes());
     if is_enabled {
         REACHED.store(true, Ordering::Relaxed);
     }
@@ -59,5 +66,5 @@ pub fn run_mutations<'a>(
 /// Enables one mutation in the whole process, and disables all others.
 fn enable(name: Option<&str>) {
     REACHED.store(false, Ordering::Relaxed);
-    ENABLED.store(name.map_or(0, |name| xxhash_rust::xxh3::xxh3_64(name.as_bytes())), Ordering::Relaxed);
+    ENABLED.store(name.map_or(0, |name| xxh3_64(name.as_bytes())), Ordering::Relaxed);
 }
