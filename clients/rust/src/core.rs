@@ -86,7 +86,8 @@ impl Core {
     }
 
     pub(crate) fn new_channels(&self) -> ClientChannels {
-        ClientChannels { reads: self.new_channel(), local_reads: OnceLock::new(), writes: self.new_channel() }
+        let (local_reads, keep_alives) = (OnceLock::new(), OnceLock::new());
+        ClientChannels { reads: self.new_channel(), local_reads, keep_alives, writes: self.new_channel() }
     }
 
     pub(crate) fn new_channel(&self) -> Channel {

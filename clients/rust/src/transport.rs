@@ -22,13 +22,15 @@ pub(crate) enum CallTransport {
 }
 
 /// The Channels of a client without a session. Replies on a Channel arrive in order, so calls that wait for different
-/// causes have separate ones: writes wait for the disk, and reads for the leader, except most
+/// causes have separate ones: writes wait for the disk, keep-alives for a quorum, and reads for the leader, except most
 /// [`crate::Consistency::Local`] ones.
 #[derive(Debug)]
 pub(crate) struct ClientChannels {
     pub(crate) reads: Channel,
     /// Created by the first of these reads, because most clients make none.
     pub(crate) local_reads: OnceLock<Channel>,
+    /// Created by the first [`crate::Client::keep_alive_once`].
+    pub(crate) keep_alives: OnceLock<Channel>,
     pub(crate) writes: Channel,
 }
 

@@ -170,6 +170,8 @@ impl Client {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 let channel = if request.is_write {
                     &channels.writes
+                } else if matches!(request.operation, WireOperation::KeepAlive(_)) {
+                    channels.keep_alives.get_or_init(|| self.core.new_channel())
                 } else if operation::is_answered_at_once(&mut request.operation) {
                     channels.local_reads.get_or_init(|| self.core.new_channel())
                 } else {
