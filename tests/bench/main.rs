@@ -15,7 +15,7 @@
 //! | `million` | a million znodes: load, memory, snapshot, restart |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
-//! | `sessions` | memory of idle sessions |
+//! | `sessions` | memory and CPU time of idle sessions |
 //! | `serial_channel` | a client that sends one operation at a time over `SessionService.Channel` |
 //! | `churn` | short sessions, compared with ZooKeeper |
 //! | `ensemble` | several servers: total CPU time, latency, a server that restarts or joins |
@@ -135,7 +135,8 @@ struct Arguments {
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Another Quorate program, such as a release. Compares both programs instead of running groups: the CPU time per
-    /// operation for `channel`, `unary`, `rest` and `zookeeper`, and the p50 of a write for `latency`.
+    /// operation for `channel`, `unary`, `rest` and `zookeeper`, the p50 of a write for `latency`, and the CPU time of
+    /// idle sessions for `sessions`.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
     /// Set by `cargo bench`.
@@ -195,11 +196,14 @@ fn main() {
         if let Some(against) = &arguments.against {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();
             assert!(
-                !apis.is_empty() || is_selected(Group::Latency),
-                "--against compares only `channel`, `unary`, `rest`, `zookeeper` and `latency`"
+                !apis.is_empty() || is_selected(Group::Latency) || is_selected(Group::Sessions),
+                "--against compares only `channel`, `unary`, `rest`, `zookeeper`, `latency` and `sessions`"
             );
             if is_selected(Group::Latency) {
                 builds::measure_latency(&plan, against, &mut table).await;
+            }
+            if is_selected(Group::Sessions) {
+                sessions::compare_cpu(&plan, against, &mut table).await;
             }
             if !apis.is_empty() {
                 builds::measure_cpu(&plan, against, &apis, &mut table).await;

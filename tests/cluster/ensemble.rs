@@ -7,6 +7,7 @@ mod gateways;
 mod lost_disks;
 mod namespaces;
 mod new_ensemble;
+mod one_holder;
 mod partitions;
 mod restore;
 mod sessions;

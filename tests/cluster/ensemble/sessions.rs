@@ -2,9 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::{select_all, try_join_all};
 use quorate_client::{Client, Consistency, CreateMode, Session, SessionState};
+use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use tokio::task::JoinSet;
 
 use super::client;
 use crate::cluster::WRITE_PAUSE;
@@ -52,6 +55,36 @@ async fn session_and_its_ephemerals_survive_the_leader() {
     session.close().await.unwrap();
     assert!(!exists(&reader, "/ephemeral").await && !exists(&reader, "/second").await);
     ensemble.wait_until_converged().await;
+}
+
+/// Half of the sessions are attached to their Channels, the others share one connection for their keep-alives.
+#[tokio::test]
+async fn many_sessions_at_a_follower_survive_a_paused_leader() {
+    let (count, timeout) = if report::scale() > 1 { (10_000, 5 * TIMEOUT) } else { (100, 2 * TIMEOUT) };
+    let ensemble = Ensemble::start();
+    let leader = ensemble.leader().await;
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let follower = ensemble.others(leader)[0];
+    let (shared, mut attached, mut kept_alive) = (client(&ensemble, &[follower]), Vec::new(), JoinSet::new());
+    for _ in 0..count / 100 {
+        let owner = client(&ensemble, &[follower]);
+        attached.extend(try_join_all((0..50).map(|_| owner.open_session(timeout))).await.unwrap());
+        for session in try_join_all((0..50).map(|_| shared.open_raw(timeout))).await.unwrap() {
+            let shared = shared.clone();
+            kept_alive.spawn(async move {
+                while shared.keep_alive_once(&session.credential).await.is_ok() {
+                    tokio::time::sleep(timeout / 3).await;
+                }
+            });
+        }
+    }
+    ensemble.server(leader).pause();
+    tokio::select! {
+        _ = kept_alive.join_next() => panic!("a keep-alive has failed"),
+        (error, ..) = select_all(attached.iter().map(|session| Box::pin(session.lost()))) => panic!("{error}"),
+        () = tokio::time::sleep(timeout + TIMEOUT) => {}
+    }
+    assert_eq!(shared.sessions().await.unwrap().total, count);
 }
 
 #[tokio::test]

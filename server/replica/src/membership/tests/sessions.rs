@@ -116,3 +116,28 @@ fn sessions_are_listed_in_pages_until_an_operator_ends_them() {
     assert_eq!(list(&mut world, follower, SessionQuery::Page { after: SessionId::NONE, limit: 9 }), []);
     assert!(world.servers.values().all(|server| !server.replica.has_ended_sessions()));
 }
+
+/// Sends a keep-alive, and lets all messages arrive. Returns whether it is answered.
+fn is_confirmed_at_once(world: &mut World, server: ServerId, id: SessionId) -> bool {
+    let request =
+        Request { session: Some((id, SECRET)), ..Request::new(LocalOp::Touch, Arc::new(Caller::anonymous())) };
+    world.last_tag += 1;
+    let tag = Tag(world.last_tag);
+    world.step(server, Input::Client(ClientInput::Request { outbox: OUTBOX, tag, request }));
+    world.settle();
+    world.take_answer(server, tag).is_some_and(|response| response.is_ok())
+}
+
+#[test]
+fn keep_alives_wait_for_their_batch_unless_a_session_runs_out() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    let old = open_session(&mut world, follower, 1);
+    world.advance(30_000);
+    let fresh = open_session(&mut world, follower, 2);
+    assert!(is_confirmed_at_once(&mut world, follower, fresh), "the last batch was long ago");
+    assert!(!is_confirmed_at_once(&mut world, follower, fresh));
+    let waiting = Tag(world.last_tag);
+    assert!(is_confirmed_at_once(&mut world, follower, old));
+    assert_eq!(code(world.take_answer(follower, waiting)), None);
+}
