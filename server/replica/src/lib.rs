@@ -29,7 +29,7 @@
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
 //! | [`outbox`] | the bounded queue between a replica and one client |
 //! | [`recovery`] | builds a replica from a snapshot and a log |
-//! | `inspection`, `errors` | lists for operators, and errors that several components return |
+//! | `status`, `inspection`, `errors` | figures and lists for operators, and errors that several components return |
 //! | [`config`], [`limits`], `work_budget` | settings, limits, and the maximum work for answers in one turn |
 //!
 //! Invariants:
@@ -72,6 +72,7 @@ mod restores;
 mod sessions;
 mod snapshots;
 mod staleness;
+mod status;
 mod takeover;
 mod tenants;
 mod timeline;

@@ -258,7 +258,9 @@ impl Pipeline {
 
     /// Whether all requests of an outbox, except the first one, are local and have not begun.
     pub(crate) fn has_begun_only_first(&self, outbox: OutboxId) -> bool {
-        self.lanes.get(&outbox).is_some_and(|lane| lane.slots.iter().skip(1).all(|slot| matches!(slot, Slot::Local(..))))
+        self.lanes
+            .get(&outbox)
+            .is_some_and(|lane| lane.slots.iter().skip(1).all(|slot| matches!(slot, Slot::Local(..))))
     }
 
     /// The keep-alives that wait for earlier requests, in no particular order.

@@ -8,7 +8,7 @@ use alloc::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{Code, Error, Features, LogHints, Now, OutboxId, ServerId, Status, TenantName, TimelineId};
+use quorate_types::{Code, Error, LogHints, Now, OutboxId, ServerId, TenantName, TimelineId};
 use quorate_zab::{Digest, Member, Members, SnapshotBase, Zab};
 
 use crate::agreement::{Agreement, ExpectedDigests, Serving};
@@ -478,54 +478,6 @@ impl Replica {
     #[must_use]
     pub fn tree(&self) -> &Tree {
         &self.cx.tree
-    }
-
-    #[must_use]
-    pub fn status(&self) -> Status {
-        Status {
-            role: self.cx.agreement.zab.role(),
-            epoch: self.cx.agreement.zab.epoch(),
-            leader: self.cx.agreement.leader(),
-            // Includes a leader that begins a new epoch without an election: it delays writes, but does not reject
-            // them.
-            serving: self.cx.agreement.serving() != Serving::No
-                && self.staleness.was_current()
-                && !self.disk_space.is_full(),
-            amnesiac: self.cx.agreement.zab.is_amnesiac_voter(),
-            logged: self.cx.agreement.zab.history().last(),
-            durable: self.cx.agreement.zab.durable(),
-            committed: self.cx.agreement.zab.commit(),
-            applied: self.cx.tree.applied(),
-            snapshot: self.snapshots.newest(),
-            history: self.watches.history().start(),
-            disk_full: self.disk_space.is_full(),
-            sync_ms: self.cx.agreement.zab.disk_ms(),
-            awaits: self.cx.agreement.zab.awaited_founders().unwrap_or_default(),
-            voters: self.cx.agreement.zab.voter_count() as u64,
-            enforces_quotas: self.enforces_quotas(),
-            memory_bytes: self.memory.used_bytes(),
-            memory_limit: self.cx.config.memory_limit,
-            znodes: self.cx.tree.znode_count() as u64,
-            data_bytes: self.cx.tree.data_bytes() as u64,
-            ephemerals: self.cx.tree.ephemeral_count() as u64,
-            sessions: self.cx.tree.session_count() as u64,
-            watches: self.watches.count() as u64,
-            outboxes: self.cx.pipeline.len() as u64,
-            digest: self.cx.tree.digest(),
-        }
-    }
-
-    /// Whether the leader rejects writes that exceed hard limits of quotas. `None` without a leader, and if the leader
-    /// is a server of the first release.
-    fn enforces_quotas(&self) -> Option<bool> {
-        match self.cx.agreement.serving() {
-            Serving::No => None,
-            Serving::Leading(_) => Some(self.cx.config.enforce_quotas),
-            Serving::Following(leader) => match self.cx.agreement.zab.features_of(leader) {
-                Features::NONE => None,
-                announced => Some(announced.contains(Features::QUOTA_ENFORCEMENT)),
-            },
-        }
     }
 
     // ---- Membership and configuration ------------------------------------------------------------------------------
