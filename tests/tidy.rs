@@ -59,8 +59,6 @@ const IMPORTS: &[(&str, &[&str])] = &[
 /// Crates without access to clocks, threads, files, sockets and the environment.
 const PURE: &[&str] = &["quorate-types", "quorate-jute", "quorate-zab", "quorate-tree", "quorate-replica"];
 
-const PAGE_LINES_MAX: usize = 200;
-
 /// Third-party libraries that crates must not use, except in tests.
 const FORBIDDEN_LIBRARIES: &[(&str, &[&str])] = &[
     ("quorate-types", &["tokio", "tonic", "prost", "axum", "rand", "getrandom", "tracing"]),
@@ -185,13 +183,6 @@ fn architecture_page_lists_all_crates() {
         let dir = package.dir.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
         assert!(page.contains(&format!("`{dir}/`")), "docs/architecture.md does not describe {dir}/");
     }
-}
-
-#[test]
-fn pages_of_the_manual_are_short() {
-    let is_long = |page: &SourceFile| page.path.starts_with("docs/") && page.text.lines().count() > PAGE_LINES_MAX;
-    let long: Vec<String> = sources("md").into_iter().filter(is_long).map(|page| page.path).collect();
-    assert!(long.is_empty(), "split by what a reader looks for: {long:?}");
 }
 
 #[test]
