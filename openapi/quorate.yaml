@@ -6713,7 +6713,7 @@ components:
         timeout_ms:
           type: integer
           format: int64
-          description: Minimum lifetime of the session from now on.
+          description: Minimum lifetime of the session, counted from when the request was sent.
           example: 30000
           minimum: 0
     SessionClient:

@@ -265,7 +265,8 @@ type KeepAliveResponse struct {
 	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Current state of the session.
 	State SessionState `protobuf:"varint,2,opt,name=state,proto3,enum=quorate.v1.SessionState" json:"state,omitempty"`
-	// Granted timeout: the session lives at least for this time from now on. 0 if the session has ended.
+	// Granted timeout: the session lives at least for this time, counted from when the client sent the request. 0 if the
+	// session has ended.
 	TimeoutMs     uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -38,7 +38,8 @@ const (
 type SessionServiceClient interface {
 	// Opens a session.
 	Open(ctx context.Context, in *OpenRequest, opts ...grpc.CallOption) (*OpenResponse, error)
-	// Keeps a session alive. Each message gets one response; one more response reports the end of the session.
+	// Keeps a session alive. Each message gets one response, once the leader has heard of it; one more response reports
+	// the end of the session.
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(ctx context.Context, in *CloseRequest, opts ...grpc.CallOption) (*CloseResponse, error)
@@ -139,7 +140,8 @@ type SessionService_ChannelClient = grpc.BidiStreamingClient[ChannelRequest, Cha
 type SessionServiceServer interface {
 	// Opens a session.
 	Open(context.Context, *OpenRequest) (*OpenResponse, error)
-	// Keeps a session alive. Each message gets one response; one more response reports the end of the session.
+	// Keeps a session alive. Each message gets one response, once the leader has heard of it; one more response reports
+	// the end of the session.
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(context.Context, *CloseRequest) (*CloseResponse, error)

@@ -84,7 +84,7 @@ pub(crate) struct LiveSession {
     /// Id of the session.
     #[schema(value_type = String, example = "0x1f00000001", pattern = "^0x[0-9a-f]{1,16}$")]
     session_id: Hex,
-    /// Minimum lifetime of the session from now on.
+    /// Minimum lifetime of the session, counted from when the request was sent.
     #[schema(example = 30_000)]
     timeout_ms: u32,
 }

@@ -132,7 +132,8 @@ export type KeepAliveResponse = Message<"quorate.v1.KeepAliveResponse"> & {
   state: SessionState;
 
   /**
-   * Granted timeout: the session lives at least for this time from now on. 0 if the session has ended.
+   * Granted timeout: the session lives at least for this time, counted from when the client sent the request. 0 if the
+   * session has ended.
    *
    * @generated from field: uint32 timeout_ms = 3;
    */
@@ -977,7 +978,8 @@ export const SessionService: GenService<{
     output: typeof OpenResponseSchema;
   },
   /**
-   * Keeps a session alive. Each message gets one response; one more response reports the end of the session.
+   * Keeps a session alive. Each message gets one response, once the leader has heard of it; one more response reports
+   * the end of the session.
    *
    * @generated from rpc quorate.v1.SessionService.KeepAlive
    */
