@@ -117,6 +117,8 @@ const REQUIRED_EVENTS: &[&str] = &[
     "restores dropped",
     "backups of another ensemble restored",
     "clients with a tenant",
+    "last batches damaged",
+    "crashes during a confirmation",
     "locks acquired",
     "slow syncs",
 ];

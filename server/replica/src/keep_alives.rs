@@ -6,7 +6,7 @@
 //! - A learner reports the session before it asks for the read index, on the same connection. So the leader has
 //!   extended the session when it confirms the index. A new leader gets the report again.
 //! - The confirmation shows that no later leader was established before. A later one restarts all timeouts.
-//! - If the leader has already proposed the end of the session, the read index includes that txn: see
+//! - If the leader has already proposed the expiry of the session, the read index includes that txn: see
 //!   [`crate::sessions::Sessions::flush`].
 //!
 //! A read index costs all servers more than the keep-alive itself, so keep-alives wait for each other. They do not if

@@ -59,7 +59,7 @@ pub(crate) struct Sessions {
     directory: Directory,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
-    /// On a leader: a request of this turn came too late for its session, whose end is proposed.
+    /// On a leader: a request of this turn came too late for its session, whose expiry is proposed.
     has_late_request: bool,
     /// On a leader: the owners at all servers.
     owners: Map<SessionId, OwnerLocation>,
@@ -228,12 +228,12 @@ impl Sessions {
     /// Extends the session's deadline on this server. Returns `false` if the session is ending.
     fn extend(&mut self, id: SessionId) -> bool {
         let is_extended = self.table.touch(id).is_some();
-        self.has_late_request |= !is_extended && self.table.is_closing(id);
+        self.has_late_request |= !is_extended && self.table.is_expiring(id);
         is_extended
     }
 
-    /// On a leader: if a request came too late for its session, lets the next read index include the end of the session.
-    /// Otherwise a server that has not applied the end yet would confirm a keep-alive. Call it before agreement begins
+    /// On a leader: if a request came too late for its session, lets the next read index include the session's expiry.
+    /// Otherwise a server that has not applied the expiry yet would confirm a keep-alive. Call it before agreement begins
     /// the round of this turn.
     pub(crate) fn flush(&mut self, cx: &mut Context) {
         if core::mem::take(&mut self.has_late_request) {
@@ -357,7 +357,7 @@ impl Sessions {
         if !takeover::decides(cx) {
             return cx.answer_requester(requester, zxid, Err(takeover::undecided(cx)));
         }
-        if self.table.is_closing(session) {
+        if self.table.is_expiring(session) {
             return cx.answer_without_txn(requester, Err(session_expired()));
         }
         if cx.tree.session(session).is_none() {

@@ -43,10 +43,7 @@ fn clients_go_on_while_disks_are_slow() {
         let written = world.checker.writes.acknowledged - acknowledged;
         let name = format!("{slow} disks of 3 need {} ms", sync_us / 1000);
         assert_eq!(leader_changes(&world), changes, "{name}: a server has changed its leader");
-        // A server whose state is too stale closes its connections. A session that was just being opened has no client.
-        let (expired, closed) = (world.checker.sessions.expired, world.count_of("connections closed"));
-        assert!(expired <= closed, "{name}: {expired} sessions have expired");
-        assert!(closed == 0 || sync_us > 2_000_000, "{name}: {closed} connections were closed");
+        assert_eq!(world.checker.sessions.expired, 0, "{name}: a session has expired");
         // A client waits at most for the rest of one sync and for another one, unless a quorum is fast.
         let enough = if slow == 1 { SLOW_US / 1_000_000 } else { SLOW_US / sync_us / 2 };
         assert!(written >= enough, "{name}: only {written} writes");

@@ -110,9 +110,9 @@ impl SessionTable {
         }
     }
 
-    /// Whether the end of the session is proposed.
-    pub(crate) fn is_closing(&self, id: SessionId) -> bool {
-        self.sessions.get(&id).is_some_and(|session| session.close_reason.is_some())
+    /// Whether the expiry of the session is proposed.
+    pub(crate) fn is_expiring(&self, id: SessionId) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.close_reason == Some(CloseReason::Expired))
     }
 
     /// Whether half of the session's timeout has passed since its last request to this server.
