@@ -91,8 +91,8 @@ struct RunHistory {
 /// Statistics of the clients.
 struct ClientStats {
     txns: u64,
-    /// Requests whose results are unknown.
-    in_doubt: Vec<Entry>,
+    /// See [`Entry::has_failed`].
+    failed: Vec<Entry>,
     /// The longest time without an acknowledged write of any client.
     longest_gap: Duration,
     /// The duration of the slowest acknowledged write.
@@ -222,7 +222,7 @@ impl ClientStats {
         let gaps = acknowledged.windows(2).map(|pair| pair[1] - pair[0]);
         ClientStats {
             txns: 0,
-            in_doubt: entries.iter().filter(|entry| matches!(entry.answer, Answer::Unknown)).cloned().collect(),
+            failed: entries.iter().filter(|entry| entry.has_failed).cloned().collect(),
             longest_gap: gaps.max().unwrap_or_default(),
             slowest_write: entries
                 .iter()

@@ -19,6 +19,9 @@ pub(super) struct Entry {
     pub(super) is_linearizable: bool,
     pub(super) called: u64,
     pub(super) answer: Answer,
+    /// The request has timed out, or has failed for another reason that says nothing about the znodes. A repeated write
+    /// that the leader refuses has not failed, although its answer is [`Answer::Unknown`].
+    pub(super) has_failed: bool,
     /// Start and end of the request by the system's clock, only for statistics.
     pub(super) began: Instant,
     pub(super) ended: Instant,

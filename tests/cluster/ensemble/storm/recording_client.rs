@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_client::reply::{MultiReply, MultiResult};
-use quorate_client::{Client, Consistency, CreateMode, Error, Session, Stat};
+use quorate_client::{Client, Consistency, CreateMode, Error, Reason, Session, Stat};
 use quorate_types::{
     Acl, Child, Code, LocalOp, Op, Path, Precondition, ReadOp, Reply, Response, SessionId, Update, WriteOp, Zxid,
 };
@@ -59,6 +59,9 @@ impl RecordingClient {
         let client: &Client = session.map_or(&self.inner, |session| session);
         let outcome = send(client, &op, consistency).await;
         let (at, ended) = (self.journal.now(), Instant::now());
+        let is_refusal =
+            |error: &Error| matches!(error.reason(), Reason::NodeExists | Reason::NoNode | Reason::BadVersion);
+        let has_failed = outcome.as_ref().is_err_and(|error| !is_definite(error) && !is_refusal(error));
         let answer = match outcome {
             Ok((zxid, reply)) => Answer::Done { at, zxid: Zxid(zxid), reply },
             Err(error) if is_definite(&error) => Answer::Refused { at, reason: error.reason() },
@@ -69,8 +72,17 @@ impl RecordingClient {
         };
         let session = session.map_or(SessionId::NONE, |session| SessionId(session.id()));
         let is_linearizable = consistency == Consistency::Linearizable;
-        let entry =
-            Entry { client: self.number, op, session, is_linearizable, called, answer: answer.clone(), began, ended };
+        let entry = Entry {
+            client: self.number,
+            op,
+            session,
+            is_linearizable,
+            called,
+            answer: answer.clone(),
+            has_failed,
+            began,
+            ended,
+        };
         self.journal.add(entry);
         answer
     }

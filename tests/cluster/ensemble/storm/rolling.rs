@@ -34,7 +34,7 @@ async fn rolling_replacement_fails_no_request() {
 }
 
 pub(super) fn check(stats: &ClientStats) {
-    assert!(stats.in_doubt.is_empty(), "requests with unknown results: {:#?}", stats.in_doubt);
+    assert!(stats.failed.is_empty(), "requests have failed: {:#?}", stats.failed);
     assert!(stats.longest_gap < GAP_MAX, "writes were interrupted for {:?}", stats.longest_gap);
     // Slow machines reach this number, too.
     assert!(stats.txns > 100, "only {} txns", stats.txns);

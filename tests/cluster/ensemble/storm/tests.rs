@@ -81,7 +81,17 @@ impl SampleHistory {
         let answer = Answer::Done { at, zxid, reply };
         let (began, ended) = (Instant::now(), Instant::now());
         let (client, session, is_linearizable) = (0, SessionId::NONE, matches!(op, Op::Local(_)));
-        self.entries.push(Entry { client, op, session, is_linearizable, called, answer, began, ended });
+        self.entries.push(Entry {
+            client,
+            op,
+            session,
+            is_linearizable,
+            called,
+            answer,
+            has_failed: false,
+            began,
+            ended,
+        });
     }
 
     /// A history with all kinds of requests.
