@@ -169,6 +169,7 @@ impl Client {
                     self.retries.extend(id.map(|id| (write, id, in_flight.session)));
                 }
                 RequestKind::Attach => self.has_unanswered_attach = true,
+                RequestKind::OpenSession(_) => checker.sessions.unanswered_opens += 1,
                 _ => {}
             }
         }

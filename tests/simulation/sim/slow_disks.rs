@@ -43,7 +43,9 @@ fn clients_go_on_while_disks_are_slow() {
         let written = world.checker.writes.acknowledged - acknowledged;
         let name = format!("{slow} disks of 3 need {} ms", sync_us / 1000);
         assert_eq!(leader_changes(&world), changes, "{name}: a server has changed its leader");
-        assert_eq!(world.checker.sessions.expired, 0, "{name}: a session has expired");
+        let sessions = &world.checker.sessions;
+        assert!(sessions.expired <= sessions.unanswered_opens, "{name}: the session of a client has expired");
+        assert_eq!(world.count_of("connections closed"), 0, "{name}: a server has closed a connection");
         // A client waits at most for the rest of one sync and for another one, unless a quorum is fast.
         let enough = if slow == 1 { SLOW_US / 1_000_000 } else { SLOW_US / sync_us / 2 };
         assert!(written >= enough, "{name}: only {written} writes");

@@ -46,12 +46,14 @@ pub(crate) struct Sessions {
     /// Sessions whose end a leader has proposed.
     ending: BTreeSet<SessionId>,
     pub(crate) expired: u64,
+    /// Requests for a session whose client has left before the reply. Each may leave a session that has to expire.
+    pub(crate) unanswered_opens: u64,
 }
 
 impl Sessions {
     pub(crate) fn new(servers: usize) -> Sessions {
         let servers = (0..servers).map(|_| Touches::default()).collect();
-        Sessions { sessions: BTreeMap::new(), servers, ending: BTreeSet::new(), expired: 0 }
+        Sessions { sessions: BTreeMap::new(), servers, ending: BTreeSet::new(), expired: 0, unanswered_opens: 0 }
     }
 
     pub(crate) fn on_propose(&mut self, txn: &Txn) {
