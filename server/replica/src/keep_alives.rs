@@ -6,8 +6,8 @@
 //! - A learner reports the session before it asks for the read index, on the same connection. So the leader has
 //!   extended the session when it confirms the index. A new leader gets the report again.
 //! - The confirmation shows that no later leader was established before. A later one restarts all timeouts.
-//! - If the leader has already proposed the expiry of the session, the read index includes that txn: see
-//!   [`crate::sessions::Sessions::flush`].
+//! - If the leader has already proposed the expiry of the session, it says so before it confirms the index: see
+//!   [`crate::sessions::Sessions::on_touched`].
 //!
 //! A read index costs all servers more than the keep-alive itself, so keep-alives wait for each other. They do not if
 //! that could hurt: when other requests wait behind them, or when half of their session's timeout has passed.
@@ -20,10 +20,6 @@ use crate::context::Context;
 use crate::limits::KEEP_ALIVE_BATCH_MS;
 use crate::messages::ToLeader;
 use crate::unanswered::{Awaits, LocalRequest, Waiting};
-
-/// In place of the turn of its arrival, for a keep-alive that has not extended its session yet. No read index covers
-/// it. This server may not know the session yet, and has to check the secret before it reports the session.
-pub(crate) const NOT_HEARD: u64 = u64::MAX;
 
 #[derive(Debug, Default)]
 pub(crate) struct KeepAlives {

@@ -5,6 +5,10 @@ use quorate_types::limits::PATH_BYTES_MAX;
 /// Maximum interval between ticks, in milliseconds: the resolution of every timeout of the replica.
 pub const TICK_MS: u64 = 50;
 
+/// Maximum time between two steps of a running server, in milliseconds. A longer pause means that the process or its
+/// machine was suspended.
+pub const STALL_MS: u64 = 4 * TICK_MS;
+
 /// Maximum bytes of records that are not durable yet. Above it, clients have to wait. Log segments are several times as
 /// large and allocated in advance, so a full disk is noticed while these records still fit.
 pub const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;

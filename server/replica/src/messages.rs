@@ -69,6 +69,9 @@ pub(crate) enum ToLearner {
         /// In the format of the configuration.
         address: Bytes,
     },
+    /// These sessions of a [`ToLeader::Touched`] came too late: txns up to `through` end them. Only for learners with
+    /// [`quorate_types::Features::EXPIRY_NOTICES`].
+    Expiring { sessions: Vec<SessionId>, through: Zxid },
     /// Another outbox now owns the session.
     Moved {
         session: SessionId,
@@ -90,6 +93,7 @@ const CHECK_ADDRESS: u8 = 10;
 const ADDRESS_CHECKED: u8 = 11;
 const CLIENTS: u8 = 12;
 const DISK_LOW: u8 = 13;
+const EXPIRING: u8 = 14;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
 pub(crate) fn encode_request<O: Encode + HeapBytes>(
@@ -225,6 +229,11 @@ impl ToLearner {
                 out.put_u64_le(session.0);
                 put_grant(&mut out, *grant);
             }
+            ToLearner::Expiring { sessions, through } => {
+                out = start_list(EXPIRING, sessions.len(), SESSION_ID_BYTES);
+                sessions.iter().for_each(|session| out.put_u64_le(session.0));
+                out.put_u64_le(through.0);
+            }
             ToLearner::Moved { session, outbox } => {
                 out.put_u8(MOVED);
                 out.put_u64_le(session.0);
@@ -254,6 +263,7 @@ impl ToLearner {
                 session: SessionId(reader.u64()?),
                 grant: read_grant(&mut reader)?,
             },
+            EXPIRING => ToLearner::Expiring { sessions: read_sessions(&mut reader)?, through: reader.zxid()? },
             MOVED => ToLearner::Moved { session: SessionId(reader.u64()?), outbox: OutboxId(reader.u64()?) },
             CHECK_ADDRESS => ToLearner::CheckAddress { number: reader.u64()?, address: reader.buffer()? },
             _ => return Err(DecodeError::Invalid("message to a learner")),
@@ -353,6 +363,7 @@ mod tests {
         let to_learner = [
             ToLearner::Granted { outbox, tag, session, grant: GRANT },
             ToLearner::Moved { session, outbox },
+            ToLearner::Expiring { sessions: vec![session], through: Zxid(3) },
             ToLearner::CheckAddress { number: 7, address: Bytes::from_static(b"host:1") },
         ];
         for message in answers_to_learner.into_iter().chain(to_learner) {

@@ -347,6 +347,7 @@ impl Replica {
                     self.sessions.on_granted(outbox, tag, session, grant, &mut self.cx);
                 }
             }
+            ToLearner::Expiring { sessions, through } => self.sessions.on_expiring(sessions, through),
             ToLearner::Moved { session, outbox } => self.sessions.revoke_here(session, outbox, &mut self.cx),
             ToLearner::CheckAddress { number, address } => {
                 let server = self.cx.config.server;
@@ -381,7 +382,7 @@ impl Replica {
                     Forwarded::Leader(LeaderOp::Takeover(op)) => self.handle_takeover(requester, *op, &request.caller),
                 }
             }
-            ToLeader::Touched(sessions) => self.sessions.touch_all(sessions),
+            ToLeader::Touched(sessions) => self.sessions.on_touched(connection, server, sessions, &mut self.cx),
             ToLeader::Clients(reports) => self.sessions.on_clients_reported(reports, &self.cx),
             ToLeader::Claim { outbox, tag, session } => {
                 let requester = Requester::Remote { connection, server, outbox, tag };

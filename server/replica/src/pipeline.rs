@@ -21,6 +21,7 @@ use crate::Map;
 use crate::effect::{Delivery, Effects};
 use crate::input::Order;
 use crate::outbox::{delivery_bytes, response_bytes};
+use crate::unanswered::Arrival;
 use crate::work_budget::WorkBudget;
 
 /// The unanswered requests of one outbox.
@@ -50,8 +51,8 @@ enum Slot {
     Write(Tag, WriteLoad),
     /// A reply that waits for earlier ones.
     Done(Tag, Zxid, Box<Response>),
-    /// A local request that waits to be first, and the turn in which it arrived.
-    Local(Tag, Box<Request<LocalOp>>, u64),
+    /// A local request that waits to be first, and its arrival.
+    Local(Tag, Box<Request<LocalOp>>, Arrival),
 }
 
 impl Slot {
@@ -157,10 +158,10 @@ impl Pipeline {
     }
 
     /// Adds a request to a lane that is not idle. This server answers the request once it is first in the lane.
-    pub(crate) fn enqueue(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival_turn: u64) {
+    pub(crate) fn enqueue(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival: Arrival) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
         self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
-        lane.slots.push_back(Slot::Local(tag, Box::new(request), arrival_turn));
+        lane.slots.push_back(Slot::Local(tag, Box::new(request), arrival));
     }
 
     /// Called when a txn is applied that a client of this server has requested. The client may be gone, or may have got
@@ -191,25 +192,25 @@ impl Pipeline {
         }
     }
 
-    /// Returns the next local request that can be answered, and the turn in which it arrived, unless the budget is
+    /// Returns the next local request that can be answered, and its arrival, unless the budget is
     /// spent.
-    pub(crate) fn next_local(&mut self) -> Option<(OutboxId, Tag, Request<LocalOp>, u64)> {
+    pub(crate) fn next_local(&mut self) -> Option<(OutboxId, Tag, Request<LocalOp>, Arrival)> {
         while !self.budget.is_spent() {
             let outbox = self.ready.pop_front()?;
-            if let Some((tag, request, arrival_turn)) = self.take_first_local(outbox) {
-                return Some((outbox, tag, request, arrival_turn));
+            if let Some((tag, request, arrival)) = self.take_first_local(outbox) {
+                return Some((outbox, tag, request, arrival));
             }
         }
         None
     }
 
-    fn take_first_local(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, u64)> {
+    fn take_first_local(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
         let head = self.lanes.get_mut(&outbox)?.slots.front_mut()?;
         let &mut Slot::Local(tag, ..) = head else { return None };
         match core::mem::replace(head, Slot::InProgress(tag)) {
-            Slot::Local(tag, request, arrival_turn) => {
+            Slot::Local(tag, request, arrival) => {
                 self.load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
-                Some((tag, *request, arrival_turn))
+                Some((tag, *request, arrival))
             }
             Slot::InProgress(_) | Slot::Write(..) | Slot::Done(..) => None,
         }
@@ -445,14 +446,14 @@ mod tests {
     fn fifo_replies_are_emitted_in_request_order() {
         let mut pipeline = pipeline(Order::Fifo);
         (1..=3).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-        pipeline.enqueue(OUTBOX, Tag(4), sync(), 9);
+        pipeline.enqueue(OUTBOX, Tag(4), sync(), Arrival::in_turn(9));
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(5));
         assert_eq!(complete(&mut pipeline, 2), []);
         assert_eq!(complete(&mut pipeline, 5), []);
         assert_eq!(complete(&mut pipeline, 1), [1, 2]);
         assert!(pipeline.next_local().is_none());
         assert_eq!(complete(&mut pipeline, 3), [3]);
-        assert_eq!(pipeline.next_local().map(|(_, tag, _, arrival_turn)| (tag, arrival_turn)), Some((Tag(4), 9)));
+        assert_eq!(pipeline.next_local().map(|(_, tag, _, arrival)| (tag, arrival.turn)), Some((Tag(4), 9)));
         assert!(pipeline.next_local().is_none());
         assert_eq!(complete(&mut pipeline, 4), [4, 5]);
         assert!(pipeline.get_mut(OUTBOX).unwrap().is_idle());
@@ -463,7 +464,7 @@ mod tests {
     fn local_requests_wait_once_the_budget_is_spent() {
         let mut pipeline = pipeline(Order::Fifo);
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-        pipeline.enqueue(OUTBOX, Tag(2), sync(), 1);
+        pipeline.enqueue(OUTBOX, Tag(2), sync(), Arrival::in_turn(1));
         complete(&mut pipeline, 1);
         pipeline.budget.charge_znodes(1 << 20);
         assert!(pipeline.next_local().is_none() && pipeline.has_ready());
@@ -475,7 +476,7 @@ mod tests {
     fn suspended_requests_wait_until_they_are_resumed() {
         let mut pipeline = pipeline(Order::Fifo);
         pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-        (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync(), 1));
+        (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync(), Arrival::in_turn(1)));
         complete(&mut pipeline, 1);
         pipeline.suspend(|_| false);
         assert!(pipeline.has_ready());
@@ -518,7 +519,7 @@ mod tests {
     fn waiting_bytes_are_released_when_an_outbox_closes() {
         let mut pipeline = pipeline(Order::Fifo);
         (1..=2).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-        pipeline.enqueue(OUTBOX, Tag(3), sync(), 1);
+        pipeline.enqueue(OUTBOX, Tag(3), sync(), Arrival::in_turn(1));
         let data =
             Reply::Data { data: Some(bytes::Bytes::from_static(&[0; 1000])), stat: quorate_types::Stat::default() };
         pipeline.complete(OUTBOX, Tag(2), Zxid(1), Ok(data), &mut Effects::default());
@@ -584,7 +585,7 @@ mod tests {
             let tenant = Some(TenantName::new(tenant).unwrap());
             let caller = Arc::new(Caller { tenant, ..Caller::anonymous() });
             pipeline.open(OutboxId(outbox), Order::Fifo);
-            pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() }, 1);
+            pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() }, Arrival::in_turn(1));
             pipeline.ready.push_back(OutboxId(outbox));
         }
         pipeline.interleave_tenants();

@@ -149,7 +149,6 @@ impl Replica {
             has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
             replica.keep_alives.flush(&mut replica.cx);
-            replica.sessions.flush(&mut replica.cx);
             let digest = Digest { zxid: replica.cx.tree.applied(), value: replica.cx.tree.digest() };
             replica.cx.agreement.flush(digest);
             replica.settle();
@@ -193,8 +192,8 @@ impl Replica {
         loop {
             if let Some((outbox, error)) = self.cx.closing.pop() {
                 self.close_with_error(outbox, error);
-            } else if let Some((outbox, tag, request, arrival_turn)) = self.cx.pipeline.next_local() {
-                self.handle_local(outbox, tag, request, arrival_turn);
+            } else if let Some((outbox, tag, request, arrival)) = self.cx.pipeline.next_local() {
+                self.handle_local(outbox, tag, request, arrival);
             } else if let Some(output) = self.cx.agreement.next_output() {
                 self.handle_output(output);
             } else {

@@ -15,18 +15,18 @@ use quorate_types::{
 use crate::context::ConfirmedReadIndex;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
-use crate::keep_alives::NOT_HEARD;
 use crate::messages::encode_request;
 use crate::reads::counts::CountRequest;
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::{SessionUse, secret_for_operator};
 use crate::takeover::{self, TakeoverControl};
-use crate::unanswered::{Awaits, HeldWrite, LocalRequest, Requester, Waiting};
+use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::{limits, reads, tenants, timeline, writes};
 
 impl Replica {
     pub(crate) fn handle_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
+        let arrival = Arrival::in_turn(self.cx.pipeline.turn);
         let Some((lane, load)) = self.cx.pipeline.lane_and_load(outbox) else { return };
         if !lane.has_capacity() {
             let max = limits::WAITING_PER_OUTBOX_MAX;
@@ -95,26 +95,24 @@ impl Replica {
                 }
             }
             // Later requests do not wait for a streamed tree, whose reply follows its last znode.
-            Op::Local(op @ LocalOp::StreamTree(_)) => {
-                self.handle_local(outbox, tag, request.with(op), self.cx.pipeline.turn)
-            }
+            Op::Local(op @ LocalOp::StreamTree(_)) => self.handle_local(outbox, tag, request.with(op), arrival),
             Op::Local(LocalOp::Touch) if lane.is_idle() => {
                 lane.add_request(tag);
-                self.handle_local(outbox, tag, request.with(LocalOp::Touch), NOT_HEARD);
+                self.handle_local(outbox, tag, request.with(LocalOp::Touch), Arrival { is_unheard: true, ..arrival });
             }
             Op::Local(LocalOp::Touch) => {
                 let request = request.with(LocalOp::Touch);
-                let turn = if self.hear_keep_alive(&request) { self.cx.pipeline.turn } else { NOT_HEARD };
-                self.cx.pipeline.enqueue(outbox, tag, request, turn);
+                let is_unheard = !self.hear_keep_alive(&request);
+                self.cx.pipeline.enqueue(outbox, tag, request, Arrival { is_unheard, ..arrival });
             }
             Op::Local(op) if lane.is_idle() => {
                 lane.add_request(tag);
-                self.handle_local(outbox, tag, request.with(op), self.cx.pipeline.turn);
+                self.handle_local(outbox, tag, request.with(op), arrival);
             }
             Op::Local(op) => {
                 // The request keeps its session alive from its arrival, even if the writes before it take long.
                 self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
-                self.cx.pipeline.enqueue(outbox, tag, request.with(op), self.cx.pipeline.turn);
+                self.cx.pipeline.enqueue(outbox, tag, request.with(op), arrival);
             }
         }
     }
@@ -383,9 +381,9 @@ impl Replica {
     // ---- Requests that this server answers -------------------------------------------------------------------------
 
     /// Answers a local request, now or as soon as possible. The pipeline already waits for the reply.
-    pub(crate) fn handle_local(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival_turn: u64) {
+    pub(crate) fn handle_local(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival: Arrival) {
         let wait_until_ms = request.deadline_ms.min(self.cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
-        self.try_answer(LocalRequest { outbox, tag, request, wait_until_ms, arrival_turn, has_read_index: false });
+        self.try_answer(LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: false });
     }
 
     fn try_answer(&mut self, local: LocalRequest) {
@@ -403,8 +401,8 @@ impl Replica {
         if local.request.deadline_ms <= self.cx.now_ms() {
             return Err(deadline_exceeded());
         }
-        if local.arrival_turn == NOT_HEARD && self.hear_keep_alive(&local.request) {
-            (local.arrival_turn, local.has_read_index) = (self.cx.pipeline.turn, false);
+        if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
+            (local.arrival, local.has_read_index) = (Arrival::in_turn(self.cx.pipeline.turn), false);
         }
         local.has_read_index |= self.cx.agreement.is_standalone_leader();
         if !timeline::is_current(&local.request, &self.cx.tree) {
@@ -431,7 +429,7 @@ impl Replica {
             if needs_read_index {
                 local.has_read_index = true;
                 let ConfirmedReadIndex { turn, zxid } = self.cx.read_index;
-                if local.arrival_turn > turn {
+                if local.arrival.turn > turn {
                     return Ok(self.wait_for_read_index(local));
                 }
                 // The newest read index was requested for another request, but covers this one, too.
@@ -501,6 +499,7 @@ impl Replica {
                 return None;
             }
             LocalOp::AttachSession { .. } => self.sessions.attach(outbox, session, cx),
+            LocalOp::Touch if self.sessions.is_expiring(session, cx) => Err(session_expired()),
             LocalOp::Touch => match cx.tree.session(session) {
                 // The leader has extended the session's deadline.
                 Some(session) => Ok(Reply::Touched { timeout_ms: session.timeout_ms }),

@@ -11,14 +11,14 @@ pub(crate) mod directory;
 pub(crate) mod table;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use foldhash::fast::FixedState;
 use quorate_tree::{Session, Tree};
 use quorate_types::{
-    Caller, Code, Error, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, SessionQuery,
-    SessionSecret, Tag, Update, Zxid,
+    Caller, Code, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId,
+    SessionQuery, SessionSecret, Tag, Update, Zxid,
 };
 use quorate_zab::ConnectionId;
 
@@ -30,7 +30,7 @@ use crate::context::Context;
 use crate::effect::{Delivery, SessionEnd};
 use crate::errors::{session_expired, session_moved, session_required};
 use crate::messages::{ToLeader, ToLearner};
-use crate::unanswered::{Awaits, LocalRequest, Requester, Waiting};
+use crate::unanswered::{Arrival, Awaits, LocalRequest, Requester, Waiting};
 use crate::{limits, takeover};
 
 /// The owner of a session, and the owner's server, as the leader knows them.
@@ -59,8 +59,8 @@ pub(crate) struct Sessions {
     directory: Directory,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
-    /// On a leader: a request of this turn came too late for its session, whose expiry is proposed.
-    has_late_request: bool,
+    /// Sessions with a request that came after the proposal of their expiry, each with a zxid that includes the proposal.
+    expiring: BTreeMap<SessionId, Zxid>,
     /// On a leader: the owners at all servers.
     owners: Map<SessionId, OwnerLocation>,
     /// On a leader: sessions whose binding to a tenant is proposed, and not applied yet.
@@ -75,7 +75,7 @@ impl Sessions {
             table: SessionTable::new(hash_seed),
             directory: Directory::new(hash_seed),
             touched: BTreeSet::new(),
-            has_late_request: false,
+            expiring: BTreeMap::new(),
             owners: Map::with_hasher(FixedState::with_seed(hash_seed)),
             binding: BTreeSet::new(),
             last_grant: 0,
@@ -222,23 +222,22 @@ impl Sessions {
         if cx.agreement.is_following() {
             self.touched.insert(id);
         }
-        self.extend(id)
-    }
-
-    /// Extends the session's deadline on this server. Returns `false` if the session is ending.
-    fn extend(&mut self, id: SessionId) -> bool {
         let is_extended = self.table.touch(id).is_some();
-        self.has_late_request |= !is_extended && self.table.is_expiring(id);
+        if !is_extended && self.table.is_expiring(id) {
+            self.on_expiring([id], cx.agreement.zab.history().last());
+        }
         is_extended
     }
 
-    /// On a leader: if a request came too late for its session, lets the next read index include the session's expiry.
-    /// Otherwise a server that has not applied the expiry yet would confirm a keep-alive. Call it before agreement begins
-    /// the round of this turn.
-    pub(crate) fn flush(&mut self, cx: &mut Context) {
-        if core::mem::take(&mut self.has_late_request) {
-            cx.agreement.zab.include_proposals_in_reads();
-        }
+    /// Notes that the leader has proposed the expiry of these sessions, in txns up to `through`.
+    pub(crate) fn on_expiring(&mut self, sessions: impl IntoIterator<Item = SessionId>, through: Zxid) {
+        self.expiring.extend(sessions.into_iter().map(|session| (session, through)));
+    }
+
+    /// Whether a leader has proposed the expiry of the session, as far as this server knows. Once the state is beyond
+    /// that proposal and still has the session, the proposal was lost with its leader.
+    pub(crate) fn is_expiring(&self, id: SessionId, cx: &Context) -> bool {
+        self.expiring.get(&id).is_some_and(|through| *through > cx.tree.applied())
     }
 
     /// Disconnects the owners of sessions that the leader may expire soon, because it has not heard from this server for
@@ -257,12 +256,29 @@ impl Sessions {
             cx.agreement.send_to_leader(&ToLeader::Touched(touched));
         }
         self.directory.report(cx);
+        self.expiring.retain(|_, through| *through > cx.tree.applied());
     }
 
-    /// On a leader: extends the deadlines of sessions that a learner has reported.
+    /// On a leader: handles the report of a learner, and tells the learner for which sessions it came too late. That
+    /// notice precedes the read index by which the learner confirms keep-alives.
+    pub(crate) fn on_touched(
+        &mut self,
+        connection: ConnectionId,
+        server: ServerId,
+        mut sessions: Vec<SessionId>,
+        cx: &mut Context,
+    ) {
+        sessions.retain(|session| self.table.touch(*session).is_none() && self.table.is_expiring(*session));
+        if !sessions.is_empty() && cx.agreement.zab.features_of(server).contains(Features::EXPIRY_NOTICES) {
+            let through = cx.agreement.zab.history().last();
+            cx.agreement.send_to_learner(connection, &ToLearner::Expiring { sessions, through });
+        }
+    }
+
+    /// On a leader: extends the deadlines of sessions.
     pub(crate) fn touch_all(&mut self, sessions: impl IntoIterator<Item = SessionId>) {
         for session in sessions {
-            self.extend(session);
+            let _ = self.table.touch(session);
         }
     }
 
@@ -340,9 +356,9 @@ impl Sessions {
             Serving::Leading(_) => self.grant_after_read_index(Requester::Local(outbox, tag), session, cx),
             Serving::No => {
                 let wait_until_ms = request.deadline_ms.min(cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
-                let arrival_turn = cx.pipeline.turn;
-                let local = LocalRequest { outbox, tag, request, wait_until_ms, arrival_turn, has_read_index: true };
-                cx.wait(Awaits::ReadIndex(arrival_turn), Waiting::Local(local));
+                let arrival = Arrival::in_turn(cx.pipeline.turn);
+                let local = LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: true };
+                cx.wait(Awaits::ReadIndex(arrival.turn), Waiting::Local(local));
             }
         }
     }

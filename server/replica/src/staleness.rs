@@ -10,6 +10,7 @@ use quorate_types::{Consistency, LocalOp, Request, WatchOp, Zxid};
 
 use crate::agreement::Serving;
 use crate::context::Context;
+use crate::limits::STALL_MS;
 use crate::unanswered::{Awaits, Waiting};
 
 /// Number of read index requests within the maximum staleness.
@@ -31,12 +32,26 @@ pub(crate) struct Staleness {
     stale_since_ms: Option<u64>,
     /// When this server last lost its leader, or its leadership.
     leader_lost_ms: u64,
+    /// The end of the last turn, and of the last turn that followed a pause of this process.
+    flushed_ms: u64,
+    resumed_ms: u64,
 }
 
 impl Staleness {
     pub(crate) fn new(max_ms: u64) -> Staleness {
         let (as_of_ms, expected, requested_ms, stale_since_ms) = (None, None, None, None);
-        Staleness { max_ms, as_of_ms, expected, requested_ms, was_current: false, stale_since_ms, leader_lost_ms: 0 }
+        let (leader_lost_ms, flushed_ms, resumed_ms) = (0, 0, 0);
+        Staleness {
+            max_ms,
+            as_of_ms,
+            expected,
+            requested_ms,
+            was_current: false,
+            stale_since_ms,
+            leader_lost_ms,
+            flushed_ms,
+            resumed_ms,
+        }
     }
 
     fn is_current(&self, now_ms: u64) -> bool {
@@ -80,7 +95,11 @@ impl Staleness {
     /// For how long no leader may have heard from this server; `None` if it has a leader, or answers no reads anyway.
     pub(crate) fn isolated_ms(&self, cx: &Context) -> Option<u64> {
         let as_of_ms = self.as_of_ms.filter(|_| cx.agreement.serving() == Serving::No)?;
-        let last_contact_ms = self.leader_lost_ms.saturating_sub(cx.config.timing.sync_limit_ms).max(as_of_ms);
+        // Unless this server was paused, it has noticed the loss within the limit.
+        let last_contact_ms = match self.resumed_ms > as_of_ms {
+            true => as_of_ms,
+            false => self.leader_lost_ms.saturating_sub(cx.config.timing.sync_limit_ms).max(as_of_ms),
+        };
         Some(cx.now_ms().saturating_sub(last_contact_ms))
     }
 
@@ -103,6 +122,9 @@ impl Staleness {
     pub(crate) fn flush(&mut self, applied: Zxid, now_ms: u64) {
         self.on_applied(applied);
         self.was_current = self.is_current(now_ms);
+        if now_ms > core::mem::replace(&mut self.flushed_ms, now_ms) + STALL_MS {
+            self.resumed_ms = now_ms;
+        }
     }
 
     pub(crate) fn was_current(&self) -> bool {

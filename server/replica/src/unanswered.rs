@@ -60,6 +60,21 @@ pub(crate) struct HeldWrite {
     pub(crate) is_last_attempt: bool,
 }
 
+/// When a local request arrived, which determines the read indexes that cover it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Arrival {
+    pub(crate) turn: u64,
+    /// The request is a keep-alive whose session was not valid on this server, so the leader has not heard of it. If
+    /// this server only has not known the session yet, the keep-alive arrives anew once it does.
+    pub(crate) is_unheard: bool,
+}
+
+impl Arrival {
+    pub(crate) fn in_turn(turn: u64) -> Arrival {
+        Arrival { turn, is_unheard: false }
+    }
+}
+
 /// A request that this server answers itself.
 #[derive(Debug)]
 pub(crate) struct LocalRequest {
@@ -67,8 +82,7 @@ pub(crate) struct LocalRequest {
     pub(crate) tag: Tag,
     pub(crate) request: Request<LocalOp>,
     pub(crate) wait_until_ms: u64,
-    /// The turn in which the request arrived, or [`crate::keep_alives::NOT_HEARD`].
-    pub(crate) arrival_turn: u64,
+    pub(crate) arrival: Arrival,
     /// Set once this request has, or waits for, a read index. `min_zxid` of the request is then at least this index, as
     /// soon as the leader has confirmed it.
     pub(crate) has_read_index: bool,
@@ -382,7 +396,14 @@ mod tests {
         let caller = Caller { tenant: tenant.cloned(), ..Caller::anonymous() };
         let request = Request::new(LocalOp::Sync, Arc::new(caller)).with(LocalOp::Sync);
         let (outbox, tag, wait_until_ms) = (OutboxId(1), Tag(tag), 10 * tag);
-        Waiting::Local(LocalRequest { outbox, tag, request, wait_until_ms, arrival_turn: 1, has_read_index: true })
+        Waiting::Local(LocalRequest {
+            outbox,
+            tag,
+            request,
+            wait_until_ms,
+            arrival: Arrival::in_turn(1),
+            has_read_index: true,
+        })
     }
 
     fn tags(waiting: impl IntoIterator<Item = Waiting>) -> Vec<u64> {

@@ -46,6 +46,9 @@ impl Features {
     /// A leader accepts reports of little disk space, and its list of members may name such servers.
     pub const LOW_DISKS: Features = Features(1 << 10);
 
+    /// A learner accepts the notice that sessions which it has reported are expiring.
+    pub const EXPIRY_NOTICES: Features = Features(1 << 11);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -56,7 +59,8 @@ impl Features {
             | Features::HIGHER_LIMITS.0
             | Features::SESSION_LISTS.0
             | Features::TAKEOVER.0
-            | Features::LOW_DISKS.0,
+            | Features::LOW_DISKS.0
+            | Features::EXPIRY_NOTICES.0,
     );
 
     /// The server, as a leader, rejects writes that exceed hard limits of quotas. Not in [`Features::ALL`], because it

@@ -115,13 +115,6 @@ impl Zab {
         Ok(())
     }
 
-    /// On a leader: lets the read indexes of all later requests include everything that is proposed now.
-    pub fn include_proposals_in_reads(&mut self) {
-        if let State::Leading(leader) = &mut self.state {
-            leader.raise_read_index(self.local.history.last());
-        }
-    }
-
     /// Sends a payload to the leader's replica.
     ///
     /// # Errors

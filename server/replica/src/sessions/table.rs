@@ -14,15 +14,11 @@ use quorate_types::{Epoch, OutboxId, SessionId};
 use smallvec::SmallVec;
 
 use crate::Map;
-use crate::limits::TICK_MS;
+use crate::limits::STALL_MS;
 
 /// Size of the buckets in which deadlines are checked, in milliseconds. A session expires at the end of the bucket that
 /// contains its deadline.
 const BUCKET_MS: u64 = 100;
-
-/// Maximum time between two steps of a running server, in milliseconds. A longer pause means that the process or its
-/// machine was suspended.
-const STALL_MS: u64 = 4 * TICK_MS;
 
 /// What this server knows about an open session.
 #[derive(Clone, Debug, Default)]

@@ -15,8 +15,6 @@ use crate::output::Output;
 pub(crate) struct PendingReads {
     waiting: Vec<ReadSource>,
     round: Option<Round>,
-    /// No read index is below this zxid, even while the record is not committed.
-    floor: Zxid,
 }
 
 /// The server that requests reads, and their ids.
@@ -31,7 +29,7 @@ enum ReadSource {
 struct Round {
     /// An answer to this ping, or to a later one, confirms the round.
     ping: u64,
-    /// The leader's commit at the beginning of the round, or [`PendingReads::floor`].
+    /// The leader's commit at the beginning of the round.
     zxid: Zxid,
     sources: Vec<ReadSource>,
 }
@@ -60,11 +58,6 @@ impl Leader {
         self.reads.waiting.push(ReadSource::Replica(id));
     }
 
-    /// Lets all later rounds wait for the record at `zxid`.
-    pub(crate) fn raise_read_index(&mut self, zxid: Zxid) {
-        self.reads.floor = zxid;
-    }
-
     /// Starts a round for all waiting reads, unless one is in flight.
     pub(super) fn start_read_round(&mut self, local: &Local, out: &mut Vec<Output>) {
         if self.stage != Stage::Broadcast || self.reads.round.is_some() || self.reads.waiting.is_empty() {
@@ -72,7 +65,7 @@ impl Leader {
         }
         self.ping_all(local, out);
         let sources = core::mem::take(&mut self.reads.waiting);
-        self.reads.round = Some(Round { ping: self.ping, zxid: local.commit.max(self.reads.floor), sources });
+        self.reads.round = Some(Round { ping: self.ping, zxid: local.commit, sources });
         self.confirm_reads(local, out);
     }
 
