@@ -292,11 +292,26 @@ async fn keep_alive(
         let mut failures = 0;
         loop {
             let requested_at = clock::now();
-            let keep_alive = WireOperation::KeepAlive(v1::KeepAliveRequest::default());
+            let keep_alive = || WireOperation::KeepAlive(v1::KeepAliveRequest::default());
             // A reply counts even if slow writes have delayed it. The Channel leaves a server that sends nothing.
             let options = CallOptions { timeout: Some(raw.timeout), ..CallOptions::default() };
             let mut next_at = requested_at + interval;
-            match client.execute(keep_alive, false, options).await.map(|response| response.reply) {
+            // While the reply waits behind slow writes, further keep-alives extend the session by their arrival.
+            let repeat = async {
+                let mut at = requested_at;
+                loop {
+                    at += interval;
+                    clock::sleep_with_checks(at, interval / 4).await;
+                    let options = CallOptions { timeout: Some(interval), ..CallOptions::default() };
+                    let _ = client.execute(keep_alive(), false, options).await;
+                }
+            };
+            let response = tokio::select! {
+                biased;
+                response = client.execute(keep_alive(), false, options) => response,
+                never = repeat => never,
+            };
+            match response.map(|response| response.reply) {
                 Ok(WireReply::KeepAlive(kept)) => {
                     failures = 0;
                     match SessionState::from_wire(kept.state()) {
