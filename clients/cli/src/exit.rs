@@ -79,7 +79,11 @@ impl Failure {
     /// Exit code: see [`EXIT_CODES`].
     pub fn code(&self) -> u8 {
         match self {
-            Failure::Client(error) | Failure::Change { error, .. } => exit_code(error.reason()),
+            Failure::Client(error) | Failure::Change { error, .. } => match exit_code(error.reason()) {
+                // Scripts take these codes for a refusal without any effect.
+                3..=5 if error.maybe_applied() => exit_code(Reason::Timeout),
+                code => code,
+            },
             Failure::NoQuorum { .. } => exit_code(Reason::Unavailable),
             Failure::Usage(_) => 2,
             Failure::Other(_) => 1,

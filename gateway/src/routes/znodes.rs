@@ -487,11 +487,14 @@ fn location(path: &str) -> HeaderValue {
 
 /// Returns the problem of a failed write. If the caller's condition caused the failure, the status is 412.
 fn map_write_error(error: quorate_client::Error, condition: Condition) -> Problem {
+    let maybe_applied = error.maybe_applied();
     let problem = Problem::from(error);
     match (condition, problem.reason()) {
         (Condition::Absent, Some(Reason::NodeExists)) => problem.into_failed_condition(),
         (Condition::Exists | Condition::Mzxid(..), Some(Reason::NoNode)) => problem.into_failed_condition(),
-        (Condition::Mzxid(_, Some(_)), Some(Reason::ZxidUnknown)) => Problem::new(Reason::BadVersion, NO_MATCH),
+        (Condition::Mzxid(_, Some(_)), Some(Reason::ZxidUnknown)) => {
+            Problem::new(Reason::BadVersion, NO_MATCH).with_maybe_applied(maybe_applied)
+        }
         _ => problem,
     }
 }

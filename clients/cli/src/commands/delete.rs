@@ -160,6 +160,8 @@ async fn delete_in_batches(client: &Client, path: &str, batch: usize, deleted: &
             let multi = paths.iter().rev().fold(client.multi(), |multi, path| multi.add(client.delete(path)));
             match multi.await?.into_result() {
                 Ok(results) => *deleted += results.len() as u64,
+                // A delayed copy of this batch could delete znodes that are created later.
+                Err(error) if error.maybe_applied() => return Err(error.into()),
                 Err(error) if matches!(error.reason(), Reason::NotEmpty | Reason::NoNode) => is_incomplete = true,
                 Err(error) => return Err(error.into()),
             }

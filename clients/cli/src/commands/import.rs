@@ -293,7 +293,7 @@ impl Import {
         let exists = match error.reason() {
             Reason::NodeExists => true,
             // A server checks the parent's ACL first, even if the znode exists.
-            Reason::NoAuth => client.exists(&node.path).await?.stat.is_some(),
+            Reason::NoAuth => client.exists(&node.path).await.is_ok_and(|found| found.stat.is_some()),
             _ => false,
         };
         if !exists {

@@ -200,6 +200,7 @@ impl Quota {
         let mut next = Some(self.stats_path.as_str());
         while let Some(path) = next.filter(|path| *path != TOP) {
             match self.client.delete(path).await {
+                Err(error) if error.maybe_applied() => return Err(error),
                 Err(error) if error.reason() == Reason::NotEmpty => break,
                 Err(error) if error.reason() != Reason::NoNode => return Err(error),
                 _ => next = path.rsplit_once('/').map(|(parent, _)| parent),
