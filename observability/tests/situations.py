@@ -72,9 +72,10 @@ class Healthy(Situation):
     def work(self):
         """A little of everything that the dashboard shows, and a backup in time."""
         znodes = f"http://{self.servers[0].http}/v1/znodes"
+        # First, because the writes use up the tenant's rate.
+        http(f"{znodes}/missing", token=self.member)
         for _ in range(4):
             http(f"{znodes}/picture", "PUT", bytes(MIB // 4), self.member)
-        http(f"{znodes}/missing", token=self.member)
         back_up(self.servers[1], env=self.as_operator)
 
 
