@@ -142,7 +142,7 @@ impl RestApi {
         assert_eq!(response.status, StatusCode::CREATED);
         let document = response.json();
         let id = hex(&document["session_id"]);
-        assert_eq!(response.header("location"), format!("sessions/{id:#x}"));
+        assert_eq!(response.header("location"), format!("/v1/sessions/{id:#x}"));
         let secret = URL_SAFE_NO_PAD.decode(document["secret"].as_str().expect("a secret")).expect("base64");
         let result = json!({"session_id": id, "timeout_ms": document["timeout_ms"]});
         Ok((SessionHandle { id, secret: secret.into() }, result))

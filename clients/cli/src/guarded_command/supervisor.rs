@@ -2,7 +2,7 @@
 //! `lock` cannot do after `kill -9`.
 //!
 //! On Linux the supervisor adopts orphans, so all processes of the command stay its descendants, in any process group.
-//! Daemons, which have a session of their own, are left alone. So is whatever a command leaves behind when it exits by
+//! Daemons, which have a session of their own, are left alone. So are the processes of a command that exits by
 //! itself: scripts start services in the background under a lock.
 
 use std::collections::HashMap;
