@@ -27,7 +27,7 @@ async fn refusal_after_a_stalled_attempt_is_in_doubt() {
     session.sync().await.unwrap();
     let other = ensemble.client(&[leader]).build();
     let barrier = Barrier::new(&raising, "/barrier");
-    other.create("/barrier", "").await.unwrap();
+    let raised_at = other.create("/barrier", "").await.unwrap().zxid;
 
     ensemble.server(follower).pause();
     let (created, ephemeral, changed, raised) = tokio::join!(
@@ -42,8 +42,9 @@ async fn refusal_after_a_stalled_attempt_is_in_doubt() {
     }
     assert!(!plain.create("/leader", "").await.unwrap_err().maybe_applied(), "a single attempt leaves no doubt");
 
-    // The barrier has ended its doubt, so the delayed attempt does not raise it again.
+    // The barrier has ended its doubt with a txn, so the delayed attempt does not raise it again.
     raised.unwrap();
+    assert!(other.exists("/").await.unwrap().stat.unwrap().pzxid > raised_at, "no txn has ended the doubt");
     other.delete("/barrier").await.unwrap();
     ensemble.server(follower).resume();
     let resumed = ensemble.client(&[follower]).build();
