@@ -120,9 +120,10 @@ impl Holder<'_> {
         assert!(call(&Request::Create(create)).await);
         tokio::join!(self.all_hold.wait(), async {
             while call(request).await {
+                self.believes_until.set(Instant::now() + 2 * INTERVAL);
                 ticks.tick().await;
             }
-            self.believes_until.set(Instant::now());
+            self.believes_until.set(Instant::now().min(self.believes_until.get()));
         });
     }
 }
