@@ -9,7 +9,7 @@ use quorate_replica::{
 };
 use quorate_server::runtime::durable::{RecoverError, Recovered, recover};
 use quorate_storage::sim::{Crash, Faults};
-use quorate_storage::{Completeness, OpenError, Options, Salt, SimDisk, Storage};
+use quorate_storage::{Completeness, Disk, OpenError, Options, Salt, SimDisk, Storage};
 use quorate_types::{LocalOp, LogHints, Op, OutboxId, Request, Role, ServerId, Status, TimelineId, Zxid};
 use quorate_zab::{Member, MemberRole, Members, PeerOutput};
 
@@ -165,7 +165,14 @@ impl World {
         // An operator repairs the disk and frees its space before the next start.
         self.crash(id);
         let faults = self.swarm.faultless_disk();
-        self.servers[id.0].disk.set_faults(faults);
+        let disk = &self.servers[id.0].disk;
+        disk.set_faults(faults);
+        // If the whole volume is not enough, the operator deletes the damaged data that the server has set aside.
+        if self.faults_stopped && error.contains("Full") {
+            for path in disk.paths().iter().filter(|path| path.starts_with("damaged-")) {
+                disk.remove(path).expect("a faultless disk removes a file");
+            }
+        }
         self.schedule(500_000, None, Event::Start(id));
     }
 

@@ -1,7 +1,8 @@
 //! `Fault`: the kinds of faults, their schedule, and their injection.
 
+use quorate_server::runtime::durable::RecoverError;
 use quorate_storage::sim::{Faults, Rng};
-use quorate_storage::{Completeness, Salt, SimDisk, Storage};
+use quorate_storage::{Completeness, OpenError, Salt, SimDisk, Storage};
 use quorate_types::ServerId;
 use quorate_zab::Configs;
 
@@ -211,6 +212,8 @@ impl World {
                 return self.count("damage like a torn write");
             }
             Ok(_) => self.count_fault(id, "damage without harm"),
+            // The start fails before it shows what the damage does.
+            Err(RecoverError::Open(OpenError::Full(_))) => return self.count("damage on a full disk"),
             Err(error) => {
                 assert!(error.is_damage(), "NoCorruption: damage is reported as another error: {error:?}");
                 self.count_fault(id, "data damaged");

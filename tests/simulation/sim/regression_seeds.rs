@@ -23,4 +23,5 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (38847, "in the model: a learner asked for a snapshot whose offer a later epoch had replaced"),
     (45921, "in the model: a snapshot that its learner had ignored kept the place of the next one"),
     (47916, "in the model: a reconfiguration reached the leader after its new voters had stopped forever"),
+    (14105, "in the model: no operator deleted the damaged data that left no room for a start"),
 ];
