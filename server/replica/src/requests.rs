@@ -49,6 +49,8 @@ impl Replica {
         }
         if let Err(error) = check_scope(&request.op, &request.caller) {
             lane.add_request(tag);
+            // ZooKeeper's clients send no pings while they get replies, even if all of those are refusals.
+            self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
             return self.cx.answer(outbox, tag, Err(error));
         }
         let (op, request) = request.split();

@@ -49,6 +49,9 @@ impl Features {
     /// A learner accepts the notice that sessions which it has reported are expiring.
     pub const EXPIRY_NOTICES: Features = Features(1 << 11);
 
+    /// A learner that is handed the leadership during discovery sends its log to the former leader, and hands it back.
+    pub const LOG_LOANS: Features = Features(1 << 12);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -60,7 +63,8 @@ impl Features {
             | Features::SESSION_LISTS.0
             | Features::TAKEOVER.0
             | Features::LOW_DISKS.0
-            | Features::EXPIRY_NOTICES.0,
+            | Features::EXPIRY_NOTICES.0
+            | Features::LOG_LOANS.0,
     );
 
     /// The server, as a leader, rejects writes that exceed hard limits of quotas. Not in [`Features::ALL`], because it

@@ -22,6 +22,8 @@ pub enum Input {
     LinkUp(ServerId),
     /// The link to a server is down, or cannot be opened.
     LinkDown(ServerId),
+    /// The transport has measured the round trip to a server: before [`Input::LinkUp`], and then now and then.
+    RoundTrip { peer: ServerId, ms: u64 },
     /// A server has sent a notification on its link to this one.
     Notified { from: ServerId, notification: Notification },
     /// A connection between a learner and its leader was opened, by this server or by the other one.
@@ -37,6 +39,8 @@ pub enum Input {
     DialFailed { peer: ServerId },
     /// A connection ended. No more messages arrive on it.
     Disconnected(ConnectionId),
+    /// Bytes arrived on a connection, which are no whole message yet. Reported at most every [`Input::ARRIVING_MS`].
+    Arriving(ConnectionId),
     /// A message arrived on a connection.
     Message { connection: ConnectionId, message: Message },
     /// More bytes of the snapshot that [`crate::PeerOutput::ReceiveSnapshot`] requested have arrived, or were verified.
@@ -48,6 +52,11 @@ pub enum Input {
     /// [`crate::PeerOutput::SendSnapshot`] is not available. In both cases, the learner connects again at once, so the
     /// caller has to pause before it reports this.
     SnapshotFailed(ConnectionId),
+}
+
+impl Input {
+    /// The shortest interval between two [`Input::Arriving`] of one connection.
+    pub const ARRIVING_MS: u64 = 25;
 }
 
 /// Which of the two servers opened a connection.

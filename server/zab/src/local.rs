@@ -344,7 +344,15 @@ impl Local {
         let members = self.configs.newest().or(self.peer_configs.newest()).unwrap_or(&self.config.founding).clone();
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
-        Notification { role, round: self.round, vote, epoch, members, is_blank, is_answer: false }
+        let abstains = role == Role::Looking && vote.is_none() && self.may_vote();
+        let (round, unreachable) = (self.round, self.unreachable());
+        Notification { role, round, vote, epoch, members, is_blank, is_answer: false, abstains, unreachable }
+    }
+
+    /// The known servers to which this server's links are down.
+    pub(crate) fn unreachable(&self) -> Vec<ServerId> {
+        let is_unreachable = |server: &ServerId| *server != self.me() && !self.links.is_up(*server);
+        self.reported_members.keys().copied().filter(is_unreachable).collect()
     }
 
     /// Sends a message if the connection is still open.

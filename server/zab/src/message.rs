@@ -210,6 +210,10 @@ pub struct Notification {
     pub is_blank: bool,
     /// This notification answers another one, and needs no answer.
     pub is_answer: bool,
+    /// The sender may vote, but has found no server that it can vote for.
+    pub abstains: bool,
+    /// The servers to which the sender's links are down. Only for operators.
+    pub unreachable: Vec<ServerId>,
 }
 
 /// A vote for a server as the leader. The greatest vote wins: votes are compared by the end of the log, then by

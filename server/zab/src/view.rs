@@ -34,6 +34,20 @@ impl Zab {
         }
     }
 
+    /// Each server with a server that it cannot reach: this server's own links that are down, and those that the
+    /// reachable servers have reported.
+    #[must_use]
+    pub fn cut_links(&self) -> Vec<(ServerId, ServerId)> {
+        let Local { links, reported_members, .. } = &self.local;
+        let unreachable_from = |from: ServerId| match links.notification(from) {
+            _ if from == self.local.me() => self.local.unreachable(),
+            Some(last) if links.is_up(from) => last.unreachable.clone(),
+            _ => Vec::new(),
+        };
+        let links_of = |from: &ServerId| core::iter::repeat(*from).zip(unreachable_from(*from));
+        reported_members.keys().flat_map(links_of).collect()
+    }
+
     /// Returns the servers among `servers` that would delay commits if they were voters now, because they do not keep
     /// up with this leader. Empty if this server does not lead.
     #[must_use]

@@ -175,6 +175,7 @@ impl Zab {
                 self.local.snapshot = Some(position);
                 None
             }
+            Input::RoundTrip { .. } | Input::Arriving(_) => None,
             Input::LinkUp(peer) => self.on_link_change(peer, true, out),
             Input::LinkDown(peer) => self.on_link_change(peer, false, out),
             Input::Notified { from, notification } => self.on_notification(from, notification, out),

@@ -3,7 +3,6 @@
 use quorate_replica::Input;
 use quorate_server::peers::round_trip;
 use quorate_types::Features;
-use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
 use quorate_zab::{ConnectionId, Message, Notification, Origin};
 
 use super::network::{InFlightMessage, connection_id, split_connection_id};
@@ -24,9 +23,6 @@ const CRASH_DETECTION_US: u64 = 20_000;
 /// Maximum time until a peer detects that a process has ended, if the connection stays half-open: no packet reports
 /// the end.
 const HALF_OPEN_DETECTION_US: u64 = 4_000_000;
-
-/// Maximum size of a record, except for chunks of a restore.
-const RECORD_BYTES_MAX: usize = 16_000;
 
 impl World {
     fn latency_us(&mut self, from: Id, to: Id) -> u64 {
@@ -163,11 +159,13 @@ impl World {
         let bytes = record_bytes(&message);
         let window = self.swarm.window;
         let Some((_, other)) = self.network.ends(connection) else { return };
+        if let Message::Append { frames, .. } = &message {
+            let in_flight = other.record_bytes;
+            assert!(in_flight < window.window_bytes, "BoundedMemory: {in_flight} bytes are in flight to {to:?}");
+            let is_bounded = frames.len() == 1 || bytes <= window.append_bytes_max;
+            assert!(is_bounded, "BoundedMemory: {} records with {bytes} bytes in one append", frames.len());
+        }
         other.record_bytes += bytes;
-        let is_restoring = self.swarm.restores.every_ms > 0;
-        let record_bytes_max = if is_restoring { RESTORE_CHUNK_BYTES_MAX + RECORD_BYTES_MAX } else { RECORD_BYTES_MAX };
-        let bytes_max = window.window_bytes + window.append_bytes_max.max(record_bytes_max);
-        assert!(other.record_bytes <= bytes_max, "BoundedMemory: {} bytes in flight to {to:?}", other.record_bytes);
         other.incoming.push_back(InFlightMessage { message, reported_touches });
         other.last_arrival_us = other.last_arrival_us.max(now_us + latency_us);
         let (at_us, connection) = (other.last_arrival_us, other.connection);

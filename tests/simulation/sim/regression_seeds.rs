@@ -24,4 +24,6 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (45921, "in the model: a snapshot that its learner had ignored kept the place of the next one"),
     (47916, "in the model: a reconfiguration reached the leader after its new voters had stopped forever"),
     (14105, "in the model: no operator deleted the damaged data that left no room for a start"),
+    (30402, "a request that was refused for a missing scope did not keep its session alive"),
+    (36466, "in the checker: a single record may be larger than an append"),
 ];

@@ -204,5 +204,7 @@ fn notification(round: u64) -> Notification {
         members: Members::founding([ServerId(1)]),
         is_blank: false,
         is_answer: false,
+        abstains: false,
+        unreachable: Vec::new(),
     }
 }

@@ -157,7 +157,17 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
     // With the vote of server 2, this server tries to lead the two learners.
     zab.step(0, Input::LinkUp(ServerId(2)), &mut out);
     let (role, vote) = (Role::Looking, Some(Vote { last: Zxid::ZERO, priority: 0, leader: ME }));
-    let notification = Notification { role, round: 1, vote, epoch: None, members, is_blank: true, is_answer: true };
+    let notification = Notification {
+        role,
+        round: 1,
+        vote,
+        epoch: None,
+        members,
+        is_blank: true,
+        is_answer: true,
+        abstains: false,
+        unreachable: Vec::new(),
+    };
     zab.step(0, Input::Notified { from: ServerId(2), notification }, &mut out);
     assert_eq!(zab.role(), Role::Looking);
     for (connection, ..) in connections {

@@ -122,7 +122,17 @@ fn vote_for(leader: ServerId) -> Notification {
     let vote = Vote { last: Zxid::ZERO, priority: 0, leader };
     let members = Members::founding([ONE, TWO, THREE]);
     let (role, vote) = (Role::Looking, Some(vote));
-    Notification { role, round: 1, vote, epoch: None, members, is_blank: true, is_answer: true }
+    Notification {
+        role,
+        round: 1,
+        vote,
+        epoch: None,
+        members,
+        is_blank: true,
+        is_answer: true,
+        abstains: false,
+        unreachable: Vec::new(),
+    }
 }
 
 #[test]

@@ -135,7 +135,17 @@ fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank:
     let members = Members::founding(members.iter().copied());
     let vote = Some(Vote { last: Zxid::new(Epoch(9), 0), priority: 0, leader: from });
     let epoch = (role == Role::Leading).then_some(Epoch(9));
-    let notification = Notification { role, round: 1, vote, epoch, members, is_blank, is_answer: true };
+    let notification = Notification {
+        role,
+        round: 1,
+        vote,
+        epoch,
+        members,
+        is_blank,
+        is_answer: true,
+        abstains: false,
+        unreachable: Vec::new(),
+    };
     Input::Notified { from, notification }
 }
 

@@ -82,7 +82,17 @@ fn notification_from(from: ServerId, founders: &[ServerId], is_blank: bool) -> I
     let (role, vote, epoch) = (Role::Looking, None, None);
     Input::Notified {
         from,
-        notification: Notification { role, round: 1, vote, epoch, members, is_blank, is_answer: true },
+        notification: Notification {
+            role,
+            round: 1,
+            vote,
+            epoch,
+            members,
+            is_blank,
+            is_answer: true,
+            abstains: false,
+            unreachable: Vec::new(),
+        },
     }
 }
 

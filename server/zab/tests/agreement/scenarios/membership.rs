@@ -98,7 +98,17 @@ fn vote_of_removed_server_does_not_change_election_round() {
     assert_eq!(voters(&world, ONE), [ONE, TWO, THREE]);
     let vote = Some(Vote { last: Zxid(1 << 62), priority: 0, leader: ONE });
     let (role, round, epoch, members) = (Role::Looking, 1_000, None, world.founding());
-    let stale = Notification { role, round, vote, epoch, members, is_blank: false, is_answer: false };
+    let stale = Notification {
+        role,
+        round,
+        vote,
+        epoch,
+        members,
+        is_blank: false,
+        is_answer: false,
+        abstains: false,
+        unreachable: Vec::new(),
+    };
     let now_ms = world.clock(TWO);
     let answer = world.with(TWO, |zab, out| {
         zab.step(now_ms, Input::Notified { from: ONE, notification: stale }, out);
@@ -285,7 +295,17 @@ fn old_configuration_alone_cannot_finish_discovery() {
     for (from, to) in [(ONE, TWO), (FOUR, TWO), (FIVE, TWO), (TWO, ONE), (FOUR, ONE), (FIVE, ONE)] {
         let members = world.founding();
         let (role, round, epoch) = (Role::Looking, 1_000, None);
-        let forged = Notification { role, round, vote, epoch, members, is_blank: false, is_answer: true };
+        let forged = Notification {
+            role,
+            round,
+            vote,
+            epoch,
+            members,
+            is_blank: false,
+            is_answer: true,
+            abstains: false,
+            unreachable: Vec::new(),
+        };
         world.step(to, Input::Notified { from, notification: forged });
     }
     world.run(20);
