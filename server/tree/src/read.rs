@@ -128,15 +128,14 @@ impl Tree {
 
     /// `None` if the names together exceed [`CHILD_NAMES_BYTES_MAX`].
     fn child_names(&self, id: ZnodeId) -> Option<Names> {
-        let mut names = Names::default();
-        for child in self.slab[id].children().into_iter().flat_map(|children| children.iter()) {
-            names.push(self.slab[child].name_str());
-            // The limit counts a separator after each name, but `names` has none after the last.
-            if names.bytes() >= CHILD_NAMES_BYTES_MAX {
-                return None;
-            }
-        }
-        Some(names)
+        let children = self.slab[id].children().into_iter().flat_map(|children| children.iter());
+        let mut bytes = 0;
+        let fits = |name: &&str| {
+            bytes += name.len() + 1;
+            bytes <= CHILD_NAMES_BYTES_MAX
+        };
+        let names = children.map(|child| self.slab[child].name_str()).take_while(fits).collect();
+        (bytes <= CHILD_NAMES_BYTES_MAX).then_some(names)
     }
 
     /// The name needs only `READ` on the parent, which was checked. Stat and data need `READ` on the child.
