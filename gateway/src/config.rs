@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -99,6 +100,9 @@ pub struct Config {
     pub drain_timeout: Duration,
     /// Port of the gRPC API on the same host, for the response to a gRPC call that arrives here. Default: unknown.
     pub grpc_port: Option<u16>,
+    /// Spawns the task of a connection or of an HTTP/2 stream. A program that has other work on the same thread can
+    /// limit the time of these tasks. Default: `tokio::spawn`.
+    pub spawn: fn(BoxFuture<'static, ()>),
     /// The gateway's metrics.
     pub metrics: Metrics,
     /// Source of `/metrics`; it should include `metrics`. Default: only `metrics`.
@@ -142,6 +146,7 @@ impl Default for Config {
             http2_streams_max: 256,
             drain_timeout: Duration::from_secs(10),
             grpc_port: None,
+            spawn: |task| drop(tokio::spawn(task)),
             metrics: Metrics::default(),
             exposition: None,
             shutdown: CancellationToken::new(),

@@ -11,6 +11,7 @@ mod large_response;
 mod location;
 pub(crate) mod omitted_body;
 mod origin_check;
+mod sliced_body;
 mod unread_body;
 
 use std::convert::Infallible;
@@ -384,6 +385,7 @@ impl InFlightRequest {
                 failed = status.is_server_error().then_some("server error"),
             );
         }
+        let response = response.map(sliced_body::slice);
         let mut response =
             if self.gateway.config.compression { compression::compress(self.accepts_gzip, response) } else { response };
         if is_not_modified {

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpStream};
@@ -37,6 +38,19 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// Size of the flow-control window and of the send buffer of an HTTP/2 stream. It is small, because there are many
 /// connections and most bodies are small.
 const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
+/// Size of the flow-control window of an HTTP/2 connection. h2 closes a connection whose unread small frames, at 256
+/// bytes each, take half of this window. So it allows a client to fill the window of a stream with frames of one byte.
+const CONNECTION_WINDOW_BYTES: u32 = 2 * 256 * STREAM_WINDOW_BYTES;
+
+/// Spawns the tasks of HTTP/2 streams with [`Config::spawn`].
+#[derive(Clone, Copy)]
+struct Executor(fn(BoxFuture<'static, ()>));
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, task: F) {
+        self.0(Box::pin(task));
+    }
+}
 
 /// Accepts connections and serves `router` on them until `config.shutdown` is cancelled. Then it waits for requests in
 /// progress, for at most `config.drain_timeout`, and returns.
@@ -94,7 +108,7 @@ pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
         let (header_timeout, write_timeout) = (config.header_timeout, config.write_timeout);
         let (builder, router, shutdown) = (builder.clone(), router.clone(), config.shutdown.clone());
         let (handshake, abort) = (config.handshake.clone(), abort.clone());
-        tasks.spawn(async move {
+        (config.spawn)(Box::pin(tasks.track_future(async move {
             let serve = async {
                 let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
                 let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
@@ -105,7 +119,7 @@ pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
                 () = abort.cancelled() => {}
             }
             drop((permit, shared_permit, address_permit));
-        });
+        })));
     }
     drop(listener);
     tasks.close();
@@ -117,11 +131,11 @@ pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
 }
 
 /// Configures HTTP/1 and HTTP/2.
-fn connection_builder(config: &Config) -> Builder<TokioExecutor> {
+fn connection_builder(config: &Config) -> Builder<Executor> {
     // Headers of up to twice the limit are still read, so that the middleware can respond with a problem that states
     // the limit.
     let head_bytes_max = 2 * (config.header_bytes_max + config.uri_bytes_max);
-    let mut builder = Builder::new(TokioExecutor::new());
+    let mut builder = Builder::new(Executor(config.spawn));
     builder
         .http1()
         .timer(TokioTimer::new())
@@ -137,9 +151,11 @@ fn connection_builder(config: &Config) -> Builder<TokioExecutor> {
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(config.http2_streams_max)
+        // A client may cancel all its requests before the gateway has seen them. h2 allows only 20 by default.
+        .max_pending_accept_reset_streams(config.http2_streams_max as usize)
         .max_header_list_size(u32::try_from(head_bytes_max).unwrap_or(u32::MAX))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(4 * STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_send_buf_size(STREAM_WINDOW_BYTES as usize);
     builder
 }
@@ -158,7 +174,7 @@ async fn perform_handshake(
 }
 
 async fn serve_connection(
-    builder: Builder<TokioExecutor>,
+    builder: Builder<Executor>,
     stream: TimeoutStream,
     bare: Option<BareHandshake>,
     router: Router,

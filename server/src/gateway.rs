@@ -17,7 +17,7 @@ use quorate_client::Client;
 use quorate_gateway::{Exposition, Handshake, Origins};
 use quorate_server::config::{self, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings};
 use quorate_server::connections::descriptors::Descriptors;
-use quorate_server::connections::listener;
+use quorate_server::connections::{listener, time_shared};
 use quorate_server::telemetry::process_metrics;
 use quorate_server::tls::{Acceptor, Expiries};
 use serde::Serialize;
@@ -140,6 +140,7 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
         tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway: --tokens passes on the tokens of its clients");
     }
     let config = gateway_config(&options, &client, allow_remote)?;
+    listener::detect_vanished_hosts(&listener, config.write_timeout);
     // A gateway has no log, so it needs no file descriptors for one.
     let segments_between_snapshots = 0;
     let shared_connections = Descriptors::raise(segments_between_snapshots).client_permits();
@@ -252,6 +253,7 @@ fn gateway_config(
         connections_max: options.connections_max,
         request_timeout: client.timeout,
         slow_request: config::slow_request(options.slow_request_ms),
+        spawn: time_shared::spawn,
         ..quorate_gateway::Config::default()
     })
 }

@@ -16,7 +16,7 @@ use quorate_client::Client;
 use quorate_gateway::{Exposition, Origins};
 use quorate_server::admin;
 use quorate_server::config::{Config, ConfigError, PrintAddresses, Settings, set_aside_command};
-use quorate_server::connections::listener;
+use quorate_server::connections::{listener, time_shared};
 use quorate_server::server::{Failure, LocalConnector, Server};
 use quorate_server::tls::Acceptor;
 
@@ -152,6 +152,7 @@ async fn run_once(
     let mut server = Server::start(config).await?;
     drop(starting);
     let http = listener::listen_with_fallback(http, config.port_fallback).with_context(cannot_listen)?;
+    listener::detect_vanished_hosts(&http, config.read_timeout);
     let monitoring = monitoring.listen()?;
     let addresses = Addresses {
         http: http.local_addr().with_context(cannot_listen)?,
@@ -251,6 +252,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         write_timeout: config.read_timeout,
         slow_request: config.slow_request,
         drain_timeout: HTTP_DRAIN_TIMEOUT,
+        spawn: time_shared::spawn,
         grpc_port: Some(server.grpc_address().port()),
         exposition: Some(Exposition::new(move || admin::metrics(inbox.clone()))),
         ..quorate_gateway::Config::default()

@@ -1,5 +1,5 @@
-//! Client connections of all APIs: listeners that open and close while the server runs, connection limits, and forced
-//! closes.
+//! Client connections of all APIs: listeners that open and close while the server runs, connection limits, forced
+//! closes, and the share of the thread that their tasks get.
 
 pub mod connection;
 pub mod descriptors;
@@ -8,3 +8,4 @@ pub mod listener_set;
 pub(crate) mod memory_budget;
 pub(crate) mod poll_when_woken;
 pub(crate) mod relocation;
+pub mod time_shared;

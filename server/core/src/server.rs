@@ -279,13 +279,11 @@ impl Server {
         let new_listener = {
             let (connections_max, metrics) = (config.connections_max, Arc::clone(&inbox.shared().metrics));
             let (permits, tasks, abort) = (Arc::clone(&permits), tasks.clone(), abort.clone());
-            move |listener| Listener {
-                listener,
-                connections_max,
-                permits: Arc::clone(&permits),
-                metrics: Arc::clone(&metrics),
-                tasks: tasks.clone(),
-                abort: abort.clone(),
+            let read_timeout = config.read_timeout;
+            move |listener: tokio::net::TcpListener| {
+                listener::detect_vanished_hosts(&listener, read_timeout);
+                let (permits, metrics) = (Arc::clone(&permits), Arc::clone(&metrics));
+                Listener { listener, connections_max, permits, metrics, tasks: tasks.clone(), abort: abort.clone() }
             }
         };
         let measure_volume = inbox.shared().metrics.volume.clone().keep_fresh(config.data_dir.clone());

@@ -20,6 +20,7 @@
 //! all waiting replies. The replica executes the requests; [`quorate_jute`] encodes the messages.
 
 mod api;
+mod background;
 mod buffers;
 mod client_connection;
 pub(crate) mod commands;

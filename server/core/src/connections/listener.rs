@@ -9,12 +9,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::connections::connection::Connection;
+use crate::connections::time_shared::TimeShared;
 use crate::telemetry::log_rate_limiter::LogRateLimiter;
 use crate::telemetry::metrics::Metrics;
 
@@ -26,6 +28,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Interval between attempts to bind an address.
 const BIND_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Bounds of the time for which the host of a client may be silent: several retransmissions, and what Linux accepts.
+const SILENCE_MIN: Duration = Duration::from_secs(5);
+const SILENCE_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// Binds `address` without listening yet: a port in use is detected before a long recovery, and clients do not connect
 /// to a server that cannot answer.
@@ -79,6 +85,24 @@ pub fn listen_with_fallback(socket: TcpSocket, port_fallback: bool) -> std::io::
             listen(bind(SocketAddr::new(address.ip(), 0))?)
         }
         listener => listener,
+    }
+}
+
+/// Lets the system close the connections of this listener when the host of a client has vanished. Otherwise that takes a
+/// quarter of an hour if the server sends data, and forever if it does not, while the client's streams count in limits.
+///
+/// The same limit ends a connection whose client reads nothing, so it is half as long again as `read_timeout`.
+pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
+    let silence = (read_timeout.min(SILENCE_MAX) * 3 / 2).clamp(SILENCE_MIN, SILENCE_MAX);
+    let interval = (silence / 9).max(Duration::from_secs(1));
+    let probes = TcpKeepalive::new().with_time(silence * 2 / 3).with_interval(interval).with_retries(3);
+    // Accepted sockets inherit the options.
+    let socket = SockRef::from(listener);
+    let result = socket.set_tcp_keepalive(&probes);
+    #[cfg(target_os = "linux")]
+    let result = result.and_then(|()| socket.set_tcp_user_timeout(Some(silence)));
+    if let Err(error) = result {
+        tracing::warn!(%error, "cannot set the timeouts of TCP: connections of vanished hosts will stay for long");
     }
 }
 
@@ -152,7 +176,7 @@ impl Listener {
             // Boxed, because the future of an async block reserves space for a captured future twice.
             let connection = Box::pin(serve(stream, Connection::new(Some(client), &self.abort)));
             self.tasks.spawn(async move {
-                connection.await;
+                TimeShared::new(connection).await;
                 drop(open);
             });
         }

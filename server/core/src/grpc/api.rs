@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::{Caller, Identity};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -27,6 +27,7 @@ use crate::auth::Authenticator;
 use crate::connections::connection::Connection;
 use crate::connections::memory_budget::MemoryBudget;
 use crate::connections::poll_when_woken::PollWhenWoken;
+use crate::connections::time_shared::Executor;
 use crate::runtime::inbox::Inbox;
 
 /// The gRPC API of a server. Clones share their state.
@@ -121,12 +122,14 @@ impl Api {
         }
     }
 
-    fn http2(&self) -> http2::Builder<TokioExecutor> {
+    fn http2(&self) -> http2::Builder<Executor> {
         let config = &self.config;
-        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let mut builder = http2::Builder::new(Executor);
         builder
             .timer(TokioTimer::new())
             .max_concurrent_streams(config.concurrent_streams_max)
+            // A client may cancel all its calls before the server has seen them. h2 allows only 20 by default.
+            .max_pending_accept_reset_streams(config.concurrent_streams_max as usize)
             .max_header_list_size(config.header_list_bytes_max)
             .keep_alive_interval(config.keepalive_interval)
             .keep_alive_timeout(config.keepalive_timeout)
@@ -213,7 +216,7 @@ trait HttpConnection: Future<Output = hyper::Result<()>> + Unpin {
 }
 
 impl<I: AsyncRead + AsyncWrite + Unpin + 'static> HttpConnection
-    for http2::Connection<TokioIo<ProtocolSniffer<I>>, Service, TokioExecutor>
+    for http2::Connection<TokioIo<ProtocolSniffer<I>>, Service, Executor>
 {
     fn finish(self: Pin<&mut Self>) {
         self.graceful_shutdown();

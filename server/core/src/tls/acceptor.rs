@@ -1,8 +1,8 @@
 //! `Acceptor`: the server side of TLS handshakes, with a timeout and a limit. Logs why a client was refused.
 //!
-//! A handshake runs in the task of its connection. The number of concurrent handshakes is limited, because all clients
-//! reconnect at once after an outage. Further clients wait. Clients that have sent nothing yet do not count
-//! towards the limit.
+//! All clients reconnect at once after an outage. So each handshake runs in a task of its own, these tasks together get
+//! only a [share](TimeShared) of the thread, and their number is limited. Further clients wait. Clients that have sent
+//! nothing yet do not count towards the limit.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,11 +17,13 @@ use tokio::sync::Semaphore;
 use tokio::time::{self, Instant};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::io::Io;
 use super::refusal;
 use super::rotating::Rotating;
 use super::{Expiry, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13};
+use crate::connections::time_shared::TimeShared;
 use crate::telemetry::log_rate_limiter::LogRateLimiter;
 
 /// Maximum time from the connection to the end of its handshake.
@@ -160,7 +162,8 @@ impl Acceptor {
 
     async fn handshake(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
-        TlsAcceptor::from(self.configs.current()).accept(stream).await
+        let handshake = TimeShared::handshake(TlsAcceptor::from(self.configs.current()).accept(stream));
+        AbortOnDropHandle::new(tokio::spawn(handshake)).await?
     }
 }
 

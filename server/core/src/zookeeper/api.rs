@@ -13,7 +13,8 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::client_connection::ClientConnection;
+use super::background::Background;
+use super::client_connection::{ClientConnection, SLICE_BYTES};
 use super::connection_registry::{ConnectionRegistry, Registration, TlsLevel};
 use super::connection_stats::ConnectionStats;
 use super::credentials::{Credentials, UNAUTHENTICATED_MAX};
@@ -60,6 +61,10 @@ pub(super) struct ApiState {
     /// Permits for connections whose clients have to authenticate.
     pub(super) unauthenticated: Arc<Semaphore>,
     pub(super) log_limiter: LogRateLimiter,
+    /// Encodes large replies.
+    pub(super) large_replies: Background,
+    /// Formats the reports that list connections, sessions or watches.
+    pub(super) large_reports: Background,
     gate: Gate,
 }
 
@@ -82,6 +87,8 @@ impl Api {
             authenticator: Authenticator::disabled(),
             unauthenticated: Arc::new(Semaphore::new(UNAUTHENTICATED_MAX)),
             log_limiter: LogRateLimiter::default(),
+            large_replies: Background::new(),
+            large_reports: Background::new(),
             gate: Gate::open(),
         };
         Api { state: Arc::new(state) }
@@ -332,7 +339,10 @@ impl ApiState {
 
 /// Sends the response to a four-letter word, and closes the connection.
 async fn send_text(io: &mut (impl AsyncRead + AsyncWrite + Unpin), text: &str) -> std::io::Result<()> {
-    io.write_all(text.as_bytes()).await?;
+    for slice in text.as_bytes().chunks(SLICE_BYTES) {
+        io.write_all(slice).await?;
+        tokio::task::yield_now().await;
+    }
     close_gracefully(io).await;
     Ok(())
 }

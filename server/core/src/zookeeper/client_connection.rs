@@ -25,6 +25,7 @@ use quorate_types::{Caller, Code, Consistency, LocalOp, Op, Tag, Update, Zxid};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use self::idle_timeout::IdleTimeout;
+use self::replies::LargeReply;
 use super::api::{API, ApiState};
 use super::buffers::Buffers;
 use super::connection_registry::Registration;
@@ -49,6 +50,12 @@ const OUTSTANDING_MAX: usize = WAITING_PER_OUTBOX_MAX - BATCH_MAX;
 /// If a reply does not need the replica and is longer than this, it delays further requests. Shorter replies may wait
 /// in the queue.
 const KNOWN_REPLY_BYTES_MAX: usize = 256;
+
+/// Bytes of a large response that are written before other tasks get the thread.
+pub(super) const SLICE_BYTES: usize = 256 * 1024;
+
+/// Number of batches of requests and of replies that are processed before other tasks get the thread.
+const SLICE_BATCHES: usize = 4;
 
 /// Capacity that an empty queue keeps.
 const IDLE_CAPACITY: usize = 8;
@@ -80,6 +87,8 @@ pub(super) struct ClientConnection<I> {
     received: ReceiveBuffer,
     /// Encoded replies that are not written yet.
     unsent: Bytes,
+    /// The reply that follows all encoded ones. Until it is written, nothing else is processed.
+    large_reply: Option<Box<LargeReply>>,
     /// Requests without a reply, in order.
     pending: VecDeque<PendingRequest>,
     /// Tag of the first pending request. A request that needs several operations of the replica has a tag for each.
@@ -171,6 +180,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             outgoing: Outgoing::new(),
             received,
             unsent,
+            large_reply: None,
             pending: VecDeque::new(),
             first_tag: 0,
             zxid,
@@ -197,15 +207,27 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.io
     }
 
-    /// Reads, processes and writes until all of these are pending.
+    /// Reads, processes and writes until all of these are pending, or for one slice.
     fn run(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Flow {
+        let mut batches = 0;
         loop {
             if self.poll_write(&mut buffers.output, cx)?.is_pending() {
                 return Ok(());
             }
+            if self.large_reply.is_some() {
+                if self.poll_large_reply(cx).is_pending() {
+                    return Ok(());
+                }
+                continue;
+            }
             if self.is_finished() {
                 return self.poll_end(cx);
             }
+            if batches == SLICE_BATCHES {
+                cx.waker().wake_by_ref();
+                return Ok(());
+            }
+            batches += 1;
             self.poll_requests(&mut buffers.read, cx)?;
             self.send_known_replies(&mut buffers.output);
             if self.poll_deliveries(buffers, cx).is_pending() && buffers.output.is_empty() && !self.is_finished() {
@@ -219,14 +241,19 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.is_closing && self.pending.is_empty()
     }
 
-    /// Writes earlier unsent bytes, then `output`, and flushes them.
+    /// Writes earlier unsent bytes, a slice at a time, then `output`, and flushes them.
     fn poll_write(&mut self, output: &mut BytesMut, cx: &mut Context<'_>) -> Result<Poll<()>, Disconnected> {
-        while !self.unsent.is_empty() {
-            match Pin::new(&mut self.io).poll_write(cx, &self.unsent)? {
+        let later_bytes = self.unsent.len().saturating_sub(SLICE_BYTES);
+        while self.unsent.len() > later_bytes {
+            match Pin::new(&mut self.io).poll_write(cx, &self.unsent[..self.unsent.len() - later_bytes])? {
                 Poll::Ready(0) => return Err(Disconnected),
                 Poll::Ready(written) => drop(self.unsent.split_to(written)),
                 Poll::Pending => return Ok(Poll::Pending),
             }
+        }
+        if later_bytes > 0 {
+            cx.waker().wake_by_ref();
+            return Ok(Poll::Pending);
         }
         self.unsent = Bytes::new();
         let mut written = 0;

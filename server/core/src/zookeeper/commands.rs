@@ -6,7 +6,7 @@ use quorate_types::Error;
 use serde::Serialize;
 
 use super::api::Api;
-use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, ZabState};
+use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, WatchesByPath, ZabState};
 
 /// Names of the commands, with their aliases.
 const COMMANDS: [(&str, &[&str]); 28] = [
@@ -86,15 +86,16 @@ impl Api {
         let Some(reports) = reports else {
             return run_without_status(name).unwrap_or_else(|| respond_error(requested, NOT_SERVING));
         };
+        let large = &self.state().large_reports;
         match *name {
             "configuration" => try_respond(name, reports.configuration().await),
             "connection_stat_reset" => {
                 reports.reset_connections();
                 respond(name, SmallReport::default())
             }
-            "connections" => respond(name, reports.connections()),
+            "connections" => large.run(async { reports.connections() }, |report| respond(name, report)).await,
             "dirs" => respond(name, reports.directories()),
-            "dump" => try_respond(name, reports.sessions().await),
+            "dump" => large.run(reports.sessions(), |report| try_respond(name, report)).await,
             "hash" => respond(name, reports.digests()),
             "is_read_only" => {
                 respond(name, SmallReport { read_only: Some(reports.is_read_only()), ..SmallReport::default() })
@@ -110,11 +111,13 @@ impl Api {
                 reports.reset();
                 respond(name, SmallReport::default())
             }
-            "stats" => respond(name, reports.stats()),
+            "stats" => large.run(async { reports.stats() }, |report| respond(name, report)).await,
             "voting_view" => try_respond(name, reports.voting_view().await),
             "watch_summary" => try_respond(name, reports.watch_counts().await),
-            "watches" => try_respond(name, reports.watches().await),
-            "watches_by_path" => try_respond(name, reports.watches_by_path().await),
+            "watches" => large.run(reports.watches(), |report| try_respond(name, report)).await,
+            "watches_by_path" => {
+                large.run(reports.watches(), |watches| try_respond(name, watches.map(WatchesByPath::from))).await
+            }
             "zabstate" => respond(name, reports.zab_state()),
             _ => run_without_status(name).unwrap_or_else(|| respond_error(requested, NOT_SERVING)),
         }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use quorate_types::{Error, Scopes};
 
 use super::api::ApiState;
-use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK};
+use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, WatchesByPath};
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst", "srvr", "stat",
@@ -30,15 +30,16 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
         ));
     }
     let Some(reports) = Reports::of(api).await else { return Some(run_without_status(word)) };
+    let large = &api.large_reports;
     Some(match word {
         "conf" => format_report(reports.configuration().await),
-        "cons" => reports.connections().to_string(),
+        "cons" => large.run(async { Ok(reports.connections()) }, format_report).await,
         "crst" => {
             reports.reset_connections();
             "Connection stats reset.\n".to_owned()
         }
         "dirs" => reports.directories().to_string(),
-        "dump" => format_report(reports.sessions().await),
+        "dump" => large.run(reports.sessions(), format_report).await,
         "hash" => reports.digests().to_string(),
         "isro" => if reports.is_read_only() { "ro" } else { "rw" }.to_owned(),
         "mntr" => format_report(reports.monitor().await),
@@ -48,9 +49,9 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
         }
         "srvr" if !may_read_cluster => reports.server().summary(),
         "srvr" => reports.server().to_string(),
-        "stat" => reports.stats().to_string(),
-        "wchc" => format_report(reports.watches().await),
-        "wchp" => format_report(reports.watches_by_path().await),
+        "stat" => large.run(async { Ok(reports.stats()) }, format_report).await,
+        "wchc" => large.run(reports.watches(), format_report).await,
+        "wchp" => large.run(reports.watches(), |watches| format_report(watches.map(WatchesByPath::from))).await,
         "wchs" => format_report(reports.watch_counts().await),
         _ => run_without_status(word),
     })

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
+use futures_util::future::BoxFuture;
 use quorate_jute::{Notification, OpCode, ReplyHeader, Response, frame, response::NOTIFICATION_XID};
+use quorate_replica::outbox::response_bytes;
 use quorate_replica::{Delivery, SessionEnd, ZkEvent};
-use quorate_types::{Caller, ChangeKind, Code, Tag, Zxid};
+use quorate_types::{Caller, ChangeKind, Code, Reply, Tag, Zxid};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{AwaitedReply, ClientConnection, Disconnected, Flow, PendingRequest};
@@ -15,10 +17,23 @@ use crate::zookeeper::api::API;
 use crate::zookeeper::buffers::Buffers;
 use crate::zookeeper::connection_stats::LastReply;
 use crate::zookeeper::reconfiguration::Next;
+use crate::zookeeper::request::ReplyFormat;
 use crate::zookeeper::response::{closes_connection, to_response};
 
 /// Target size of a write.
 const WRITE_BYTES: usize = 64 * 1024;
+
+/// Size from which a reply with a list is encoded in another thread, because that takes a millisecond or more. It exceeds
+/// [`WRITE_BYTES`], so such a reply is alone in its batch of deliveries.
+const LARGE_REPLY_BYTES: usize = 512 * 1024;
+
+/// A reply that another thread encodes.
+pub(super) struct LargeReply {
+    xid: i32,
+    opcode: Option<OpCode>,
+    received_ms: u64,
+    encoded: BoxFuture<'static, Bytes>,
+}
 
 impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     /// Sends the known replies at the front of the queue.
@@ -51,6 +66,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         let received = ready!(self.receiver.poll_next(cx, &mut buffers.deliveries, WRITE_BYTES));
         let mut flow = received.ok_or(Disconnected);
         for delivery in buffers.deliveries.drain(..) {
+            assert!(self.large_reply.is_none(), "a large reply is the last of its batch");
             if flow.is_ok() {
                 flow = self.deliver(delivery, &mut buffers.output);
             }
@@ -65,7 +81,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     fn deliver(&mut self, delivery: Delivery, output: &mut BytesMut) -> Flow {
         match delivery {
-            Delivery::Reply { tag, zxid, response } => self.on_reply(tag, zxid, &response, output),
+            Delivery::Reply { tag, zxid, response } => self.on_reply(tag, zxid, response, output),
             Delivery::Notify { event, path, zxid } => {
                 // ZooKeeper's notifications have the zxid -1 if the change happened while the client was disconnected.
                 let zxid = if zxid == Zxid::ZERO { Zxid(u64::MAX) } else { zxid };
@@ -91,10 +107,10 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         }
     }
 
-    fn on_reply(&mut self, tag: Tag, zxid: Zxid, response: &quorate_types::Response, output: &mut BytesMut) -> Flow {
+    fn on_reply(&mut self, tag: Tag, zxid: Zxid, response: quorate_types::Response, output: &mut BytesMut) -> Flow {
         let opcode = self.pending.front().and_then(|request| request.opcode);
-        if let Err(reason) = response
-            && closes_connection(opcode, response)
+        if let Err(reason) = &response
+            && closes_connection(opcode, &response)
         {
             self.log_disconnection(reason);
             return Err(Disconnected);
@@ -112,7 +128,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 received_ms,
                 reply: AwaitedReply::Reconfiguration(mut reconfiguration),
             }) => {
-                let reply = match reconfiguration.next(response) {
+                let reply = match reconfiguration.next(&response) {
                     Next::Send(op) => self.send_to_replica(op, |_| AwaitedReply::Reconfiguration(reconfiguration)),
                     Next::SendAsServer(op) => {
                         self.send_for(Arc::new(Caller::server()), op);
@@ -140,7 +156,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 return Ok(());
             }
             Some(PendingRequest { xid, opcode, received_ms, reply: AwaitedReply::Binding(reply) }) => {
-                let reply = self.on_bound(response, reply)?;
+                let reply = self.on_bound(&response, reply)?;
                 self.pending.push_back(PendingRequest { xid, opcode, received_ms, reply });
                 self.send_known_replies(output);
                 return Ok(());
@@ -153,20 +169,38 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             }
             _ => unreachable!("the reply with {tag:?} is out of order"),
         };
-        let before = output.len();
-        frame::put(output, |out| match to_response(response, &format) {
-            Ok(response) => {
-                ReplyHeader { xid, zxid: self.zxid, error: 0 }.encode(out);
-                response.encode(out);
-            }
-            Err(error) => ReplyHeader { xid, zxid: self.zxid, error }.encode(out),
-        });
-        let took_ms = self.record_reply(xid, opcode, received_ms, output.len() - before);
+        let took_ms = self.api.inbox.now_ms().saturating_sub(received_ms);
         if took_ms >= self.api.inbox.slow_ms() {
-            logged_op.log_slow(API, Duration::from_millis(took_ms), zxid, response);
+            logged_op.log_slow(API, Duration::from_millis(took_ms), zxid, &response);
         }
+        let has_list = matches!(response, Ok(Reply::ChildNames { .. } | Reply::Multi(_) | Reply::MultiRead(_)));
+        if has_list && response_bytes(&response) >= LARGE_REPLY_BYTES {
+            let (background, zxid) = (self.api.large_replies.clone(), self.zxid);
+            let encode = move |response| {
+                let mut output = BytesMut::with_capacity(response_bytes(&response));
+                put_reply(xid, zxid, &response, &format, &mut output);
+                output.freeze()
+            };
+            let encoded = Box::pin(async move { background.run(std::future::ready(response), encode).await });
+            self.large_reply = Some(Box::new(LargeReply { xid, opcode, received_ms, encoded }));
+            return Ok(());
+        }
+        let before = output.len();
+        put_reply(xid, self.zxid, &response, &format, output);
+        self.record_reply(xid, opcode, received_ms, output.len() - before);
         self.send_known_replies(output);
         Ok(())
+    }
+
+    /// Waits until the large reply is encoded, and makes it the unsent bytes. All earlier bytes have been written.
+    pub(super) fn poll_large_reply(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if let Some(LargeReply { xid, opcode, received_ms, encoded }) = self.large_reply.as_deref_mut() {
+            let (xid, opcode, received_ms) = (*xid, *opcode, *received_ms);
+            self.unsent = ready!(encoded.as_mut().poll(cx));
+            self.large_reply = None;
+            self.record_reply(xid, opcode, received_ms, self.unsent.len());
+        }
+        Poll::Ready(())
     }
 
     /// Logs why the server closes the connection: ZooKeeper's protocol has no message for that.
@@ -178,8 +212,8 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         }
     }
 
-    /// Records a reply in the statistics. Returns its latency in milliseconds.
-    fn record_reply(&mut self, xid: i32, opcode: Option<OpCode>, received_ms: u64, bytes: usize) -> u64 {
+    /// Records a reply in the statistics.
+    fn record_reply(&mut self, xid: i32, opcode: Option<OpCode>, received_ms: u64, bytes: usize) {
         let at_ms = self.api.inbox.now_ms();
         let latency_ms = at_ms.saturating_sub(received_ms);
         if opcode.is_some() {
@@ -188,8 +222,17 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         } else {
             self.stats.sent += 1;
         }
-        latency_ms
     }
+}
+
+fn put_reply(xid: i32, zxid: Zxid, response: &quorate_types::Response, format: &ReplyFormat, output: &mut BytesMut) {
+    frame::put(output, |out| match to_response(response, format) {
+        Ok(response) => {
+            ReplyHeader { xid, zxid, error: 0 }.encode(out);
+            response.encode(out);
+        }
+        Err(error) => ReplyHeader { xid, zxid, error }.encode(out),
+    });
 }
 
 fn notification_kind(event: ZkEvent) -> i32 {
