@@ -92,13 +92,19 @@ impl Staleness {
         self.leader_lost_ms = now_ms;
     }
 
-    /// For how long no leader may have heard from this server; `None` if it has a leader, or answers no reads anyway.
+    /// For how long no leader may have heard from this server; `None` if that is a short time, or if it answers no
+    /// reads anyway.
     pub(crate) fn isolated_ms(&self, cx: &Context) -> Option<u64> {
-        let as_of_ms = self.as_of_ms.filter(|_| cx.agreement.serving() == Serving::No)?;
+        let (silence_ms, limit_ms) = (cx.agreement.zab.silence_ms(), cx.config.timing.sync_limit_ms);
+        if cx.agreement.serving() != Serving::No {
+            // Agreement may be more patient than the sessions can afford.
+            return Some(silence_ms).filter(|_| silence_ms >= limit_ms);
+        }
+        let as_of_ms = self.as_of_ms?;
         // Unless this server was paused, it has noticed the loss within the limit.
         let last_contact_ms = match self.resumed_ms > as_of_ms {
             true => as_of_ms,
-            false => self.leader_lost_ms.saturating_sub(cx.config.timing.sync_limit_ms).max(as_of_ms),
+            false => self.leader_lost_ms.saturating_sub(silence_ms.max(limit_ms)).max(as_of_ms),
         };
         Some(cx.now_ms().saturating_sub(last_contact_ms))
     }

@@ -42,9 +42,12 @@ impl Config {
 pub struct Timing {
     /// The interval between two pings of a leader.
     pub ping_ms: u64,
-    /// ZooKeeper's `syncLimit`: the timeout between a leader and a learner that receive nothing from each other.
+    /// ZooKeeper's `syncLimit`: the shortest timeout between a leader and a learner that receive nothing from each
+    /// other.
     pub sync_limit_ms: u64,
-    /// ZooKeeper's `initLimit`: how long a server that is not connected yet, or does not answer, is waited for.
+    /// By how much long round trips and false alarms may prolong that timeout.
+    pub patience_ms: u64,
+    /// ZooKeeper's `initLimit`: the longest wait for a server that is not connected yet, or does not answer.
     pub init_limit_ms: u64,
     /// How long a leader's disk may be slower than the disks of a quorum without it. Then the leader transfers
     /// leadership.
@@ -75,6 +78,7 @@ impl Default for Timing {
         Timing {
             ping_ms: 50,
             sync_limit_ms: 500,
+            patience_ms: 4_000,
             init_limit_ms: 10_000,
             slow_limit_ms: 3_000,
             hang_limit_ms: 30_000,

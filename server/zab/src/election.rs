@@ -1,14 +1,18 @@
 //! Phase 0, fast leader election: which server should try to lead.
 //!
 //! Safety does not depend on elections: discovery and synchronization repeat all checks. The server whose durable log
-//! ends at the greatest zxid should lead. The votes of a round converge on that server, because each server adopts any
-//! better vote that it receives, and notifies the others. If a leader is already established, a server follows it at
-//! once.
+//! ends at the greatest zxid should lead, among those that stand (see `candidacy`). The votes converge on that server,
+//! because each server votes for the best one that it hears from, and notifies the others. If a leader is already
+//! established, a server follows it at once.
+//!
+//! Each server's newest notification counts. Rounds tell one election from the next, and let older releases, whose votes
+//! only get better within a round, start afresh.
 
+mod candidacy;
 mod founders;
 mod tally;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use quorate_types::{Epoch, Members, Role, ServerId};
 
@@ -18,17 +22,25 @@ use crate::message::{Notification, Vote};
 use crate::output::Output;
 use crate::zab::Transition;
 
+/// The number of times that a server sends its vote in quick succession. After that, it does so once in `finalize_ms`.
+/// Each vote may change those of the others, which must not end in a storm.
+const VOTES_AT_ONCE: u64 = 12;
+
 #[derive(Clone, Debug)]
 pub(crate) struct Election {
     /// Waits until all operations that were submitted to the disk before the election are durable. Until then, this
     /// server does not know the end of its durable log, and sends no notifications.
     is_draining: bool,
-    /// This server's vote. `None` if this server cannot lead, and has received no vote that it may support.
+    /// This server's vote. `None` if this server does not stand, and has received no vote that it may support.
     vote: Option<Vote>,
-    /// The votes of this round, this server's own included.
+    /// The newest vote of each server, this server's own included.
     votes: BTreeMap<ServerId, Vote>,
     /// The leaders that other servers have reported: themselves, or the servers that they follow.
     leader_reports: BTreeMap<ServerId, LeaderReport>,
+    /// The servers that cannot vote now, by their last notification: they have a leader, or are amnesiac.
+    engaged: BTreeSet<ServerId>,
+    /// The votes of other servers for themselves. Each stands until it has no vote, or follows a leader.
+    candidates: BTreeMap<ServerId, Vote>,
     /// Begins a new ensemble once all its founding voters are reachable and *blank*: without any promise or record.
     founders: Founders,
     /// When this election began.
@@ -57,6 +69,8 @@ impl Election {
             vote: None,
             votes: BTreeMap::new(),
             leader_reports: BTreeMap::new(),
+            engaged: BTreeSet::new(),
+            candidates: BTreeMap::new(),
             founders: Founders::default(),
             began_ms: local.now_ms,
             decide_at_ms: None,
@@ -69,9 +83,7 @@ impl Election {
     pub(crate) fn on_synced(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
         if self.founders.on_synced(local) {
             // This server has just begun to count in quorums, so it may vote.
-            self.begin_round(local.round + 1, local);
-            self.notify_all(local, out);
-            return self.decide(local);
+            return self.begin_round(local, out);
         }
         self.begin_if_drained(local, out)
     }
@@ -82,7 +94,12 @@ impl Election {
         }
         self.is_draining = false;
         self.founders.begin_ensemble_if_all_blank(local, out);
-        self.begin_round(local.round + 1, local);
+        self.begin_round(local, out)
+    }
+
+    fn begin_round(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
+        local.round += 1;
+        self.reconsider(local);
         self.notify_all(local, out);
         self.decide(local)
     }
@@ -99,68 +116,58 @@ impl Election {
         }
         self.founders.on_notification(from, notification, local);
         self.founders.begin_ensemble_if_all_blank(local, out);
-        let has_notified = match notification.role {
-            Role::Looking => {
-                self.leader_reports.remove(&from);
-                self.count_vote(from, notification, local, out)
-            }
-            Role::Following | Role::Leading => {
-                self.record_leader(from, notification, local);
-                false
-            }
-            Role::Observing => false,
-        };
-        if !has_notified && !notification.is_answer {
+        self.votes.remove(&from);
+        self.leader_reports.remove(&from);
+        let round = local.round;
+        match notification.role {
+            Role::Looking => self.record_vote(from, notification, local),
+            Role::Following | Role::Leading => self.record_leader(from, notification, local),
+            Role::Observing => {}
+        }
+        self.record_availability(from, notification);
+        if self.reconsider(local) || local.round > round {
+            self.notify_all(local, out);
+        } else if !notification.is_answer {
             local.answer(from, &self.leader_view(), out);
         }
         self.decide(local)
     }
 
-    /// Counts the vote of a server. Returns whether this server has notified all others as a result.
-    fn count_vote(
-        &mut self,
-        from: ServerId,
-        notification: &Notification,
-        local: &mut Local,
-        out: &mut Vec<Output>,
-    ) -> bool {
-        // Votes of outsiders, which no known configuration names, are ignored. If this server's log does not name a
-        // member as a voter, the member's vote is recorded, but `quorum_agrees` does not count it.
-        let Some(vote) = notification.vote.filter(|_| local.may_vote() && !local.is_outsider(from)) else {
-            return false;
+    fn record_availability(&mut self, from: ServerId, notification: &Notification) {
+        let Notification { role, vote, abstains, .. } = *notification;
+        match self.votes.contains_key(&from) || role == Role::Looking && (vote.is_some() || abstains) {
+            true => self.engaged.remove(&from),
+            false => self.engaged.insert(from),
         };
-        // A server without a vote may return to an earlier round: the others have counted nothing from it.
-        if notification.round < local.round && self.vote.is_some() {
-            return false;
+        if vote.is_none() || matches!(role, Role::Following | Role::Observing) {
+            self.candidates.remove(&from);
         }
-        let is_other_round = notification.round != local.round;
-        if is_other_round {
-            self.begin_round(notification.round, local);
-        }
-        self.votes.insert(from, vote);
-        // A server without a vote notifies the others only when it gets a vote. Otherwise, votes that it cannot support
-        // could make it change rounds again and again, and notify all servers each time.
-        let changed = self.adopt_best(local) || (is_other_round && self.vote.is_some());
-        if changed {
-            self.notify_all(local, out);
-        }
-        changed
     }
 
-    /// Notes that `from` leads or follows a leader. If the notification is from the current round, and this server
-    /// votes for the same leader, the notification also counts as a vote.
+    fn record_vote(&mut self, from: ServerId, notification: &Notification, local: &mut Local) {
+        // Votes of outsiders, which no known configuration names, are ignored. If this server's log does not name a
+        // member as a voter, the member's vote is recorded, but `quorum_agrees` does not count it.
+        let Some(vote) = notification.vote.filter(|_| local.may_vote() && !local.is_outsider(from)) else { return };
+        local.round = local.round.max(notification.round);
+        self.votes.insert(from, vote);
+        if vote.leader == from {
+            self.candidates.insert(from, vote);
+        }
+    }
+
+    /// Notes that `from` leads or follows a leader. If that leader has no epoch yet, the notification also counts as a
+    /// vote for it. Otherwise the sender may not have noticed yet that its leader is gone.
     fn record_leader(&mut self, from: ServerId, notification: &Notification, local: &Local) {
-        self.votes.remove(&from);
-        self.leader_reports.remove(&from);
         let Notification { epoch, ref members, .. } = *notification;
         let Some(leader) = notification.vote.map(|vote| vote.leader) else { return };
         self.leader_reports.insert(from, LeaderReport { leader, epoch, members: members.clone() });
-        if let Some(vote) = self.vote.filter(|vote| vote.leader == leader && notification.round == local.round) {
+        let vote = if leader == local.me() { Some(local.own_vote()) } else { self.candidates.get(&leader).copied() };
+        if let Some(vote) = vote.filter(|_| epoch.is_none()) {
             self.votes.insert(from, vote);
         }
     }
 
-    pub(crate) fn on_link_up(
+    pub(crate) fn on_link_change(
         &mut self,
         peer: ServerId,
         local: &mut Local,
@@ -169,46 +176,40 @@ impl Election {
         if self.is_draining {
             return None;
         }
-        if self.adopt_best(local) {
+        let is_up = local.links.is_up(peer);
+        if !is_up {
+            self.votes.remove(&peer);
+            self.candidates.remove(&peer);
+            self.leader_reports.remove(&peer);
+        }
+        if self.reconsider(local) {
             self.notify_all(local, out);
-        } else {
+        }
+        if is_up && local.links.asked_ms(peer).is_none() {
             local.notify(peer, &self.leader_view(), out);
         }
         self.decide(local)
-    }
-
-    /// Drops the vote of an unreachable server. If this server voted for it, begins a new round.
-    pub(crate) fn on_link_down(
-        &mut self,
-        peer: ServerId,
-        local: &mut Local,
-        out: &mut Vec<Output>,
-    ) -> Option<Transition> {
-        self.votes.remove(&peer);
-        self.leader_reports.remove(&peer);
-        if self.vote.is_some_and(|vote| vote.leader == peer) {
-            self.begin_round(local.round + 1, local);
-            self.notify_all(local, out);
-        }
-        if self.is_draining { None } else { self.decide(local) }
     }
 
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
         if self.is_draining {
             return None;
         }
-        if local.now_ms >= self.resend_at_ms {
+        let is_resend_due = local.now_ms >= self.resend_at_ms;
+        if is_resend_due {
             self.resend_ms = (2 * self.resend_ms).min(local.config.timing.resend_ms_max);
+        }
+        if self.reconsider(local) || is_resend_due {
             self.notify_all(local, out);
         }
         self.decide(local)
     }
 
-    pub(crate) fn wake_ms(&self) -> u64 {
+    pub(crate) fn wake_ms(&self, local: &Local) -> u64 {
         if self.is_draining {
             return u64::MAX;
         }
-        self.decide_at_ms.map_or(self.resend_at_ms, |decide_at_ms| decide_at_ms.min(self.resend_at_ms))
+        self.decide_at_ms.unwrap_or(u64::MAX).min(self.resend_at_ms).min(self.candidacy_changes_ms(local))
     }
 
     /// See [`Founders::awaited_founders`].
@@ -220,30 +221,30 @@ impl Election {
         LeaderView { role: Role::Looking, vote: self.vote, epoch: None }
     }
 
-    /// Begins a round in which this server votes for itself, if it may lead.
-    fn begin_round(&mut self, round: u64, local: &mut Local) {
-        local.round = round;
-        self.votes.clear();
-        self.decide_at_ms = None;
-        self.vote = local.may_lead().then(|| local.own_vote());
-        self.votes.extend(self.vote.map(|vote| (local.me(), vote)));
-    }
-
-    /// Adopts the best vote of this round for a reachable server that has not failed recently. Returns whether this
-    /// server's vote has changed.
-    fn adopt_best(&mut self, local: &Local) -> bool {
-        let may_win = |leader| local.links.is_up(leader) && !local.has_failed(leader);
-        let best = self.votes.values().filter(|vote| vote.leader == local.me() || may_win(vote.leader)).max();
-        let best = best.copied();
-        let Some(better) = best.filter(|best| self.vote.is_none_or(|vote| *best > vote)) else { return false };
-        self.vote = Some(better);
-        self.votes.insert(local.me(), better);
-        self.decide_at_ms = None;
+    /// Votes for the best server that stands, and has not failed recently. Returns whether the vote has changed.
+    fn reconsider(&mut self, local: &mut Local) -> bool {
+        let may_win = |vote: &Vote| local.reaches(vote.leader) && !local.has_failed(vote.leader);
+        let own_vote = self.stands(local).then(|| local.own_vote());
+        let best = self.candidates.values().copied().filter(may_win).chain(own_vote).max();
+        if best == self.vote {
+            return false;
+        }
+        local.round += u64::from(best < self.vote);
+        (self.vote, self.decide_at_ms) = (best, None);
+        self.votes.remove(&local.me());
+        self.votes.extend(best.map(|vote| (local.me(), vote)));
         true
     }
 
     /// Sends this server's vote to all servers that may vote or know a leader. They answer with their vote or leader.
-    fn notify_all(&mut self, local: &Local, out: &mut Vec<Output>) {
+    fn notify_all(&mut self, local: &mut Local, out: &mut Vec<Output>) {
+        let interval_ms = local.config.timing.finalize_ms;
+        let allowed_ms = local.next_vote_burst_ms.saturating_sub(VOTES_AT_ONCE * interval_ms);
+        if local.now_ms < allowed_ms {
+            self.resend_at_ms = allowed_ms;
+            return;
+        }
+        local.next_vote_burst_ms = local.next_vote_burst_ms.max(local.now_ms) + interval_ms;
         for server in local.servers_to_ask() {
             local.notify(server, &self.leader_view(), out);
         }

@@ -5,9 +5,11 @@
 //! | `discovery` | the promise of an epoch |
 //! | `synchronization` | how the log becomes a prefix of the leader's history |
 //! | `broadcast` | records, commits and acknowledgements |
+//! | `supervision` | signs of life, and when this server gives up on its leader |
 
 mod broadcast;
 mod discovery;
+mod supervision;
 mod synchronization;
 
 use alloc::vec::Vec;
@@ -17,6 +19,7 @@ use crate::input::SnapshotBase;
 use crate::local::{LeaderView, Local};
 use crate::message::{ConnectionId, Message, Refusal, Vote};
 use crate::output::{Halt, Output, PeerOutput};
+use crate::patience::Contact;
 use crate::zab::{Phase, Transition};
 
 #[derive(Clone, Debug)]
@@ -39,10 +42,11 @@ pub(crate) struct Follower {
     requested_snapshot: Option<LogPosition>,
     /// Increases with every step of the synchronization. Sent in [`Message::Pong`].
     progress: u64,
-    /// When the last message of the leader arrived, or when this server began to follow the leader.
-    last_contact_ms: u64,
-    /// How long the leader may take to accept a connection and to ask for the promise of an epoch.
-    epoch_timeout_ms: u64,
+    /// When bytes of the leader last arrived, or when this server began to follow the leader.
+    contact: Contact,
+    last_pong_ms: u64,
+    /// The leader's last notification says that it leads. One that has just won may still say that it looks.
+    has_led: bool,
     redial_at_ms: Option<u64>,
     /// Ids of reads for which the next [`Message::ReadIndex`] will ask.
     pending_reads: Vec<u64>,
@@ -70,8 +74,8 @@ enum Stage {
 }
 
 impl Follower {
-    /// Connects to `leader`, which has to have an epoch within `epoch_timeout_ms`.
-    pub(crate) fn new(leader: ServerId, epoch_timeout_ms: u64, local: &Local, out: &mut Vec<Output>) -> Follower {
+    /// Connects to `leader`.
+    pub(crate) fn new(leader: ServerId, local: &Local, out: &mut Vec<Output>) -> Follower {
         out.push(Output::Peer(PeerOutput::Dial { to: leader }));
         Follower {
             leader,
@@ -83,8 +87,9 @@ impl Follower {
             leader_readmits: false,
             requested_snapshot: None,
             progress: 0,
-            last_contact_ms: local.now_ms,
-            epoch_timeout_ms,
+            contact: Contact::at(local.now_ms),
+            last_pong_ms: local.now_ms,
+            has_led: local.links.notification(leader).is_some_and(|last| last.role == Role::Leading),
             redial_at_ms: None,
             pending_reads: Vec::new(),
         }
@@ -139,7 +144,7 @@ impl Follower {
         if self.connection != Some(connection) {
             return None;
         }
-        self.last_contact_ms = local.now_ms;
+        self.record_contact(false, local);
         match message {
             Message::LeaderInfo { epoch } => return self.on_leader_info(epoch, local, out),
             Message::Refused(refusal) => return Some(self.on_refused(refusal, local)),
@@ -151,6 +156,9 @@ impl Follower {
         }
         if message.epoch() != self.epoch {
             return Some(Transition::Look);
+        }
+        if matches!(message, Message::Append { .. } | Message::ToLearner { .. }) {
+            self.pong_if_overdue(local, out);
         }
         match message {
             Message::SyncPlan { plan, base, readmits, .. } => self.on_plan(plan, base, readmits, local, out),
@@ -168,9 +176,9 @@ impl Follower {
             Message::Handoff { target, .. } if target == local.me() => {
                 // All servers now follow this server, so their earlier notifications are out of date.
                 local.links.clear_notifications();
-                Some(Transition::Lead)
+                Some(if self.stage == Stage::Promised { Transition::Lend(self.leader) } else { Transition::Lead })
             }
-            Message::Handoff { target, .. } => Some(Transition::FollowNext(target)),
+            Message::Handoff { target, .. } => Some(Transition::Follow(target)),
             Message::ToLearner { payload, .. } => {
                 out.push(Output::FromLeader(payload));
                 None
@@ -232,30 +240,6 @@ impl Follower {
         }
         self.requested_snapshot = None;
         matches!(self.stage, Stage::Receiving { .. }).then_some(Transition::Look)
-    }
-
-    pub(crate) fn tick(&mut self, local: &Local, out: &mut Vec<Output>) -> Option<Transition> {
-        if local.now_ms >= self.deadline_ms(local) {
-            return Some(Transition::Look);
-        }
-        if self.redial_at_ms.take_if(|at_ms| local.now_ms >= *at_ms).is_some() {
-            out.push(Output::Peer(PeerOutput::Dial { to: self.leader }));
-        }
-        None
-    }
-
-    /// When this server gives up on the leader. A leader with an epoch sends pings. Before that, the leader may need
-    /// more time to find a quorum.
-    fn deadline_ms(&self, local: &Local) -> u64 {
-        let limit_ms = match self.stage {
-            Stage::Dialing | Stage::AwaitingEpoch => self.epoch_timeout_ms,
-            _ => local.config.timing.sync_limit_ms,
-        };
-        self.last_contact_ms.saturating_add(limit_ms)
-    }
-
-    pub(crate) fn wake_ms(&self, local: &Local) -> u64 {
-        self.redial_at_ms.unwrap_or(u64::MAX).min(self.deadline_ms(local))
     }
 
     /// Sends the reads that have accumulated since the last call.

@@ -11,6 +11,7 @@
 //! | `reconfig` | changes of the ensemble |
 //! | `slow_disk` | when a leader gives way to a server with a faster disk |
 //! | `transfer` | transfers of leadership |
+//! | `loan` | how a leader whose log is behind gets a later one |
 //! | `lag` | how long a learner has lacked a committed record, and the round trip times of pings |
 //! | `view` | the status of each learner |
 
@@ -18,6 +19,7 @@ mod broadcast;
 mod discovery;
 mod lag;
 pub(crate) mod learner;
+mod loan;
 mod read_index;
 pub(crate) mod reconfig;
 mod slow_disk;
@@ -28,7 +30,7 @@ mod view;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use quorate_types::{Epoch, Role, ServerId, Zxid};
+use quorate_types::{Epoch, Features, Role, ServerId, Zxid};
 
 use self::lag::LagTracker;
 use self::learner::{EpochAck, Learner};
@@ -37,8 +39,9 @@ use self::slow_disk::SlowDisk;
 use self::transfer::Transfer;
 use crate::links::FollowerInfo;
 use crate::local::{LeaderView, Local};
-use crate::message::{ConnectionId, Message, Refusal};
+use crate::message::{ConnectionId, Message, Refusal, VotingStatus};
 use crate::output::Output;
+use crate::patience::Contact;
 use crate::zab::{Phase, Transition};
 
 #[derive(Clone, Debug)]
@@ -56,8 +59,10 @@ pub(crate) struct Leader {
     /// The time from which several new epochs may again begin in quick succession, if learners need them: see
     /// `next_epoch_ms`.
     next_epoch_burst_ms: u64,
-    /// When each voter last sent an answer, which proves that the voter receives this leader's messages.
-    last_contact_ms: BTreeMap<ServerId, u64>,
+    /// The last proof that a voter receives this leader's messages. Outlasts the voter's connection.
+    contacts: BTreeMap<ServerId, Contact>,
+    /// The server that has asked for this server's log, until this server has a quorum of its own.
+    borrower: Option<ServerId>,
     /// The greatest epoch that a learner has promised, if that is later than this leader's epoch. The learner cannot
     /// follow before a new epoch begins.
     promised_by_learner: Option<Epoch>,
@@ -83,8 +88,9 @@ enum Stage {
     CollectingEpochs,
     /// Waits until its own promise is durable.
     Promising,
-    /// Waits until a quorum has promised the epoch.
-    CollectingPromises { promised: BTreeSet<ServerId> },
+    /// Waits until a quorum has promised the epoch. The promises of voters that are `ahead` do not count: their logs end
+    /// later than this server's, at these zxids, and the records that this server lacks may be committed.
+    CollectingPromises { promised: BTreeSet<ServerId>, ahead: BTreeMap<ServerId, Zxid> },
     /// Waits until a quorum has its marker.
     Synchronizing,
     /// The leader is established.
@@ -93,7 +99,11 @@ enum Stage {
 
 impl Leader {
     /// Starts to lead, with the learners that have waited for this server to lead.
-    pub(crate) fn new(local: &mut Local, out: &mut Vec<Output>) -> (Leader, Option<Transition>) {
+    pub(crate) fn new(
+        borrower: Option<ServerId>,
+        local: &mut Local,
+        out: &mut Vec<Output>,
+    ) -> (Leader, Option<Transition>) {
         let mut leader = Leader {
             stage: Stage::CollectingEpochs,
             epoch: Epoch(0),
@@ -101,10 +111,11 @@ impl Leader {
             learners: BTreeMap::new(),
             since_ms: local.now_ms,
             next_epoch_burst_ms: local.now_ms,
-            last_contact_ms: BTreeMap::new(),
+            contacts: BTreeMap::new(),
+            borrower,
             promised_by_learner: None,
             epoch_floor: Epoch(0),
-            ping: 0,
+            ping: Message::UNASKED,
             next_ping_ms: local.now_ms,
             lag_tracker: LagTracker::default(),
             reads: PendingReads::default(),
@@ -145,7 +156,9 @@ impl Leader {
         }
         let joined_early = !matches!(self.stage, Stage::Synchronizing | Stage::Broadcast);
         let own_version = local.configs.newest().map_or(Zxid::ZERO, |members| members.version);
-        if joined_early && local.configs.is_voter(server) && info.config_version > own_version {
+        let may_lend = info.voting_status == VotingStatus::Voter
+            && local.links.features(server).is_some_and(|features| features.contains(Features::LOG_LOANS));
+        if joined_early && local.configs.is_voter(server) && info.config_version > own_version && !may_lend {
             // The learner knows a committed configuration that this log does not hold, so another server has to lead.
             local.close(connection, out);
             return Some(Transition::Look);
@@ -207,7 +220,9 @@ impl Leader {
                 if Some(epoch) == learner.requested_epoch {
                     learner.latency_ms = self.lag_tracker.round_trip_ms(seq, local.now_ms).or(learner.latency_ms);
                     learner.record_pong(seq, progress, local.now_ms);
-                    self.record_contact(connection, local);
+                    let (is_unasked, is_through) =
+                        (seq == Message::UNASKED, learner.plan_ping.is_some_and(|ping| seq > ping));
+                    self.record_contact(connection, is_unasked, is_unasked || is_through, local);
                     self.confirm_reads(local, out);
                 }
                 None
@@ -255,7 +270,7 @@ impl Leader {
         self.start_read_round(local, out);
         self.send_all(local, out);
         self.transfer_if_removed(local);
-        self.complete_transfer(local, out)
+        self.complete_transfer(local, out).or_else(|| self.complete_loan(local, out))
     }
 
     pub(crate) fn send_to_learner(

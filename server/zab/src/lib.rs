@@ -30,6 +30,7 @@
 //! | [`history`] | the log |
 //! | `disk_queue` | the disk operations that are not durable yet |
 //! | `pace` | how long a disk takes |
+//! | `patience` | how long a server waits for others |
 //! | [`quorum`] | the one quorum predicate of all decisions |
 //! | `peer_configs` | configurations that peers have reported |
 //! | `links` | the links to other servers, and the connections with them |
@@ -70,6 +71,7 @@ mod local;
 pub mod message;
 pub mod output;
 mod pace;
+mod patience;
 mod peer_configs;
 pub mod quorum;
 mod requests;

@@ -27,6 +27,10 @@ struct Peer {
     notification: Option<Notification>,
     /// Announced when the last connection was opened.
     features: Option<Features>,
+    /// When the server was sent the oldest notification that it has not answered.
+    asked_ms: Option<u64>,
+    /// The last contact, if a connection was ended because of the server's silence, and it has not been heard since.
+    given_up_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,15 +43,33 @@ struct Connection {
 
 impl Links {
     pub(crate) fn set_link(&mut self, peer: ServerId, is_up: bool) {
-        self.peers.entry(peer).or_default().is_up = is_up;
+        let peer = self.peers.entry(peer).or_default();
+        (peer.is_up, peer.asked_ms) = (is_up, None);
+    }
+
+    pub(crate) fn set_asked(&mut self, peer: ServerId, now_ms: u64) {
+        if let Some(peer) = self.peers.get_mut(&peer).filter(|peer| peer.is_up) {
+            peer.asked_ms.get_or_insert(now_ms);
+        }
+    }
+
+    pub(crate) fn asked_ms(&self, peer: ServerId) -> Option<u64> {
+        self.peers.get(&peer)?.asked_ms
+    }
+
+    pub(crate) fn set_given_up(&mut self, peer: ServerId, last_contact_ms: u64) {
+        self.peers.entry(peer).or_default().given_up_ms = Some(last_contact_ms);
     }
 
     pub(crate) fn is_up(&self, peer: ServerId) -> bool {
         self.peers.get(&peer).is_some_and(|peer| peer.is_up)
     }
 
-    pub(crate) fn set_notification(&mut self, from: ServerId, notification: Notification) {
-        self.peers.entry(from).or_default().notification = Some(notification);
+    /// Stores a notification. Returns since when this server has waited for a sign of the sender, if it has.
+    pub(crate) fn set_notification(&mut self, from: ServerId, notification: Notification) -> Option<u64> {
+        let peer = self.peers.entry(from).or_default();
+        peer.notification = Some(notification);
+        peer.given_up_ms.take().or(peer.asked_ms.take())
     }
 
     pub(crate) fn notification(&self, from: ServerId) -> Option<&Notification> {
@@ -68,10 +90,10 @@ impl Links {
         self.peers.values_mut().for_each(|peer| peer.notification = None);
     }
 
-    /// The servers that look for a leader, according to their last notifications.
-    pub(crate) fn looking_servers(&self) -> Vec<ServerId> {
+    /// The servers whose links are up, and those that look for a leader: they may have links only of their own.
+    pub(crate) fn listeners(&self) -> impl Iterator<Item = ServerId> + '_ {
         let is_looking = |peer: &Peer| peer.notification.as_ref().is_some_and(|last| last.role == Role::Looking);
-        self.peers.iter().filter(|(_, peer)| is_looking(peer)).map(|(server, _)| *server).collect()
+        self.peers.iter().filter(move |(_, peer)| peer.is_up || is_looking(peer)).map(|(server, _)| *server)
     }
 
     pub(crate) fn add_connection(&mut self, connection: ConnectionId, peer: ServerId, origin: Origin) {

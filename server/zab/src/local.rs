@@ -15,6 +15,7 @@ use crate::links::Links;
 use crate::message::{ConnectionId, Digest, Message, Notification, Vote, VotingStatus};
 use crate::output::{Output, PeerOutput, Promise};
 use crate::pace::Pace;
+use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
 use crate::quorum::Configs;
 
@@ -54,6 +55,8 @@ pub(crate) struct Local {
     pub(crate) digest: Digest,
     /// The logical clock of elections.
     pub(crate) round: u64,
+    /// The time from which this server may again send several votes in quick succession.
+    pub(crate) next_vote_burst_ms: u64,
     /// The last leader that failed before it had an epoch, the number of its failures in a row, and the time of the
     /// last failure.
     pub(crate) failures: Option<(ServerId, u32, u64)>,
@@ -63,7 +66,14 @@ pub(crate) struct Local {
     /// The replica knows an established leader: this server, or the server that it follows. Set when
     /// [`Output::Established`] or [`Output::Following`] is emitted.
     pub(crate) has_leader: bool,
+    /// How long the last leader, or its quorum, had been silent when this server lost it.
+    pub(crate) last_silence_ms: u64,
+    /// When this server last stepped down because a quorum did not answer.
+    pub(crate) failed_as_leader_ms: Option<u64>,
+    /// A leader with a quorum has planned a synchronization in which this process took part.
+    pub(crate) has_met_quorum: bool,
     pub(crate) links: Links,
+    pub(crate) patience: Patience,
 }
 
 impl Local {
@@ -91,6 +101,17 @@ impl Local {
     pub(crate) fn is_blank(&self) -> bool {
         let is_trusted = self.voting_status == VotingStatus::Voter || self.may_bootstrap;
         is_trusted && self.promise == Promise::default() && self.history.last() == Zxid::ZERO
+    }
+
+    /// Whether the link to `server` is up, and the server answers. A link that is cut, or leads to a paused process,
+    /// is up for some time.
+    pub(crate) fn reaches(&self, server: ServerId) -> bool {
+        self.links.is_up(server) && self.answer_due_ms(server).is_none_or(|due_ms| self.now_ms < due_ms)
+    }
+
+    /// When `server` has to answer this server's notifications; `None` if it has.
+    pub(crate) fn answer_due_ms(&self, server: ServerId) -> Option<u64> {
+        Some(self.links.asked_ms(server)? + self.patience.answer_ms(server))
     }
 
     /// Notes that this server followed `leader`, which failed before it had an epoch.
@@ -329,12 +350,15 @@ impl Local {
     }
 
     /// Sends a notification with this server's vote or leader, which the receiver answers.
-    pub(crate) fn notify(&self, to: ServerId, view: &LeaderView, out: &mut Vec<Output>) {
+    pub(crate) fn notify(&mut self, to: ServerId, view: &LeaderView, out: &mut Vec<Output>) {
+        if view.role == Role::Looking {
+            self.links.set_asked(to, self.now_ms);
+        }
         let notification = self.notification(view);
         out.push(Output::Peer(PeerOutput::Notify { to, notification }));
     }
 
-    /// Answers a notification with this server's vote or leader.
+    /// Sends this server's vote or leader in a notification that needs no answer.
     pub(crate) fn answer(&self, to: ServerId, view: &LeaderView, out: &mut Vec<Output>) {
         let notification = Notification { is_answer: true, ..self.notification(view) };
         out.push(Output::Peer(PeerOutput::Notify { to, notification }));

@@ -109,9 +109,10 @@ pub enum Message {
         /// `Amnesiac` until the readmission is durable.
         voting_status: VotingStatus,
     },
-    /// Answers a ping at once.
+    /// Answers a ping at once. Also sent unasked while other data arrives instead of pings.
     Pong {
         epoch: Epoch,
+        /// That of the ping; [`Message::UNASKED`] without a ping.
         seq: u64,
         /// The last record that the learner has applied.
         delivered: Zxid,
@@ -178,10 +179,11 @@ pub enum Message {
         /// Includes every write that was acknowledged to any client before the reads arrived.
         zxid: Zxid,
     },
-    /// Transfers leadership: `target` begins discovery, and all other servers follow it without an election.
+    /// Transfers leadership: `target` begins discovery, and all other servers follow it without an election. If `target`
+    /// has no plan yet, it is asked to lend its log: see [`quorate_types::Features::LOG_LOANS`].
     Handoff {
         epoch: Epoch,
-        /// Has every record that this leader has proposed.
+        /// Has every record that this leader has proposed, or a later log.
         target: ServerId,
     },
     /// The server refuses the learner, and ends the connection.
@@ -228,6 +230,9 @@ pub struct Vote {
 }
 
 impl Message {
+    /// The `seq` of a [`Message::Pong`] that answers no ping. The pings of a leader begin above it.
+    pub const UNASKED: u64 = 0;
+
     /// The epoch that the message names; `None` for messages that name none.
     #[must_use]
     pub fn epoch(&self) -> Option<Epoch> {

@@ -91,6 +91,24 @@ impl Zab {
         self.local.disk_pace.ms(self.local.now_ms)
     }
 
+    /// For how long the leader has been silent; on a leader, a quorum. Without a leader: how long that had been the case
+    /// when the last one was lost.
+    #[must_use]
+    pub fn silence_ms(&self) -> u64 {
+        match &self.state {
+            State::Following(follower) if self.local.has_leader => follower.silence_ms(&self.local),
+            State::Leading(leader) if self.local.has_leader => leader.silence_ms(&self.local),
+            State::Looking(_) | State::Following(_) | State::Leading(_) | State::Halted => self.local.last_silence_ms,
+        }
+    }
+
+    /// Whether a quorum has agreed on a history since this process started. That history has every record that was
+    /// committed before the start.
+    #[must_use]
+    pub fn has_met_quorum(&self) -> bool {
+        self.local.has_met_quorum
+    }
+
     /// The last record known to be committed.
     #[must_use]
     pub fn commit(&self) -> Zxid {
@@ -153,7 +171,7 @@ impl Zab {
         let parked_since_ms = self.local.links.learner_parked_since_ms();
         let refuse_learner_at_ms = parked_since_ms.map(|since_ms| since_ms + self.local.config.timing.learner_wait_ms);
         let role_wake_ms = match &self.state {
-            State::Looking(election) => election.wake_ms(),
+            State::Looking(election) => election.wake_ms(&self.local),
             State::Following(follower) => follower.wake_ms(&self.local),
             State::Leading(leader) => leader.wake_ms(&self.local),
             State::Halted => return u64::MAX,

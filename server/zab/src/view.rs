@@ -110,15 +110,15 @@ impl Local {
         let reported_role = notification.map(|notification| notification.role);
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);
-        // While a voter looks for a leader, it votes, unless it is amnesiac.
-        let has_no_vote = |last: &Notification| last.role == Role::Looking && last.vote.is_none();
+        // While a voter looks for a leader, it votes or abstains, unless it is amnesiac.
+        let has_no_vote = |last: &Notification| last.role == Role::Looking && last.vote.is_none() && !last.abstains;
         MemberStatus {
             server,
             role: member.map(|member| member.role),
             address: member.map_or_else(Bytes::new, |member| member.address.clone()),
             state: match reported_role {
                 _ if !self.links.is_up(server) => MemberState::Unreachable,
-                // The other server may have found a leader since, and reports that only to servers that look for one.
+                // An older release reports the leader that it has found only to servers that look for one.
                 Some(Role::Looking) if self.has_leader => MemberState::Unknown,
                 Some(role) => state(role),
                 None => MemberState::Unknown,

@@ -18,6 +18,7 @@ use crate::local::{LeaderView, Local};
 use crate::message::{ConnectionId, Digest, Message, Notification, Refusal, VotingStatus};
 use crate::output::{Halt, Output, Promise};
 use crate::pace::Pace;
+use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
 
 /// The data that a server finds on its disk when it starts.
@@ -78,10 +79,9 @@ pub(crate) enum State {
 pub(crate) enum Transition {
     Look,
     Lead,
-    /// Follow the leader that an election has found.
+    /// Lead only to lend the log to this server: see `leading/loan`.
+    Lend(ServerId),
     Follow(ServerId),
-    /// Follow the server that leadership was transferred to.
-    FollowNext(ServerId),
     Halt(Halt),
 }
 
@@ -111,10 +111,15 @@ impl Zab {
             snapshot,
             digest: Digest::default(),
             round: 0,
+            next_vote_burst_ms: 0,
             has_leader: false,
+            last_silence_ms: 0,
+            failed_as_leader_ms: None,
+            has_met_quorum: false,
             failures: None,
             avoided_leader: None,
             links: Links::default(),
+            patience: Patience::new(config.timing),
             history,
             config,
         };
@@ -175,7 +180,10 @@ impl Zab {
                 self.local.snapshot = Some(position);
                 None
             }
-            Input::RoundTrip { .. } | Input::Arriving(_) => None,
+            Input::RoundTrip { peer, ms } => {
+                self.local.patience.record_round_trip(peer, ms, self.local.now_ms);
+                None
+            }
             Input::LinkUp(peer) => self.on_link_change(peer, true, out),
             Input::LinkDown(peer) => self.on_link_change(peer, false, out),
             Input::Notified { from, notification } => self.on_notification(from, notification, out),
@@ -189,6 +197,14 @@ impl Zab {
                 State::Looking(_) | State::Leading(_) | State::Halted => None,
             },
             Input::Disconnected(connection) => self.on_disconnected(connection),
+            Input::Arriving(connection) => {
+                match &mut self.state {
+                    State::Following(follower) => follower.on_arriving(connection, &mut self.local, out),
+                    State::Leading(leader) => leader.on_arriving(connection, &mut self.local),
+                    State::Looking(_) | State::Halted => {}
+                }
+                None
+            }
             Input::Message { connection, message } => self.on_message(connection, message, out),
             Input::SnapshotProgress(_) | Input::SnapshotReceived { .. } | Input::SnapshotFailed(_) => {
                 self.on_snapshot_input(input, out)
@@ -197,6 +213,7 @@ impl Zab {
     }
 
     fn tick(&mut self, out: &mut Vec<Output>) -> Option<Transition> {
+        self.local.patience.tick(self.local.now_ms);
         if let Some(until_ms) = self.local.now_ms.checked_sub(self.local.config.timing.learner_wait_ms) {
             for (connection, ..) in self.local.links.take_parked(until_ms) {
                 self.refuse(connection, out);
@@ -204,7 +221,7 @@ impl Zab {
         }
         match &mut self.state {
             State::Looking(election) => election.tick(&mut self.local, out),
-            State::Following(follower) => follower.tick(&self.local, out),
+            State::Following(follower) => follower.tick(&mut self.local, out),
             State::Leading(leader) => leader.tick(&mut self.local, out),
             State::Halted => None,
         }
@@ -228,25 +245,23 @@ impl Zab {
 
     fn on_link_change(&mut self, peer: ServerId, is_up: bool, out: &mut Vec<Output>) -> Option<Transition> {
         self.local.links.set_link(peer, is_up);
-        match &mut self.state {
-            State::Looking(election) if is_up => election.on_link_up(peer, &mut self.local, out),
-            State::Looking(election) => election.on_link_down(peer, &mut self.local, out),
-            State::Leading(leader) if is_up => {
-                // An old log may name only members that are gone: the peer then finds its leader by this notification.
-                // The peer may also lead, which its answer reports.
-                self.local.notify(peer, &leader.leader_view(&self.local), out);
-                None
-            }
+        let transition = match &mut self.state {
+            State::Looking(election) => return election.on_link_change(peer, &mut self.local, out),
             State::Following(follower) if !is_up => follower.on_link_down(peer),
-            State::Following(_) | State::Leading(_) => {
-                if is_up && self.local.links.notification(peer).is_some_and(|last| last.role == Role::Looking) {
-                    // Answers that were sent while the link was down have not reached the peer.
-                    self.answer(peer, out);
-                }
-                None
-            }
-            State::Halted => None,
+            State::Following(_) | State::Leading(_) | State::Halted => None,
+        };
+        // Tells the others which links are down. The peer has missed what was sent while its link was down.
+        let asks = is_up && matches!(self.state, State::Leading(_));
+        self.local
+            .links
+            .listeners()
+            .filter(|server| !asks || *server != peer)
+            .for_each(|server| self.answer(server, out));
+        if let Some(view) = self.leader_view().filter(|_| asks) {
+            // The peer may also lead, which its answer reports.
+            self.local.notify(peer, &view, out);
         }
+        transition
     }
 
     fn on_notification(
@@ -258,7 +273,9 @@ impl Zab {
         self.local.record_peer_config(from, &notification.members, out);
         let both_lead = notification.role == Role::Leading && matches!(self.state, State::Leading(_));
         let needs_answer = !notification.is_answer && (notification.role == Role::Looking || both_lead);
-        self.local.links.set_notification(from, notification.clone());
+        if let Some(since_ms) = self.local.links.set_notification(from, notification.clone()) {
+            self.local.patience.record_silence(from, since_ms);
+        }
         match &mut self.state {
             State::Looking(_) if self.local.has_other_history(&notification) => {
                 return Some(Transition::Halt(Halt::OtherHistory { server: from }));
@@ -269,10 +286,9 @@ impl Zab {
         if needs_answer {
             self.answer(from, out);
         }
-        match &self.state {
-            State::Leading(leader) if leader.phase() == Phase::Discovery && !leader.may_find_quorum(&self.local) => {
-                Some(Transition::Look)
-            }
+        match &mut self.state {
+            State::Following(follower) => follower.on_notification(from, &notification),
+            State::Leading(leader) if leader.is_hopeless(&self.local) => Some(Transition::Look),
             State::Leading(_) if self.local.yields_to(from, &notification) => Some(Transition::Look),
             _ => None,
         }
@@ -362,9 +378,9 @@ impl Zab {
             self.leave_role(out);
             next = match transition {
                 Transition::Look => self.look(out),
-                Transition::Lead => self.lead(out),
-                Transition::Follow(leader) => self.follow(leader, self.local.config.timing.init_limit_ms, out),
-                Transition::FollowNext(leader) => self.follow(leader, self.local.config.timing.sync_limit_ms, out),
+                Transition::Lead => self.lead(None, out),
+                Transition::Lend(borrower) => self.lead(Some(borrower), out),
+                Transition::Follow(leader) => self.follow(leader, out),
                 Transition::Halt(halt) => {
                     out.push(Output::Halt(halt));
                     None
@@ -387,6 +403,7 @@ impl Zab {
     }
 
     fn leave_role(&mut self, out: &mut Vec<Output>) {
+        self.local.last_silence_ms = self.silence_ms();
         match core::mem::replace(&mut self.state, State::Halted) {
             State::Following(follower) => {
                 if follower.leader_has_no_epoch() {
@@ -411,27 +428,25 @@ impl Zab {
         transition
     }
 
-    fn lead(&mut self, out: &mut Vec<Output>) -> Option<Transition> {
+    fn lead(&mut self, borrower: Option<ServerId>, out: &mut Vec<Output>) -> Option<Transition> {
         if !self.local.may_lead() {
             return Some(Transition::Look);
         }
-        let (leader, transition) = Leader::new(&mut self.local, out);
+        let (leader, transition) = Leader::new(borrower, &mut self.local, out);
         self.state = State::Leading(leader);
-        self.notify_looking(out);
+        self.announce(out);
         transition
     }
 
-    fn follow(&mut self, leader: ServerId, epoch_timeout_ms: u64, out: &mut Vec<Output>) -> Option<Transition> {
-        self.state = State::Following(Follower::new(leader, epoch_timeout_ms, &self.local, out));
-        self.notify_looking(out);
+    fn follow(&mut self, leader: ServerId, out: &mut Vec<Output>) -> Option<Transition> {
+        self.state = State::Following(Follower::new(leader, &self.local, out));
+        self.announce(out);
         None
     }
 
-    /// Reports this server's decision to the servers that look for a leader.
-    fn notify_looking(&self, out: &mut Vec<Output>) {
-        for server in self.local.links.looking_servers() {
-            self.answer(server, out);
-        }
+    /// Reports this server's leader to all others. They may look for a leader, or hope to lead this server.
+    fn announce(&self, out: &mut Vec<Output>) {
+        self.local.links.listeners().for_each(|server| self.answer(server, out));
     }
 
     fn answer(&self, server: ServerId, out: &mut Vec<Output>) {

@@ -16,7 +16,7 @@ impl Election {
     /// Without one, the vote of a quorum decides: at once if all reachable voters agree, otherwise after `finalize_ms`,
     /// because a better vote may still arrive.
     pub(super) fn decide(&mut self, local: &Local) -> Option<Transition> {
-        if let Some(leader) = self.established_leader(local) {
+        if let Some(leader) = self.established_leader(local).or_else(|| self.elected_leader(local)) {
             return Some(Transition::Follow(leader));
         }
         let has_to_wait =
@@ -43,9 +43,6 @@ impl Election {
     /// configuration is enough, because this server's log may be behind. Rounds and zxids are not compared: they may
     /// differ between servers that follow the same leader.
     fn established_leader(&self, local: &Local) -> Option<ServerId> {
-        let may_follow = |leader: ServerId| leader != local.me() && local.links.is_up(leader) && !local.avoids(leader);
-        let leads =
-            |(server, report): &(&ServerId, &LeaderReport)| report.leader == **server && may_follow(report.leader);
         let has_quorum = |report: &LeaderReport| {
             let supports = |server| {
                 let follows = |other: &LeaderReport| other.leader == report.leader && other.epoch <= report.epoch;
@@ -58,7 +55,24 @@ impl Election {
                 || members.voters().next().is_some() && Configs::of(members.clone()).is_quorum(supports);
             local.configs.is_quorum(supports) || by_leaders_members()
         };
-        self.leader_reports.iter().filter(leads).find(|(_, report)| has_quorum(report)).map(|(leader, _)| *leader)
+        self.leaders(local).find(|report| has_quorum(report)).map(|report| report.leader)
+    }
+
+    /// A reachable server that leads, if this server has no other to vote for. This server may not reach the quorum that
+    /// has elected it.
+    fn elected_leader(&self, local: &Local) -> Option<ServerId> {
+        let is_wanted = |report: &&LeaderReport| {
+            self.vote.is_none_or(|vote| vote.leader == report.leader) && !local.has_failed(report.leader)
+        };
+        self.leaders(local).filter(is_wanted).max_by_key(|report| report.epoch).map(|report| report.leader)
+    }
+
+    /// The reports of the servers that lead, and that this server may follow.
+    fn leaders<'a>(&'a self, local: &'a Local) -> impl Iterator<Item = &'a LeaderReport> {
+        let may_follow = |leader: ServerId| leader != local.me() && local.reaches(leader) && !local.avoids(leader);
+        let leads =
+            move |(server, report): &(&ServerId, &LeaderReport)| report.leader == **server && may_follow(**server);
+        self.leader_reports.iter().filter(leads).map(|(_, report)| report)
     }
 
     /// Whether a quorum votes for the same server as this server does.
@@ -68,7 +82,7 @@ impl Election {
 
     /// Whether all reachable voters vote for the same server as this server does.
     fn all_agree(&self, local: &Local) -> bool {
-        let is_reachable = |server: &ServerId| *server == local.me() || local.links.is_up(*server);
+        let is_reachable = |server: &ServerId| *server == local.me() || local.reaches(*server);
         local.configs.voters().filter(is_reachable).all(|server| self.votes.get(&server) == self.vote.as_ref())
     }
 }

@@ -62,8 +62,7 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         let transition = self.on_commit(commit, digest, local, out);
-        let (delivered, progress) = (local.history.delivered(), self.progress);
-        self.send(local, out, |epoch| Message::Pong { epoch, seq, delivered, progress });
+        self.pong(seq, local, out);
         transition
     }
 

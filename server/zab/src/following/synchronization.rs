@@ -32,6 +32,8 @@ impl Follower {
             return Some(Transition::Halt(Halt::Diverged { common: base.zxid }));
         }
         self.leader_readmits = readmits;
+        // A lender has no quorum, but this server had the promises of one when it chose the lender.
+        local.has_met_quorum = true;
         match plan {
             Plan::Diff | Plan::Trunc => {
                 if plan == Plan::Diff && base.zxid != end.zxid || base.zxid > end.zxid {
@@ -80,6 +82,7 @@ impl Follower {
         }
         self.stage = Stage::Broadcast;
         local.has_leader = true;
+        local.patience.record_success();
         local.commit = local.commit.max(commit);
         local.deliver(out);
         if self.leader_readmits && local.voting_status == VotingStatus::Amnesiac {

@@ -35,7 +35,8 @@ impl Leader {
         out: &mut Vec<Output>,
     ) {
         let Some(learner) = self.learners.get_mut(&connection) else { return };
-        learner.last_contact_ms = local.now_ms;
+        // The first acknowledgement answers the plan.
+        let is_through = learner.matched != Zxid::ZERO && durable > learner.matched;
         if !learner.record_ack(durable, local.now_ms) {
             // The learner acknowledges a record that was not sent to it.
             self.drop_learner(connection, local, out);
@@ -46,7 +47,8 @@ impl Leader {
             LearnerStage::Snapshot { base } if durable == base.zxid => learner.stream_from(base),
             _ => {}
         }
-        self.record_contact(connection, local);
+        let is_congested = learner.contact.is_congested;
+        self.record_contact(connection, is_congested, is_through, local);
         self.advance_commit(local, out);
     }
 
@@ -69,6 +71,7 @@ impl Leader {
         if self.stage == Stage::Synchronizing && local.history.delivered() >= marker {
             self.enter_stage(Stage::Broadcast, local);
             local.has_leader = true;
+            local.patience.record_success();
             out.push(Output::Established(self.epoch));
         }
         self.finish_reconfig(local, out);
@@ -92,12 +95,13 @@ impl Leader {
                 break;
             }
             let Some(learner) = self.learners.get_mut(&connection) else { break };
-            match local.history.read(sent, through, limits.append_records_max, limits.append_bytes_max) {
+            let bytes_max = learner.append_bytes_max(&limits);
+            match local.history.read(sent, through, limits.append_records_max, bytes_max) {
                 Some(frames) => self.send_records(connection, frames, local, out),
                 None => {
                     let token = local.disk_queue.next_read_token();
                     learner.stage = LearnerStage::Streaming { read: Some(token) };
-                    out.push(Output::ReadLog { token, after: sent, bytes_max: limits.append_bytes_max });
+                    out.push(Output::ReadLog { token, after: sent, bytes_max });
                 }
             }
         }
@@ -106,7 +110,7 @@ impl Leader {
 
     /// The last record that may be sent to a learner now: to a voter all records, to other learners only committed
     /// ones.
-    fn send_limit(&self, connection: ConnectionId, local: &Local) -> Zxid {
+    pub(super) fn send_limit(&self, connection: ConnectionId, local: &Local) -> Zxid {
         let votes = self.learners.get(&connection).is_some_and(|learner| local.configs.is_voter(learner.server));
         if votes { local.history.last() } else { local.commit.min(local.history.last()) }
     }

@@ -7,7 +7,7 @@
 //! are not committed by then stay in the history, and are committed with the new marker. Any leader repeats this phase
 //! if the connected servers can promise only a later epoch.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use quorate_types::{Epoch, FrameKind, Zxid};
 
@@ -39,7 +39,7 @@ impl Leader {
 
     /// Chooses the epoch once a quorum of every active configuration has reported its promises.
     pub(super) fn choose_epoch(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        if self.stage != Stage::CollectingEpochs || !self.is_quorum(local, |_| true) {
+        if self.stage != Stage::CollectingEpochs || !(self.is_quorum(local, |_| true) || self.is_lending()) {
             return;
         }
         let promised = self.learners.values().map(|learner| learner.accepted_epoch);
@@ -52,7 +52,8 @@ impl Leader {
 
     /// Counts this server's own promise, which is durable, and asks the learners for theirs.
     pub(super) fn request_promises(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        self.enter_stage(Stage::CollectingPromises { promised: BTreeSet::from([local.me()]) }, local);
+        let (promised, ahead) = (BTreeSet::from([local.me()]), BTreeMap::new());
+        self.enter_stage(Stage::CollectingPromises { promised, ahead }, local);
         let connections: Vec<ConnectionId> = self.learners.keys().copied().collect();
         for connection in connections {
             self.request_promise(connection, local, out);
@@ -81,22 +82,22 @@ impl Leader {
         let learner = self.learners.get_mut(&connection)?;
         learner.acked_epoch = learner.awaited_epoch.take();
         learner.accepted_epoch = self.epoch;
-        learner.last_contact_ms = local.now_ms;
         learner.last_progress_ms = local.now_ms;
         let server = learner.server;
         let (is_counted, last) = (ack.is_counted && learner.voting_status == crate::VotingStatus::Voter, ack.last.zxid);
         learner.stage = LearnerStage::Promised(ack);
-        self.record_contact(connection, local);
+        self.record_contact(connection, false, false, local);
         match &mut self.stage {
-            Stage::CollectingPromises { promised } => {
+            Stage::CollectingPromises { promised, ahead } => {
                 if is_counted && local.configs.is_voter(server) {
                     if last > local.history.last() {
-                        // Later records of the learner may be committed, so a server that has them must lead instead.
-                        return Some(Transition::Look);
+                        ahead.insert(server, last);
+                    } else {
+                        promised.insert(server);
                     }
-                    promised.insert(server);
                 }
                 self.finish_discovery(local, out);
+                return self.lend(connection, local, out).or_else(|| self.borrow_if_behind(false, local, out));
             }
             // `last` needs no check here: records that only the learner has were not committed, and never will be.
             Stage::Synchronizing | Stage::Broadcast => self.plan(connection, local, out),
@@ -108,12 +109,12 @@ impl Leader {
     /// Logs the marker once a quorum of every active configuration has promised the epoch. Then the history is final:
     /// it contains every record that was committed in an older epoch, and no more will be.
     fn finish_discovery(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        let Stage::CollectingPromises { promised } = &self.stage else { return };
+        let Stage::CollectingPromises { promised, .. } = &self.stage else { return };
         if !local.configs.is_quorum(|server| promised.contains(&server)) {
             return;
         }
         let marker = Zxid::new(self.epoch, 0);
-        self.marker = Some(marker);
+        (self.marker, self.borrower, local.has_met_quorum) = (Some(marker), None, true);
         self.enter_stage(Stage::Synchronizing, local);
         let payload = local.marker_payload();
         local.extend(FrameKind::Marker, marker, &payload, out);

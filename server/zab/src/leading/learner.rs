@@ -8,6 +8,11 @@ use crate::config::Limits;
 use crate::links::FollowerInfo;
 use crate::message::{Message, VotingStatus};
 use crate::pace::Pace;
+use crate::patience::Contact;
+
+/// The size of the first appends on a connection. An append that is interrupted is sent again as a whole, so a link has
+/// to show first that it carries larger ones.
+const FIRST_APPEND_BYTES: usize = 64 * 1024;
 
 /// A learner, from the beginning to the end of its connection.
 ///
@@ -40,8 +45,10 @@ pub(crate) struct Learner {
     pub(crate) is_up_to_date: bool,
     /// The sequence number of the latest ping that the learner has answered.
     pub(crate) last_pong: u64,
-    /// When the learner last sent an answer, which proves that it receives this leader's messages.
-    pub(crate) last_contact_ms: u64,
+    /// The sequence number of the last ping before the learner's first plan.
+    pub(crate) plan_ping: Option<u64>,
+    /// The last proof that the learner receives this leader's messages.
+    pub(crate) contact: Contact,
     /// When the learner's synchronization or durable log last made progress, or when the learner last had nothing to
     /// acknowledge.
     pub(crate) last_progress_ms: u64,
@@ -55,6 +62,7 @@ pub(crate) struct Learner {
     in_flight: VecDeque<(Zxid, usize, usize)>,
     in_flight_bytes: usize,
     in_flight_records: usize,
+    acked_bytes: usize,
 }
 
 /// The step that a learner has reached.
@@ -98,7 +106,8 @@ impl Learner {
             sent_commit: Zxid::ZERO,
             is_up_to_date: false,
             last_pong: 0,
-            last_contact_ms: now_ms,
+            plan_ping: None,
+            contact: Contact::at(now_ms),
             last_progress_ms: now_ms,
             latency_ms: None,
             progress: 0,
@@ -106,6 +115,7 @@ impl Learner {
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             in_flight_records: 0,
+            acked_bytes: 0,
         }
     }
 
@@ -167,6 +177,7 @@ impl Learner {
             self.in_flight.pop_front();
             self.in_flight_bytes -= bytes;
             self.in_flight_records -= records;
+            self.acked_bytes = self.acked_bytes.saturating_add(bytes);
         }
         if has_advanced {
             self.pace.end(now_ms, self.has_unacked());
@@ -176,7 +187,6 @@ impl Learner {
 
     pub(crate) fn record_pong(&mut self, seq: u64, progress: u64, now_ms: u64) {
         self.last_pong = self.last_pong.max(seq);
-        self.last_contact_ms = now_ms;
         if progress != self.progress {
             self.progress = progress;
             self.last_progress_ms = now_ms;
@@ -186,6 +196,10 @@ impl Learner {
     /// Whether more may be sent before the next acknowledgement.
     pub(crate) fn has_window(&self, limits: &Limits) -> bool {
         self.in_flight_bytes < limits.window_bytes && self.in_flight_records < limits.window_records
+    }
+
+    pub(crate) fn append_bytes_max(&self, limits: &Limits) -> usize {
+        self.acked_bytes.max(FIRST_APPEND_BYTES).min(limits.append_bytes_max)
     }
 
     pub(crate) fn has_unacked(&self) -> bool {

@@ -4,14 +4,15 @@
 //! no more bytes arrive, not when the transfer takes long.
 
 use alloc::vec::Vec;
-use quorate_types::Role;
+use quorate_types::{Role, ServerId};
 
 use super::learner::{Learner, Stage as LearnerStage};
 use super::{Leader, Stage};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, Notification, VotingStatus};
 use crate::output::Output;
-use crate::zab::Transition;
+use crate::patience::Contact;
+use crate::zab::{Phase, Transition};
 
 /// The number of new epochs that may begin in quick succession because learners need them. After that, one may begin in
 /// each `epoch_interval_ms`.
@@ -19,7 +20,14 @@ const EPOCHS_AT_ONCE: u64 = 3;
 
 impl Leader {
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
-        if self.should_step_down(local) {
+        let has_failed = self.has_failed(local);
+        if let Some(transition) = self.borrow_if_behind(has_failed, local, out) {
+            return Some(transition);
+        }
+        if has_failed {
+            self.record_failure(local);
+        }
+        if has_failed || self.is_hopeless(local) {
             return Some(Transition::Look);
         }
         self.drop_lost_learners(local, out);
@@ -46,13 +54,29 @@ impl Leader {
         if needs_new_epoch { self.next_ping_ms.min(self.next_epoch_ms(local)) } else { self.next_ping_ms }
     }
 
-    /// Notes that the learner has sent an answer, which proves that it receives this leader's messages.
-    pub(super) fn record_contact(&mut self, connection: ConnectionId, local: &Local) {
-        if let Some(learner) = self.learners.get_mut(&connection) {
-            learner.last_contact_ms = local.now_ms;
-            if learner.voting_status == VotingStatus::Voter {
-                self.last_contact_ms.insert(learner.server, local.now_ms);
-            }
+    /// The answers of the learner wait behind a long message. It would end the connection if nothing reached it.
+    pub(crate) fn on_arriving(&mut self, connection: ConnectionId, local: &mut Local) {
+        self.record_contact(connection, true, true, local);
+    }
+
+    /// Notes a sign of life of a learner. `is_through`: it shows that what follows the learner's plan reaches the learner.
+    /// Only that keeps an established leader in office: otherwise, learners that connect again and again could keep a
+    /// leader whose records never arrive.
+    pub(super) fn record_contact(
+        &mut self,
+        connection: ConnectionId,
+        is_congested: bool,
+        is_through: bool,
+        local: &mut Local,
+    ) {
+        let Some(learner) = self.learners.get_mut(&connection) else { return };
+        let contact = Contact { at_ms: local.now_ms, is_congested };
+        let before = core::mem::replace(&mut learner.contact, contact);
+        if learner.voting_status == VotingStatus::Voter && (is_through || self.stage != Stage::Broadcast) {
+            self.contacts.insert(learner.server, contact);
+        }
+        if is_through && local.configs.is_voter(learner.server) {
+            local.patience.record_silence(learner.server, before.at_ms);
         }
     }
 
@@ -70,20 +94,21 @@ impl Leader {
         }
     }
 
-    /// Whether this leader has to step down, so that another server can lead.
-    fn should_step_down(&self, local: &Local) -> bool {
+    /// Whether this leader has waited too long for a quorum, and has to step down so that another server can lead.
+    fn has_failed(&self, local: &Local) -> bool {
         let timing = local.config.timing;
+        let is_over = |limit_ms| local.patience.has_passed(self.since_ms + limit_ms);
+        let attempt_ms = || local.patience.attempt_ms(local.configs.voters());
         match self.stage {
-            Stage::CollectingEpochs => {
-                local.now_ms >= self.since_ms + timing.init_limit_ms || !self.may_find_quorum(local)
-            }
-            Stage::Promising => {
-                local.disk_pace.busy_ms(local.now_ms) >= timing.hang_limit_ms || !self.may_find_quorum(local)
-            }
-            Stage::CollectingPromises { .. } => {
+            Stage::CollectingEpochs => is_over(attempt_ms()),
+            Stage::Promising => local.disk_pace.busy_ms(local.now_ms) >= timing.hang_limit_ms,
+            Stage::CollectingPromises { .. } if self.borrower.is_some() => !self.is_lending(),
+            Stage::CollectingPromises { ref ahead, .. } => {
                 // Voters that answer are waited for: their disks may be slow.
-                let limit_ms = if self.has_quorum_contact(local) { timing.hang_limit_ms } else { timing.init_limit_ms };
-                local.now_ms >= self.since_ms + limit_ms || !self.may_find_quorum(local)
+                let answers = |server| !ahead.contains_key(&server) && self.has_contact(server, local);
+                let is_promising = |learner: &Learner| learner.awaited_epoch.is_some() && answers(learner.server);
+                let is_answered = self.has_quorum_contact(local) && self.learners.values().any(is_promising);
+                is_over(if is_answered { timing.hang_limit_ms } else { attempt_ms() })
             }
             Stage::Synchronizing => {
                 let progress_of_voter = |learner: &Learner| {
@@ -97,33 +122,59 @@ impl Leader {
         }
     }
 
-    /// Whether a quorum has sent answers within `sync_limit_ms`. Otherwise another leader may have replaced this one.
-    fn has_quorum_contact(&self, local: &Local) -> bool {
-        let since_ms = local.now_ms.saturating_sub(local.config.timing.sync_limit_ms);
-        let has_contact = |server| self.last_contact_ms.get(&server).is_some_and(|at_ms| *at_ms >= since_ms);
-        local.configs.is_quorum(|server| server == local.me() || has_contact(server))
+    fn record_failure(&self, local: &mut Local) {
+        local.failed_as_leader_ms = Some(local.now_ms);
+        if self.phase() == Phase::Discovery {
+            return local.patience.record_failed_attempt();
+        }
+        for learner in self.learners.values().filter(|learner| local.configs.is_voter(learner.server)) {
+            local.links.set_given_up(learner.server, learner.contact.at_ms);
+        }
     }
 
-    /// Whether a quorum is connected or may still connect. A server without a connection does not count if its last
-    /// notification votes for another leader.
-    pub(crate) fn may_find_quorum(&self, local: &Local) -> bool {
+    /// Whether a quorum has answered recently. Otherwise another leader may have replaced this one.
+    fn has_quorum_contact(&self, local: &Local) -> bool {
+        local.configs.is_quorum(|server| self.has_contact(server, local))
+    }
+
+    fn has_contact(&self, server: ServerId, local: &Local) -> bool {
+        server == local.me() || self.contacts.get(&server).is_some_and(|last| !local.patience.is_lost(server, *last))
+    }
+
+    /// For how long no quorum has answered.
+    pub(crate) fn silence_ms(&self, local: &Local) -> u64 {
+        let contact_ms = |server| match server == local.me() {
+            true => local.now_ms,
+            false => self.contacts.get(&server).map_or(0, |last| last.at_ms),
+        };
+        let is_reached = |at_ms: &u64| local.configs.is_quorum(|server| contact_ms(server) >= *at_ms);
+        local.patience.silence_ms(local.configs.voters().map(contact_ms).filter(is_reached).max().unwrap_or(0))
+    }
+
+    /// Whether this server waits for the promises of a quorum that will not come.
+    pub(crate) fn is_hopeless(&self, local: &Local) -> bool {
+        let needs_quorum = self.phase() == Phase::Discovery && self.borrower.is_none();
+        needs_quorum && !local.configs.is_quorum(|server| self.may_join(server, local))
+    }
+
+    /// Whether `server` counts and is connected, or may still connect: it is reachable, and its last notification does
+    /// not vote for another leader.
+    pub(super) fn may_join(&self, server: ServerId, local: &Local) -> bool {
         let wants_other = |notification: &Notification| match notification.role {
             Role::Looking | Role::Following | Role::Leading => {
                 notification.vote.is_some_and(|vote| vote.leader != local.me())
             }
             Role::Observing => false,
         };
-        local.configs.is_quorum(|server| {
-            server == local.me()
-                || self.intact_learner(server).is_some()
-                || !local.links.notification(server).is_some_and(wants_other)
-        })
+        server == local.me()
+            || self.intact_learner(server).is_some()
+            || local.reaches(server) && !local.links.notification(server).is_some_and(wants_other)
     }
 
     fn drop_lost_learners(&mut self, local: &mut Local, out: &mut Vec<Output>) {
         let timing = local.config.timing;
         let is_lost = |learner: &Learner| {
-            let is_silent = local.now_ms.saturating_sub(learner.last_contact_ms) >= timing.sync_limit_ms;
+            let is_silent = local.patience.is_lost(learner.server, learner.contact);
             let stuck_ms = local.now_ms.saturating_sub(learner.last_progress_ms);
             let is_stuck = stuck_ms >= timing.hang_limit_ms;
             match learner.stage {
@@ -144,9 +195,10 @@ impl Leader {
     /// Whether a quorum is connected, but too few of its voters can promise the present epoch. The others connected
     /// after this epoch was chosen, and had promised it to another leader or had promised a later epoch.
     fn is_epoch_refused(&self, local: &Local) -> bool {
-        let Stage::CollectingPromises { promised } = &self.stage else { return false };
+        let Stage::CollectingPromises { promised, ahead } = &self.stage else { return false };
         let may_promise = |learner: &Learner| learner.awaited_epoch.is_some() && learner.accepted_epoch <= self.epoch;
-        let counts = |server| promised.contains(&server) || self.intact_learner(server).is_some_and(may_promise);
+        let has_promised = |server| promised.contains(&server) || ahead.contains_key(&server);
+        let counts = |server| has_promised(server) || self.intact_learner(server).is_some_and(may_promise);
         self.is_quorum(local, |_| true) && !local.configs.is_quorum(counts)
     }
 

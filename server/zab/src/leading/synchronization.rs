@@ -22,6 +22,7 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&connection) else { return };
         let Stage::Promised(ack) = &learner.stage else { return };
         let ack = ack.clone();
+        learner.plan_ping.get_or_insert(self.ping);
         let common = local.history.common_prefix(&ack.epochs).unwrap_or(Zxid::ZERO);
         if common < ack.delivered {
             // The records that the learner has applied were committed, so this log should have them. One disk is wrong.
@@ -35,7 +36,7 @@ impl Leader {
             None => {
                 let token = local.disk_queue.next_read_token();
                 learner.stage = Stage::Planning { ack, common, token };
-                let bytes_max = local.config.limits.append_bytes_max;
+                let bytes_max = learner.append_bytes_max(&local.config.limits);
                 out.push(Output::ReadLog { token, after: common, bytes_max });
             }
         }

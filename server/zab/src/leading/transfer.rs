@@ -11,7 +11,7 @@ use quorate_types::ServerId;
 use super::learner::Learner;
 use super::{Leader, Stage};
 use crate::local::Local;
-use crate::message::{ConnectionId, Message};
+use crate::message::Message;
 use crate::output::Output;
 use crate::zab::Transition;
 
@@ -56,7 +56,7 @@ impl Leader {
         };
         let best = able.max_by_key(suitability).ok_or(NotTransferred::NoTarget)?;
         // The records in flight may need the rest of one sync, and another one.
-        let wait_ms = local.config.timing.sync_limit_ms + 2 * best.pace.ms(local.now_ms);
+        let wait_ms = local.patience.limit_ms(best.server) + 2 * best.pace.ms(local.now_ms);
         let (target, expires_ms) = (best.server, local.now_ms + wait_ms);
         self.transfer = Some(Transfer { target, expires_ms });
         Ok(target)
@@ -79,11 +79,15 @@ impl Leader {
         if self.stage != Stage::Broadcast || learner.matched != last || local.commit != last {
             return None;
         }
-        let connections: Vec<ConnectionId> = self.learners.keys().copied().collect();
-        for connection in connections {
-            self.send(connection, local, out, |epoch| Message::Handoff { epoch, target });
+        Some(self.hand_off(target, local, out))
+    }
+
+    /// Tells all learners to follow `target`.
+    pub(super) fn hand_off(&self, target: ServerId, local: &Local, out: &mut Vec<Output>) -> Transition {
+        for connection in self.learners.keys() {
+            self.send(*connection, local, out, |epoch| Message::Handoff { epoch, target });
         }
-        Some(Transition::FollowNext(target))
+        Transition::Follow(target)
     }
 
     /// Cancels a transfer that has taken too long.

@@ -119,7 +119,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
     });
     let answer = answer.flatten().unwrap();
     assert!(answer.round < round, "round {}", answer.round);
-    assert_eq!(answer.vote.map(|vote| vote.leader), Some(TWO));
+    assert_eq!(answer.vote, None, "server 2 alone is no quorum");
 
     // Server 1 learns of the leader from the answers to its notifications.
     heal(&mut world);
@@ -291,6 +291,7 @@ fn old_configuration_alone_cannot_finish_discovery() {
     let leader = world.leader().unwrap();
     propose(&mut world, leader, 3);
     world.run(500);
+    [FOUR, FIVE].into_iter().for_each(|peer| world.step(TWO, Input::LinkUp(peer)));
     let vote = Some(Vote { last: world.servers[&TWO].disk.last().zxid, priority: 0, leader: TWO });
     for (from, to) in [(ONE, TWO), (FOUR, TWO), (FIVE, TWO), (TWO, ONE), (FOUR, ONE), (FIVE, ONE)] {
         let members = world.founding();

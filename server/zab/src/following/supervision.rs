@@ -1,0 +1,89 @@
+//! Signs of life between a learner and its leader, and when the learner gives up on the leader.
+//!
+//! On a thin link, pings wait for seconds behind records. So all bytes of the leader count as contact, and the learner
+//! tells the leader unasked that they arrive.
+
+use alloc::vec::Vec;
+use quorate_types::{Role, ServerId};
+
+use super::{Follower, Stage};
+use crate::local::Local;
+use crate::message::{ConnectionId, Message, Notification};
+use crate::output::{Output, PeerOutput};
+use crate::patience::Contact;
+use crate::zab::Transition;
+
+impl Follower {
+    pub(crate) fn on_arriving(&mut self, connection: ConnectionId, local: &mut Local, out: &mut Vec<Output>) {
+        if self.connection == Some(connection) {
+            self.record_contact(true, local);
+            self.progress += 1;
+            self.pong_if_overdue(local, out);
+        }
+    }
+
+    pub(super) fn record_contact(&mut self, is_congested: bool, local: &mut Local) {
+        if self.expects_pings() {
+            local.patience.record_silence(self.leader, self.contact.at_ms);
+        }
+        self.contact = Contact { at_ms: local.now_ms, is_congested };
+    }
+
+    /// Tells the leader that its data arrive, if no ping has arrived between them for some time.
+    pub(super) fn pong_if_overdue(&mut self, local: &Local, out: &mut Vec<Output>) {
+        if self.expects_pings() && local.now_ms >= self.last_pong_ms + 2 * local.config.timing.ping_ms {
+            self.contact.is_congested = true;
+            self.pong(Message::UNASKED, local, out);
+        }
+    }
+
+    pub(super) fn pong(&mut self, seq: u64, local: &Local, out: &mut Vec<Output>) {
+        self.last_pong_ms = local.now_ms;
+        let (delivered, progress) = (local.history.delivered(), self.progress);
+        self.send(local, out, |epoch| Message::Pong { epoch, seq, delivered, progress });
+    }
+
+    /// Leaves a leader that has begun a new election. The end of the connection may wait behind data that never arrive.
+    pub(crate) fn on_notification(&mut self, from: ServerId, notification: &Notification) -> Option<Transition> {
+        if from != self.leader {
+            return None;
+        }
+        let has_led = core::mem::replace(&mut self.has_led, notification.role == Role::Leading);
+        (has_led && notification.role == Role::Looking).then_some(Transition::Look)
+    }
+
+    pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
+        if local.patience.has_passed(self.deadline_ms(local)) {
+            match self.expects_pings() {
+                true => local.links.set_given_up(self.leader, self.contact.at_ms),
+                false => local.patience.record_failed_attempt(),
+            }
+            return Some(Transition::Look);
+        }
+        if self.redial_at_ms.take_if(|at_ms| local.now_ms >= *at_ms).is_some() {
+            out.push(Output::Peer(PeerOutput::Dial { to: self.leader }));
+        }
+        None
+    }
+
+    pub(crate) fn wake_ms(&self, local: &Local) -> u64 {
+        self.redial_at_ms.unwrap_or(u64::MAX).min(self.deadline_ms(local)).max(local.now_ms + 1)
+    }
+
+    pub(crate) fn silence_ms(&self, local: &Local) -> u64 {
+        local.patience.silence_ms(self.contact.at_ms)
+    }
+
+    /// A leader with an epoch sends pings. Before that, the leader may need more time to find a quorum.
+    fn expects_pings(&self) -> bool {
+        !matches!(self.stage, Stage::Dialing | Stage::AwaitingEpoch)
+    }
+
+    /// When this server gives up on the leader.
+    fn deadline_ms(&self, local: &Local) -> u64 {
+        match self.expects_pings() {
+            true => local.patience.deadline_ms(self.leader, self.contact),
+            false => self.contact.at_ms + local.patience.attempt_ms([self.leader]),
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! `Patience`: how long a server waits for others. A limit that is too short is worse than one that is too long,
+//! because the new connection or election meets the same network. So limits follow what was measured: they grow with the
+//! round trip, with silences that ended well and with failed attempts, and shrink again when those are long ago.
+//!
+//! On a quiet local network nothing is added, and the limit of silence is [`Timing::sync_limit_ms`].
+
+use alloc::collections::BTreeMap;
+use quorate_types::ServerId;
+
+use crate::config::Timing;
+
+/// Round trips that the limit of silence includes: TCP needs about two to repair a loss, and may lose the repair.
+const ROUND_TRIPS: u64 = 4;
+
+/// Time after which a long round trip counts half. Queues fill and drain within seconds.
+const ROUND_TRIP_HALF_LIFE_MS: u64 = 2_000;
+
+/// Time after which a long silence counts half.
+const SILENCE_HALF_LIFE_MS: u64 = 60_000;
+
+/// A silence of more than this many limits was an outage. Waiting for its end would not have been better.
+const OUTAGE_LIMITS: u64 = 4;
+
+/// The last sign of life of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Contact {
+    pub(crate) at_ms: u64,
+    /// Pings or their answers wait behind other data. Such a link is full, and likely to lose packets.
+    pub(crate) is_congested: bool,
+}
+
+impl Contact {
+    pub(crate) fn at(at_ms: u64) -> Contact {
+        Contact { at_ms, is_congested: false }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Patience {
+    timing: Timing,
+    tick_ms: u64,
+    /// The time of the tick before the last. What had arrived by then is handled, even if this process was held up.
+    heard_until_ms: u64,
+    /// The last round trip to each server, and the longest recent one.
+    round_trips: BTreeMap<ServerId, (u64, Peak)>,
+    /// The longest recent silence of a server that was alive.
+    silence: Peak,
+    /// Attempts to lead or to follow that have run out of time since this server last had a leader.
+    failed_attempts: u32,
+}
+
+/// The greatest recent value of a measurement.
+#[derive(Clone, Copy, Debug, Default)]
+struct Peak {
+    ms: u64,
+    at_ms: u64,
+}
+
+impl Peak {
+    fn value_ms(self, now_ms: u64, half_life_ms: u64) -> u64 {
+        self.ms >> (now_ms.saturating_sub(self.at_ms) / half_life_ms).min(63)
+    }
+
+    /// A measurement that is nearly as great as the peak keeps it from shrinking.
+    fn observe(&mut self, ms: u64, now_ms: u64, half_life_ms: u64) {
+        let value_ms = self.value_ms(now_ms, half_life_ms);
+        if 2 * ms >= value_ms {
+            *self = Peak { ms: ms.max(value_ms), at_ms: now_ms };
+        }
+    }
+}
+
+impl Patience {
+    pub(crate) fn new(timing: Timing) -> Patience {
+        let (round_trips, silence) = (BTreeMap::new(), Peak::default());
+        Patience { timing, tick_ms: 0, heard_until_ms: 0, round_trips, silence, failed_attempts: 0 }
+    }
+
+    pub(crate) fn tick(&mut self, now_ms: u64) {
+        self.heard_until_ms = core::mem::replace(&mut self.tick_ms, now_ms);
+    }
+
+    pub(crate) fn record_round_trip(&mut self, peer: ServerId, ms: u64, now_ms: u64) {
+        let (last_ms, peak) = self.round_trips.entry(peer).or_default();
+        *last_ms = ms;
+        peak.observe(ms, now_ms, ROUND_TRIP_HALF_LIFE_MS);
+    }
+
+    /// Notes that `peer` is alive, which had been silent since `since_ms`. This at most doubles the limit.
+    pub(crate) fn record_silence(&mut self, peer: ServerId, since_ms: u64) {
+        let silence_ms = self.silence_ms(since_ms);
+        if 2 * silence_ms < self.timing.sync_limit_ms {
+            return;
+        }
+        let limit_ms = self.limit_ms(peer);
+        if silence_ms <= OUTAGE_LIMITS * limit_ms {
+            self.silence.observe(silence_ms.min(limit_ms), self.tick_ms, SILENCE_HALF_LIFE_MS);
+        }
+    }
+
+    pub(crate) fn record_failed_attempt(&mut self) {
+        self.failed_attempts = self.failed_attempts.saturating_add(1);
+    }
+
+    pub(crate) fn record_success(&mut self) {
+        self.failed_attempts = 0;
+    }
+
+    /// The duration of a silence that began at `since_ms`, without the time in which this process did not listen.
+    pub(crate) fn silence_ms(&self, since_ms: u64) -> u64 {
+        self.heard_until_ms.saturating_sub(since_ms)
+    }
+
+    /// The limit of silence of a connection with `peer`.
+    pub(crate) fn limit_ms(&self, peer: ServerId) -> u64 {
+        let recent_ms =
+            |(last_ms, peak): &(u64, Peak)| peak.value_ms(self.tick_ms, ROUND_TRIP_HALF_LIFE_MS).max(*last_ms);
+        let round_trip_ms = self.round_trips.get(&peer).map_or(0, recent_ms);
+        let Timing { sync_limit_ms, patience_ms, .. } = self.timing;
+        let by_distance_ms = sync_limit_ms.saturating_add(ROUND_TRIPS.saturating_mul(round_trip_ms));
+        let by_silence_ms = 2 * self.silence.value_ms(self.tick_ms, SILENCE_HALF_LIFE_MS);
+        by_distance_ms.max(by_silence_ms).min(sync_limit_ms + patience_ms)
+    }
+
+    /// When `peer` counts as lost, unless there is another contact.
+    pub(crate) fn deadline_ms(&self, peer: ServerId, last: Contact) -> u64 {
+        last.at_ms + (self.limit_ms(peer) << u8::from(last.is_congested))
+    }
+
+    /// Whether a deadline has passed. That needs two ticks, so that what has arrived meanwhile is handled first.
+    pub(crate) fn has_passed(&self, deadline_ms: u64) -> bool {
+        self.heard_until_ms >= deadline_ms
+    }
+
+    pub(crate) fn is_lost(&self, peer: ServerId, last: Contact) -> bool {
+        self.has_passed(self.deadline_ms(peer, last))
+    }
+
+    /// How long `peer` may take to answer a notification.
+    pub(crate) fn answer_ms(&self, peer: ServerId) -> u64 {
+        self.limit_ms(peer) / 2
+    }
+
+    /// How long the slowest of `peers` may take to connect to an elected leader, or that leader to find its quorum.
+    pub(crate) fn attempt_ms(&self, peers: impl IntoIterator<Item = ServerId>) -> u64 {
+        let limit_ms = peers.into_iter().map(|peer| self.limit_ms(peer)).max().unwrap_or(self.timing.sync_limit_ms);
+        (limit_ms << (1 + self.failed_attempts.min(16))).min(self.timing.init_limit_ms.max(2 * limit_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NEAR: ServerId = ServerId(1);
+    const FAR: ServerId = ServerId(2);
+
+    fn listen_until(patience: &mut Patience, now_ms: u64) {
+        patience.tick(now_ms);
+        patience.tick(now_ms);
+    }
+
+    #[test]
+    fn limit_follows_the_round_trip_to_each_server() {
+        let mut patience = Patience::new(Timing::default());
+        [400, 150].into_iter().for_each(|ms| patience.record_round_trip(FAR, ms, 0));
+        assert_eq!([NEAR, FAR].map(|peer| patience.limit_ms(peer)), [500, 2_100]);
+        listen_until(&mut patience, 10_000);
+        assert_eq!(patience.limit_ms(FAR), 1_100);
+    }
+
+    #[test]
+    fn limit_grows_with_false_alarms_and_shrinks_again() {
+        let mut patience = Patience::new(Timing::default());
+        let mut limit_after = |now_ms, silence_ms: u64| {
+            listen_until(&mut patience, now_ms);
+            patience.record_silence(NEAR, now_ms - silence_ms);
+            patience.limit_ms(NEAR)
+        };
+        assert_eq!([(1_000, 200), (9_000, 5_000)].map(|(at, ms)| limit_after(at, ms)), [500, 500]);
+        assert_eq!([20_000, 30_000, 80_000].map(|at_ms| limit_after(at_ms, 1_500)), [1_000, 2_000, 3_000]);
+        assert_eq!([130_000, 140_000, 200_000, 260_000].map(|at_ms| limit_after(at_ms, 0)), [3_000, 1_500, 750, 500]);
+    }
+
+    #[test]
+    fn pause_of_this_process_is_no_silence_of_others() {
+        let mut patience = Patience::new(Timing::default());
+        [1_000, 2_000].into_iter().for_each(|now_ms| patience.tick(now_ms));
+        patience.record_silence(NEAR, 1_000);
+        assert!(!patience.is_lost(NEAR, Contact::at(1_000)));
+        patience.tick(2_001);
+        assert!(patience.is_lost(NEAR, Contact::at(1_000)));
+    }
+
+    #[test]
+    fn each_failed_attempt_doubles_the_time_of_the_next() {
+        let mut patience = Patience::new(Timing::default());
+        let attempts = [(); 6].map(|()| (patience.attempt_ms([NEAR]), patience.record_failed_attempt()).0);
+        assert_eq!(attempts, [1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
+        patience.record_success();
+        assert_eq!(patience.attempt_ms([NEAR]), 1_000);
+    }
+}
