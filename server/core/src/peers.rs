@@ -7,10 +7,11 @@
 //! | module | holds |
 //! | --- | --- |
 //! | [`transport`], [`sink`] | the interface to the driver: executes outputs of agreement, and reports inputs for it |
-//! | [`limits`], [`config`] | limits and timeouts |
+//! | [`limits`], [`config`], `route` | limits, and how timeouts follow what was measured |
 //! | [`hello`], [`tls`] | identity of servers, and its verification |
-//! | `dial`, `accept`, `address_book` | outgoing and incoming connections |
+//! | `dial`, `accept`, `address_book`, `names` | outgoing and incoming connections |
 //! | `call` | one call on its own HTTP/2 connection |
+//! | `socket`, `keepalive` | signs of life: arriving bytes, and the pings of links |
 //! | `codec` | encoding of messages |
 //! | `session`, `link`, [`snapshot`] | the three kinds of calls |
 //! | `outbound` | queue from the driver to the task of a call |
@@ -30,14 +31,18 @@ mod codec;
 pub mod config;
 mod dial;
 pub mod hello;
+mod keepalive;
 pub mod limits;
 mod link;
+mod names;
 mod outbound;
 mod own_address;
+mod route;
 mod session;
 mod shared;
 pub mod sink;
 pub mod snapshot;
+mod socket;
 pub mod tls;
 pub mod transport;
 
@@ -45,6 +50,7 @@ pub(crate) use address_book::member_address;
 pub use codec::round_trip;
 pub use config::{Config, Timing};
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};
+pub use names::{LastAddresses, LookUp};
 pub use sink::Sink;
 pub use snapshot::{ReceivePermit, Received};
 pub use tls::{NameCheck, PeerTlsFiles};

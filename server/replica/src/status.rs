@@ -27,6 +27,7 @@ impl Replica {
             disk_full: self.disk_space.is_full(),
             sync_ms: self.cx.agreement.zab.disk_ms(),
             awaits: self.cx.agreement.zab.awaited_founders().unwrap_or_default(),
+            cut_links: self.cx.agreement.zab.cut_links(),
             voters: self.cx.agreement.zab.voter_count() as u64,
             enforces_quotas: self.enforces_quotas(),
             memory_bytes: self.memory.used_bytes(),

@@ -205,6 +205,8 @@ pub struct Status {
     pub sync_ms: u64,
     /// Founding members for which a new ensemble waits. The ensemble begins when they are connected with empty disks.
     pub awaits: Vec<ServerId>,
+    /// Each server with a server that it cannot reach, as far as this server knows.
+    pub cut_links: Vec<(ServerId, ServerId)>,
     /// Number of voters in the configuration in force; 0 if unknown.
     pub voters: u64,
     /// Whether the leader rejects writes that exceed hard limits of quotas; `None` if unknown.

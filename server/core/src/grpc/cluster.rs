@@ -202,6 +202,7 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         disk_full,
         sync_ms,
         awaits,
+        cut_links,
         voters: _,
         enforces_quotas,
         memory_bytes,
@@ -243,6 +244,10 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         streams: outboxes,
         history_zxid: history.0,
         awaited_ids: awaits.into_iter().map(|server| server.0.into()).collect(),
+        cut_links: cut_links
+            .iter()
+            .map(|(from, to)| v1::CutLink { from_id: from.0.into(), to_id: to.0.into() })
+            .collect(),
         enforces_quotas,
         ..v1::StatusResponse::default()
     })

@@ -18,8 +18,8 @@ use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::shared::Shared;
+use super::socket::{Io, Socket};
 use super::{link, session, snapshot};
-use crate::tls::io::Io;
 
 /// Pause after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -120,7 +120,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream) -> Result<(), AcceptErro
 }
 
 async fn authenticate(shared: &Shared, stream: TcpStream) -> Result<AuthenticatedCall, AcceptError> {
-    stream.set_nodelay(true).map_err(AcceptError::Socket)?;
+    let stream = Socket::new(stream).map_err(AcceptError::Socket)?;
     let (io, certificate) = match &shared.tls {
         None => (Io::Left(stream), None),
         Some(tls) => tls.accept(stream).await.map_err(AcceptError::Tls)?,

@@ -10,15 +10,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use h2::client::ResponseFuture;
-use h2::{Ping, PingPong, Reason, RecvStream, SendStream};
+use h2::{PingPong, Reason, RecvStream, SendStream};
 use http::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, TE};
 use thiserror::Error;
-use tokio::time::{Instant, Sleep};
 
 use super::codec::{AssembleError, Assembler, Pieces, PiecesMut, Unsent};
 use super::hello::CallKind;
 use super::limits;
-use crate::tls::io::Io;
+use super::socket::{Arrived, Io};
 
 const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
@@ -85,7 +84,7 @@ pub(super) struct Call {
     receiver: Receiver,
     assembler: Assembler,
     unsent: Unsent,
-    keepalive: Option<Keepalive>,
+    arrived: Arrived,
 }
 
 impl Call {
@@ -96,6 +95,7 @@ impl Call {
             CallKind::Session => limits::SESSION_WINDOW_BYTES,
             CallKind::Snapshot => limits::SNAPSHOT_WINDOW_BYTES,
         };
+        let arrived = Arrived::at(&io);
         let (mut requests, connection) = h2::client::Builder::new()
             .enable_push(false)
             .max_frame_size(limits::DATA_BYTES_MAX)
@@ -112,11 +112,12 @@ impl Call {
         request.headers_mut().insert(CONTENT_TYPE, GRPC);
         request.headers_mut().insert(TE, HeaderValue::from_static("trailers"));
         let (response, sender) = requests.send_request(request, false)?;
-        Ok(Call::new(Http2Connection::Dialed(connection), sender, Receiver::Awaiting(response)))
+        Ok(Call::new(Http2Connection::Dialed(connection), sender, Receiver::Awaiting(response), arrived))
     }
 
     /// Accepts the only call of a connection.
     pub(super) async fn accept(io: Io, close_grace: Duration) -> Result<(Call, CallKind), CallError> {
+        let arrived = Arrived::at(&io);
         let mut connection = h2::server::Builder::new()
             .max_concurrent_streams(1)
             .max_header_list_size(HEADER_BYTES_MAX)
@@ -139,10 +140,11 @@ impl Call {
             return Err(CallError::ForeignCaller);
         };
         let sender = respond.send_response(response, false)?;
-        Ok((Call::new(Http2Connection::Accepted(connection), sender, Receiver::Open(request.into_body())), kind))
+        let receiver = Receiver::Open(request.into_body());
+        Ok((Call::new(Http2Connection::Accepted(connection), sender, receiver, arrived), kind))
     }
 
-    fn new(http2: Http2Connection, sender: SendStream<Pieces>, receiver: Receiver) -> Call {
+    fn new(http2: Http2Connection, sender: SendStream<Pieces>, receiver: Receiver, arrived: Arrived) -> Call {
         Call {
             http2,
             http2_ended: false,
@@ -150,7 +152,7 @@ impl Call {
             receiver,
             assembler: Assembler::new(limits::HELLO_BYTES_MAX),
             unsent: Unsent::default(),
-            keepalive: None,
+            arrived,
         }
     }
 
@@ -159,13 +161,18 @@ impl Call {
         self.assembler.set_bytes_max(bytes_max);
     }
 
-    /// Pings the other end every `interval`. The call fails if a ping is not answered before the next one.
-    pub(super) fn keep_alive(&mut self, interval: Duration) {
-        let ping = match &mut self.http2 {
+    /// Returns the means to ping the other end. Can be called once.
+    pub(super) fn pings(&mut self) -> PingPong {
+        let pings = match &mut self.http2 {
             Http2Connection::Dialed(connection) => connection.ping_pong(),
             Http2Connection::Accepted(connection) => connection.ping_pong(),
         };
-        self.keepalive = ping.map(|ping| Keepalive::new(ping, interval));
+        pings.expect("only one link uses a call")
+    }
+
+    /// Returns the number of bytes that were read from the socket.
+    pub(super) fn arrived_bytes(&self) -> u64 {
+        self.arrived.bytes()
     }
 
     /// Returns the counter of bytes that are queued, but not written to the socket.
@@ -217,10 +224,6 @@ impl Call {
             self.http2_ended = true;
             return Poll::Ready(ended.map_err(CallError::from));
         }
-        if let Some(keepalive) = &mut self.keepalive {
-            // After receiving, since the answer may have arrived.
-            keepalive.poll(cx)?;
-        }
         Poll::Pending
     }
 
@@ -229,7 +232,6 @@ impl Call {
         if self.end_sending().is_err() {
             return;
         }
-        self.keepalive = None;
         let closed = poll_fn(|cx| {
             while let Poll::Ready(Ok(Some(_ignored))) = self.poll_data(cx) {}
             self.poll_drive(cx)
@@ -267,41 +269,6 @@ impl Call {
                 },
                 Receiver::Ended => return Poll::Ready(Ok(None)),
             }
-        }
-    }
-}
-
-/// Pings the other end periodically.
-struct Keepalive {
-    ping: PingPong,
-    timer: Pin<Box<Sleep>>,
-    interval: Duration,
-    /// Whether the last ping is unanswered.
-    is_pending: bool,
-}
-
-impl Keepalive {
-    fn new(ping: PingPong, interval: Duration) -> Keepalive {
-        Keepalive { ping, timer: Box::pin(tokio::time::sleep(interval)), interval, is_pending: false }
-    }
-
-    fn poll(&mut self, cx: &mut Context<'_>) -> Result<(), CallError> {
-        loop {
-            if self.is_pending
-                && let Poll::Ready(answer) = self.ping.poll_pong(cx)
-            {
-                answer?;
-                self.is_pending = false;
-            }
-            if self.timer.as_mut().poll(cx).is_pending() {
-                return Ok(());
-            }
-            if self.is_pending {
-                return Err(CallError::Silent);
-            }
-            self.ping.send_ping(Ping::opaque())?;
-            self.is_pending = true;
-            self.timer.as_mut().reset(Instant::now() + self.interval);
         }
     }
 }

@@ -7,6 +7,7 @@ use quorate_proto::peer::v1::MemberAddress;
 use quorate_types::{Features, ServerId};
 
 use super::limits::CONNECTIONS_MAX;
+use super::names::{self, LastAddresses, LookUp};
 use super::tls::PeerTlsFiles;
 
 #[derive(Clone, Debug)]
@@ -15,6 +16,9 @@ pub struct Config {
     pub addresses: BTreeMap<ServerId, MemberAddress>,
     /// Peer addresses of members that are missing in `addresses`, as the last start knew them.
     pub recorded_addresses: BTreeMap<ServerId, String>,
+    /// The addresses that host names had before the start. The transport keeps them up to date.
+    pub last_addresses: LastAddresses,
+    pub look_up: LookUp,
     /// `None` to use no TLS. Any host on the network can then pose as a server.
     pub tls: Option<PeerTlsFiles>,
     /// Maximum rate of a snapshot transfer. Leaves disk and network bandwidth to the log.
@@ -28,18 +32,17 @@ pub struct Config {
     pub features: Features,
 }
 
-/// Timeouts.
+/// Timeouts on a LAN. `Route` adapts them to each server's distance, and to failed attempts.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
-    /// Maximum time to connect to a server. An election waits for each server until it is connected or this time has
-    /// passed.
+    /// Time for which one step of connecting to a server may bring no answer.
     pub dial: Duration,
-    /// Maximum time until an incoming connection has sent its hello.
+    /// Maximum time until an incoming connection has sent its hello. The caller's distance is unknown until then, and
+    /// nothing waits for this limit, so it is longer than any caller waits.
     pub hello: Duration,
-    /// Maximum time to send the queued messages of a connection that is being closed.
+    /// Time to send the queued messages of a connection that is being closed.
     pub close: Duration,
-    /// Ping interval of links. A link fails if a ping is not answered within the interval. Sessions, which connect
-    /// learners with their leader, have no such pings, because the leader sends [`quorate_zab::Message::Ping`].
+    /// Ping interval of links. A link fails after three intervals without an answer.
     pub keepalive: Duration,
 }
 
@@ -47,9 +50,9 @@ impl Default for Timing {
     fn default() -> Self {
         Timing {
             dial: Duration::from_millis(500),
-            hello: Duration::from_secs(1),
+            hello: Duration::from_secs(10),
             close: Duration::from_secs(1),
-            keepalive: Duration::from_secs(1),
+            keepalive: Duration::from_millis(250),
         }
     }
 }
@@ -61,6 +64,8 @@ impl Config {
         Config {
             addresses,
             recorded_addresses: BTreeMap::new(),
+            last_addresses: LastAddresses::default(),
+            look_up: names::ask_system,
             tls: None,
             snapshot_bytes_per_second: 100 * 1024 * 1024,
             hash_seed,

@@ -2,7 +2,9 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -11,21 +13,22 @@ use quorate_proto::peer::v1;
 use quorate_types::ServerId;
 use thiserror::Error;
 use tokio::net::TcpStream;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::limits;
+use super::route::{ROUND_TRIPS, Route};
 use super::shared::Shared;
-use crate::tls::io::Io;
+use super::socket::{Io, Socket};
 
 #[derive(Debug, Error)]
 pub(super) enum DialError {
     #[error("the address of the server is unknown: add it to the settings")]
     NoAddress,
-    #[error("cannot resolve {name}: {source}")]
-    Resolve { name: String, source: io::Error },
+    #[error("cannot resolve {name}: {reason}")]
+    Resolve { name: String, reason: String },
     #[error("cannot connect to {address}: {source}")]
     Connect { address: SocketAddr, source: io::Error },
     #[error("TLS handshake with {address} failed: {source}")]
@@ -38,8 +41,38 @@ pub(super) enum DialError {
     /// One of the two servers rejects the other.
     #[error("{address}: {refusal}")]
     Refused { address: SocketAddr, refusal: HelloRefusal },
-    #[error("timed out")]
-    TimedOut,
+    #[error("connecting to {address} timed out")]
+    ConnectTimedOut { address: SocketAddr },
+    #[error("{address} accepts connections, but the handshake timed out")]
+    HandshakeTimedOut { address: SocketAddr },
+}
+
+impl DialError {
+    /// Whether a server runs at the address, with settings that do not fit.
+    fn is_mistake(&self) -> bool {
+        matches!(self, Self::Refused { .. } | Self::Tls { .. } | Self::Reply { .. } | Self::NoAddress)
+    }
+
+    fn is_timeout(&self) -> bool {
+        matches!(self, Self::ConnectTimedOut { .. } | Self::HandshakeTimedOut { .. })
+    }
+
+    /// Whether the error leaves open if the server runs.
+    fn is_unanswered(&self) -> bool {
+        match self {
+            Self::Connect { source, .. } => source.kind() != io::ErrorKind::ConnectionRefused,
+            _ => self.is_timeout() || matches!(self, Self::Resolve { .. }),
+        }
+    }
+}
+
+/// What a successful dial has shown.
+pub(super) struct Dialed {
+    pub(super) reply: v1::HelloReply,
+    /// The time that the TCP connection took.
+    pub(super) connect: Duration,
+    /// The time that the reply to the hello took.
+    pub(super) hello: Duration,
 }
 
 /// Purpose of an outgoing call.
@@ -99,16 +132,14 @@ impl Purpose {
 }
 
 /// Connects to a server at any of its addresses. Logs a failure, but not repeatedly.
-pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose) -> Result<(Call, v1::HelloReply), DialError> {
-    let dialed = dial_known_names(shared, to, purpose, Instant::now() + shared.timing.dial).await;
-    let failure = dialed.as_ref().err().map(|error| {
-        let running = match error {
-            DialError::Refused { .. } | DialError::Tls { .. } | DialError::Reply { .. } | DialError::NoAddress => true,
-            DialError::Resolve { .. } | DialError::Connect { .. } | DialError::Call { .. } | DialError::TimedOut => {
-                false
-            }
-        };
-        quorate_proto::v1::ConnectionFailure { server_id: to.0.into(), reason: error.to_string(), running }
+pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose) -> Result<(Call, Dialed), DialError> {
+    let names = shared.address_book.lock().candidates(to);
+    let dialed = Dial { shared, route: &shared.route(to), to, purpose }.at_names(&names).await;
+    let failure = dialed.as_ref().err().map(|error| quorate_proto::v1::ConnectionFailure {
+        server_id: to.0.into(),
+        reason: error.to_string(),
+        running: error.is_mistake(),
+        unanswered: error.is_unanswered(),
     });
     if let Some(failure) = &failure
         && shared.log_limiter.allow(format!("{to} {}", failure.reason), std::time::Instant::now())
@@ -123,124 +154,164 @@ pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose) -> Res
     dialed
 }
 
-async fn dial_known_names(
-    shared: &Shared,
-    to: ServerId,
-    purpose: Purpose,
-    deadline: Instant,
-) -> Result<(Call, v1::HelloReply), DialError> {
-    let names = shared.address_book.lock().candidates(to);
-    let attempts: Vec<_> = names
-        .iter()
-        .enumerate()
-        .map(|(tried, name)| dial_name(shared, to, purpose, name, names.len() - tried, deadline))
-        .collect();
-    let dialed = first_success(attempts, deadline, deadline).await;
-    // The error of the newest address is the most useful.
-    dialed.map_err(|errors| errors.into_iter().next().unwrap_or(DialError::NoAddress))
+/// Connects to `name`. Returns whether the connection reaches this server, for example through a proxy.
+pub(super) async fn try_reach_this_server(shared: &Shared, name: &str) -> bool {
+    shared.names.refresh(name);
+    shared.names.wait_for(name).await;
+    let (to, names) = (shared.identity.server, [name.to_owned()]);
+    let route = Route::new(to, shared.timing);
+    shared.own_calls.fetch_add(1, Ordering::SeqCst);
+    let dialed = Dial { shared, route: &route, to, purpose: Purpose::Link }.at_names(&names).await;
+    shared.own_calls.fetch_sub(1, Ordering::SeqCst);
+    // Only this server replies with its own id, and it rejects its own call.
+    matches!(dialed, Err(DialError::Refused { refusal: HelloRefusal::RejectedByPeer(_), .. }))
 }
 
-/// Returns the first success, or else the errors of all attempts, in the order of `attempts`.
-///
-/// The attempts share the time until `start_deadline`. Each starts when the previous one has failed, or has used up its
-/// share. A slow attempt continues until `deadline`. The attempts do not start together, because a server that accepts
-/// two links closes the first.
-async fn first_success<T>(
-    attempts: Vec<impl Future<Output = Result<T, DialError>>>,
-    start_deadline: Instant,
-    deadline: Instant,
-) -> Result<T, Vec<DialError>> {
-    let count = attempts.len();
-    let mut errors: Vec<DialError> = attempts.iter().map(|_| DialError::TimedOut).collect();
-    let mut running = FuturesUnordered::new();
-    for (index, attempt) in attempts.into_iter().enumerate() {
-        running.push(async move { (index, attempt.await) });
-        let is_last = index + 1 == count;
-        let wait_end = if is_last { deadline } else { share_end(start_deadline, count - index) };
-        while let Ok(Some((ended, result))) = tokio::time::timeout_at(wait_end, running.next()).await {
-            match result {
-                Ok(success) => return Ok(success),
-                Err(error) => errors[ended] = error,
+#[derive(Clone, Copy)]
+struct Dial<'a> {
+    shared: &'a Shared,
+    route: &'a Route,
+    to: ServerId,
+    purpose: Purpose,
+}
+
+impl Dial<'_> {
+    /// Tries the addresses of all `names` in order, and returns the first success. An attempt starts when the previous
+    /// one has failed or has had its [`Route::head_start`]; a slow one continues meanwhile.
+    async fn at_names(self, names: &[String]) -> Result<(Call, Dialed), DialError> {
+        let Shared { names: resolver, timing, .. } = self.shared;
+        let newest = names.first().ok_or(DialError::NoAddress)?;
+        let refresh = || names.iter().for_each(|name| resolver.refresh(name));
+        refresh();
+        if resolver.addresses(newest).is_empty() {
+            // A slower lookup goes on. The link is dialed again when it has found an address.
+            let _ = timeout(timing.dial, resolver.wait_for(newest)).await;
+        }
+        let (mut tried, mut failed, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut running, repeat_until) = (FuturesUnordered::new(), Instant::now() + self.route.dial_limit());
+        let (mut start_at, mut refresh_at) = (Instant::now(), Instant::now() + timing.dial);
+        loop {
+            let found = resolver.found.notified();
+            let mut targets = Vec::new();
+            for name in names {
+                targets.extend(resolver.addresses(name).into_iter().map(|address| (name, address)));
             }
-            if ended == index && !is_last {
-                break;
+            // Bounded, because each lookup may return other addresses.
+            let may_try = tried.len() < 2 * targets.len();
+            let next = targets.iter().copied().find(|target| may_try && !tried.contains(target));
+            match next {
+                Some((name, address)) if running.is_empty() || start_at <= Instant::now() => {
+                    tried.push((name, address));
+                    running.push(async move { (name, address, self.at_address(name, address).await) });
+                    start_at = Instant::now() + self.route.head_start(targets.len());
+                    continue;
+                }
+                None if running.is_empty() => break,
+                _ => {}
+            }
+            tokio::select! {
+                biased;
+                Some((name, address, result)) = running.next() => match result {
+                    Ok(dialed) => return Ok(dialed),
+                    Err(error) => {
+                        failed.push((name, address));
+                        errors.push((name, error));
+                        start_at = Instant::now();
+                    }
+                },
+                () = found => {}
+                () = sleep_until(start_at), if next.is_some() => {}
+                // While one address is waited for, the server may move, or start at another one.
+                () = sleep_until(refresh_at) => {
+                    refresh();
+                    if refresh_at < repeat_until {
+                        tried.retain(|target| !failed.contains(target));
+                        failed.clear();
+                    }
+                    refresh_at = Instant::now() + timing.dial;
+                }
+            }
+        }
+        self.route.on_dial_failed(errors.iter().any(|(_, error)| error.is_timeout()));
+        // The error of the newest name is the most useful. If it has no address now, its last one may be another's.
+        let of_newest = errors.into_iter().filter_map(|(name, error)| (name == newest).then_some(error));
+        match (resolver.error(newest), of_newest.max_by_key(DialError::is_mistake)) {
+            (None, Some(error)) => Err(error),
+            (reason, _) => {
+                let reason = reason.unwrap_or_else(|| "the name server has not answered yet".to_owned());
+                Err(DialError::Resolve { name: newest.clone(), reason })
             }
         }
     }
-    Err(errors)
+
+    async fn at_address(self, name: &str, address: SocketAddr) -> Result<(Call, Dialed), DialError> {
+        let limit = self.route.dial_limit();
+        let connected = timeout(limit, connect(address, self.route.connect_interval())).await;
+        let connected = connected.map_err(|_| DialError::ConnectTimedOut { address })?;
+        let (socket, connect) = connected.map_err(|source| DialError::Connect { address, source })?;
+        // The first connection to a server is all that is known about its distance.
+        let limit = limit.max(self.shared.timing.dial + ROUND_TRIPS * connect);
+        let (arrived, began) = (socket.arrived(), Instant::now());
+        let mut handshake = pin!(self.handshake(name, address, socket, connect));
+        for _ in 0..limits::HANDSHAKE_STEPS_MAX {
+            let bytes = arrived.bytes();
+            match timeout(limit, &mut handshake).await {
+                Ok(Ok(dialed)) => {
+                    self.route.on_dialed(began.elapsed());
+                    self.shared.names.on_answered(name, address);
+                    return Ok(dialed);
+                }
+                Ok(Err(error)) => return Err(error),
+                Err(_) if arrived.bytes() == bytes => break,
+                Err(_) => {}
+            }
+        }
+        Err(DialError::HandshakeTimedOut { address })
+    }
+
+    async fn handshake(
+        self,
+        name: &str,
+        address: SocketAddr,
+        socket: Socket,
+        connect: Duration,
+    ) -> Result<(Call, Dialed), DialError> {
+        let Dial { shared, to, purpose, .. } = self;
+        let io = match &shared.tls {
+            None => Io::Left(socket),
+            Some(tls) => tls.connect(name, socket).await.map_err(|source| DialError::Tls { address, source })?,
+        };
+        let (call_error, began) = (|source| DialError::Call { address, source }, Instant::now());
+        let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
+        let mut out = PiecesMut::default();
+        let hello = v1::Hello { features: shared.features.0, ..hello::hello(shared.identity, to) };
+        purpose.put_hello(hello, &mut out);
+        call.send(&mut out).map_err(call_error)?;
+        let reply = call.next().await.map_err(call_error)?.ok_or(call_error(CallError::Ended))?;
+        let reply = purpose.decode_reply(reply).map_err(|source| DialError::Reply { address, source })?;
+        hello::check_reply(shared.identity, to, &reply).map_err(|refusal| DialError::Refused { address, refusal })?;
+        Ok((call, Dialed { reply, connect, hello: began.elapsed() }))
+    }
 }
 
-/// Divides the time until `end` into `shares` equal parts, and returns the end of the first part.
-fn share_end(end: Instant, shares: usize) -> Instant {
-    let now = Instant::now();
-    now + end.saturating_duration_since(now) / shares as u32
-}
-
-/// Connects to a server by `name`. This name and those that are tried after it, together `names_left`, share the time
-/// until `deadline`.
-async fn dial_name(
-    shared: &Shared,
-    to: ServerId,
-    purpose: Purpose,
-    name: &str,
-    names_left: usize,
-    deadline: Instant,
-) -> Result<(Call, v1::HelloReply), DialError> {
-    let resolved = tokio::net::lookup_host(name).await;
-    let resolved = resolved.map_err(|source| DialError::Resolve { name: name.to_owned(), source })?;
-    let addresses: Vec<SocketAddr> = resolved.take(limits::ADDRESSES_MAX).collect();
-    dial_addresses(shared, to, purpose, name, &addresses, share_end(deadline, names_left), deadline).await
-}
-
-/// Connects to `name`. Returns whether the connection reaches this server, for example through a proxy.
-pub(super) async fn try_reach_this_server(shared: &Shared, name: &str) -> bool {
-    let deadline = Instant::now() + shared.timing.dial;
-    let dialed = dial_name(shared, shared.identity.server, Purpose::Link, name, 1, deadline);
-    shared.own_calls.fetch_add(1, Ordering::SeqCst);
-    let dialed = tokio::time::timeout_at(deadline, dialed).await;
-    shared.own_calls.fetch_sub(1, Ordering::SeqCst);
-    // Only this server replies with its own id, and it rejects its own call.
-    matches!(dialed, Ok(Err(DialError::Refused { refusal: HelloRefusal::RejectedByPeer(_), .. })))
-}
-
-/// Connects to a server at one of the addresses that its name resolves to. [`first_success`] explains `start_deadline`
-/// and `deadline`.
-pub(super) async fn dial_addresses(
-    shared: &Shared,
-    to: ServerId,
-    purpose: Purpose,
-    name: &str,
-    addresses: &[SocketAddr],
-    start_deadline: Instant,
-    deadline: Instant,
-) -> Result<(Call, v1::HelloReply), DialError> {
-    let attempts: Vec<_> = addresses.iter().map(|address| dial_address(shared, to, purpose, name, *address)).collect();
-    let dialed = first_success(attempts, start_deadline, deadline).await;
-    dialed.map_err(|mut errors| errors.pop().unwrap_or(DialError::NoAddress))
-}
-
-async fn dial_address(
-    shared: &Shared,
-    to: ServerId,
-    purpose: Purpose,
-    name: &str,
-    address: SocketAddr,
-) -> Result<(Call, v1::HelloReply), DialError> {
-    let connect_error = |source| DialError::Connect { address, source };
-    let stream = TcpStream::connect(address).await.map_err(connect_error)?;
-    stream.set_nodelay(true).map_err(connect_error)?;
-    let io = match &shared.tls {
-        None => Io::Left(stream),
-        Some(tls) => tls.connect(name, stream).await.map_err(|source| DialError::Tls { address, source })?,
+/// Opens a TCP connection, and returns the time that its own packets took. The kernel repeats an unanswered attempt
+/// only after seconds, so a second attempt begins anew after each `interval`. The first one stays, for a distant server.
+async fn connect(address: SocketAddr, interval: Duration) -> io::Result<(Socket, Duration)> {
+    let attempt = || async move {
+        let began = Instant::now();
+        Ok((Socket::new(TcpStream::connect(address).await?)?, began.elapsed()))
     };
-    let call_error = |source| DialError::Call { address, source };
-    let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
-    let mut out = PiecesMut::default();
-    let hello = v1::Hello { features: shared.features.0, ..hello::hello(shared.identity, to) };
-    purpose.put_hello(hello, &mut out);
-    call.send(&mut out).map_err(call_error)?;
-    let reply = call.next().await.map_err(call_error)?.ok_or(call_error(CallError::Ended))?;
-    let reply = purpose.decode_reply(reply).map_err(|source| DialError::Reply { address, source })?;
-    hello::check_reply(shared.identity, to, &reply).map_err(|refusal| DialError::Refused { address, refusal })?;
-    Ok((call, reply))
+    let repeated = async {
+        tokio::time::sleep(interval).await;
+        loop {
+            if let Ok(connected) = timeout(interval, attempt()).await {
+                return connected;
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        connected = attempt() => connected,
+        connected = repeated => connected,
+    }
 }

@@ -54,7 +54,14 @@ pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Delay before a failed snapshot transfer is repeated.
 pub(super) const SNAPSHOT_RETRY: Duration = Duration::from_millis(500);
 
-/// Maximum number of resolved addresses that are tried within the time of [`super::Timing::dial`].
+/// Minimum number of bytes that show that a message is under way. HTTP/2's own frames, which the other server sends
+/// even while its agreement is stuck, have fewer.
+pub(super) const ARRIVING_BYTES_MIN: u64 = 128;
+
+/// Maximum number of times that the limit of a handshake begins anew because bytes have arrived.
+pub(super) const HANDSHAKE_STEPS_MAX: usize = 8;
+
+/// Maximum number of addresses of one name that are tried.
 pub(super) const ADDRESSES_MAX: usize = 8;
 
 /// Minimum delay before a failed link is dialed again. Each failure doubles the delay.

@@ -17,7 +17,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut};
-use super::dial::{self, Purpose};
+use super::dial::{self, Dialed, Purpose};
+use super::keepalive::Keepalive;
 use super::outbound::{Outbound, Phase};
 use super::shared::Shared;
 use super::{hello, limits};
@@ -57,39 +58,47 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
         }
     };
     tokio::pin!(stop);
+    let route = shared.route(peer);
     let mut backoff = Duration::ZERO;
     let mut is_down_reported = false;
     loop {
+        let (mut pause_began, found) = (Instant::now(), shared.names.found.notified());
         let dialed = tokio::select! {
             biased;
             () = &mut stop => return,
             dialed = dial::dial(shared, peer, Purpose::Link) => dialed,
         };
         let is_short_lived = match dialed {
-            Ok((mut call, _)) => {
+            Ok((mut call, Dialed { connect, hello, .. })) => {
                 let began = Instant::now();
+                route.on_link_up(began);
+                // The hello also waits for the other server's work. Behind a proxy, the first ping corrects this.
+                if let Some(round_trip) = route.set_round_trip(connect.min(hello)) {
+                    shared.sink.push(round_trip);
+                }
                 // Queued notifications were for the previous connection. The peer may have restarted since.
                 link.outbound.clear();
                 shared.sink.push(Input::LinkUp(peer));
                 call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
-                call.keep_alive(shared.timing.keepalive);
-                let mut active =
-                    ActiveLink { shared, peer, outbound: &link.outbound, call, direction: Direction::Outgoing };
+                let direction = Direction::Outgoing;
+                let keepalive = Keepalive::new(shared, &route, direction, call.pings(), Some(hello));
+                let mut active = ActiveLink { shared, peer, outbound: &link.outbound, call, keepalive, direction };
                 let end = tokio::select! {
                     biased;
-                    () = &mut stop => return active.call.finish(shared.timing.close).await,
+                    () = &mut stop => return active.call.finish(route.close_limit()).await,
                     end = poll_fn(|cx| active.poll(cx)) => end,
                 };
                 is_down_reported = true;
                 shared.sink.push(Input::LinkDown(peer));
                 match end {
-                    Ok(()) => active.call.finish(shared.timing.close).await,
+                    Ok(()) => active.call.finish(route.close_limit()).await,
                     Err(error) => tracing::info!(peer = %peer, error = %error, "peer link failed"),
                 }
                 // The redial is immediate after a long connection. A server that keeps disconnecting is dialed with a
                 // delay.
                 let is_short_lived = began.elapsed() < limits::REDIAL_MAX;
                 backoff = if is_short_lived { increase(backoff) } else { Duration::ZERO };
+                pause_began = Instant::now();
                 is_short_lived
             }
             Err(_) => {
@@ -106,7 +115,10 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
             // Only the pause ends the wait after a short-lived link. If links fail in both directions, each incoming
             // link would otherwise cause an outgoing one at once, in an endless loop.
             () = link.peer_seen.notified(), if !is_short_lived => {}
-            () = tokio::time::sleep(randomize(backoff)) => {}
+            // The server may have moved. Some name servers return other addresses each time.
+            () = async { tokio::join!(found, tokio::time::sleep(limits::REDIAL_MIN)).0 }, if !is_short_lived => {}
+            // A dial that has timed out was the pause.
+            () = tokio::time::sleep_until(pause_began + randomize(backoff)) => {}
         }
     }
 }
@@ -129,11 +141,11 @@ pub(super) async fn accept(shared: &Shared, mut call: Call, from: ServerId) -> R
     codec::put(&v1::LinkResponse { body }, &mut out);
     call.send(&mut out)?;
     call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
-    call.keep_alive(shared.timing.keepalive);
+    let (route, direction) = (shared.route(from), Direction::Incoming);
+    let keepalive = Keepalive::new(shared, &route, direction, call.pings(), None);
     let incoming = Arc::new(IncomingLink::default());
     shared.begin_incoming_link(from, &incoming);
-    let mut active =
-        ActiveLink { shared, peer: from, outbound: &incoming.outbound, call, direction: Direction::Incoming };
+    let mut active = ActiveLink { shared, peer: from, outbound: &incoming.outbound, call, keepalive, direction };
     let end = tokio::select! {
         end = poll_fn(|cx| active.poll(cx)) => end,
         () = shared.stop.cancelled() => Ok(()),
@@ -141,14 +153,14 @@ pub(super) async fn accept(shared: &Shared, mut call: Call, from: ServerId) -> R
     incoming.outbound.end(|| {});
     shared.end_incoming_link(from, &incoming);
     match end {
-        Ok(()) | Err(EndReason::ByPeer) => active.call.finish(shared.timing.close).await,
+        Ok(()) | Err(EndReason::ByPeer) => active.call.finish(route.close_limit()).await,
         Err(error) => tracing::debug!(peer = %from, error = %error, "incoming peer link failed"),
     }
     Ok(())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Direction {
+pub(super) enum Direction {
     Outgoing,
     Incoming,
 }
@@ -159,6 +171,7 @@ struct ActiveLink<'a> {
     peer: ServerId,
     outbound: &'a Outbound<Notification>,
     call: Call,
+    keepalive: Keepalive<'a>,
     direction: Direction,
 }
 
@@ -180,6 +193,7 @@ impl ActiveLink<'_> {
                 Phase::Open => {}
                 Phase::Closing | Phase::Overflowing | Phase::Ended => return Poll::Ready(Ok(())),
             }
+            self.keepalive.poll(cx)?;
             // If the previous notification was sent meanwhile, the newest one can follow.
             if is_sent || self.call.unsent().bytes() > 0 {
                 return Poll::Pending;

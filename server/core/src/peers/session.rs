@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_proto::peer::v1;
@@ -12,8 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut, Unsent};
-use super::dial::{self, Purpose};
+use super::dial::{self, Dialed, Purpose};
 use super::outbound::{Outbound, Phase};
+use super::route::Route;
 use super::shared::Shared;
 use super::{hello, limits};
 
@@ -80,7 +82,7 @@ pub(super) async fn dial(shared: &Shared, to: ServerId) {
         () = shared.stop.cancelled() => return,
     };
     match dialed {
-        Ok((call, reply)) => {
+        Ok((call, Dialed { reply, .. })) => {
             let (id, token) = (shared.next_connection(), reply.session_token);
             run(shared, call, PeerSession::new(id, to, Origin::Dialed, token), Features(reply.features)).await;
         }
@@ -111,22 +113,23 @@ async fn run(shared: &Shared, mut call: Call, mut session: PeerSession, features
     call.set_message_bytes_max(limits::MESSAGE_BYTES_MAX);
     session.unsent = call.unsent().clone();
     let PeerSession { id, peer, origin, .. } = session;
-    let session = Arc::new(session);
+    let (session, route) = (Arc::new(session), shared.route(peer));
     if !shared.begin_session(&session) {
-        return call.finish(shared.timing.close).await;
+        return call.finish(route.close_limit()).await;
     }
     session.report(|| shared.sink.push(Input::Connected { connection: id, peer, origin, features }));
 
-    let mut active = ActiveSession { shared, session: &session, call, sending: Vec::new(), out: PiecesMut::default() };
+    let (sending, out, contact) = (Vec::new(), PiecesMut::default(), (Instant::now(), call.arrived_bytes()));
+    let mut active = ActiveSession { shared, session: &session, route: &route, call, sending, out, contact };
     let end = poll_fn(|cx| active.poll(cx)).await;
     session.ended.cancel();
     session.outbound.end(|| shared.sink.push(Input::Disconnected(id)));
     shared.end_session(id);
     match end {
-        Ok(()) => active.call.finish(shared.timing.close).await,
+        Ok(()) => active.call.finish(route.close_limit()).await,
         Err(EndReason::ByPeer) => {
             tracing::debug!(peer = %peer, connection = id.0, "peer session closed by peer");
-            active.call.finish(shared.timing.close).await;
+            active.call.finish(route.close_limit()).await;
         }
         Err(error) => tracing::info!(peer = %peer, connection = id.0, error = %error, "peer session failed"),
     }
@@ -136,10 +139,13 @@ async fn run(shared: &Shared, mut call: Call, mut session: PeerSession, features
 struct ActiveSession<'a> {
     shared: &'a Shared,
     session: &'a PeerSession,
+    route: &'a Route,
     call: Call,
     /// Messages that are being sent. Empty between polls.
     sending: Vec<Message>,
     out: PiecesMut,
+    /// When a message or arriving bytes were last reported, and how many bytes had arrived by then.
+    contact: (Instant, u64),
 }
 
 impl ActiveSession<'_> {
@@ -152,11 +158,12 @@ impl ActiveSession<'_> {
             Phase::Closing => return Poll::Ready(Ok(self.send()?)),
             Phase::Ended => unreachable!("`run` ends the queue only after the last poll"),
         }
+        let mut has_message = false;
         loop {
             let bytes = match self.call.poll_next(cx)? {
                 Poll::Ready(Some(bytes)) => bytes,
                 Poll::Ready(None) => return Poll::Ready(Err(EndReason::ByPeer)),
-                Poll::Pending => return Poll::Pending,
+                Poll::Pending => break,
             };
             let message = match self.session.origin {
                 Origin::Dialed => codec::message_from_leader(bytes)?,
@@ -164,7 +171,25 @@ impl ActiveSession<'_> {
             };
             let connection = self.session.id;
             self.session.report(|| self.shared.sink.push(Input::Message { connection, message }));
+            has_message = true;
         }
+        self.note_contact(has_message);
+        Poll::Pending
+    }
+
+    /// Reports the bytes of a message that takes long to arrive.
+    fn note_contact(&mut self, has_message: bool) {
+        let ((reported, reported_bytes), bytes) = (self.contact, self.call.arrived_bytes());
+        if !has_message {
+            if bytes - reported_bytes < limits::ARRIVING_BYTES_MIN
+                || reported.elapsed() < Duration::from_millis(Input::ARRIVING_MS)
+            {
+                return;
+            }
+            self.session.report(|| self.shared.sink.push(Input::Arriving(self.session.id)));
+        }
+        self.contact = (Instant::now(), bytes);
+        self.route.note_arrival();
     }
 
     /// Passes messages to the call: small ones together, large ones alone.

@@ -17,6 +17,8 @@ use super::address_book::AddressBook;
 use super::config::Timing;
 use super::hello::Identity;
 use super::link::{IncomingLink, Link};
+use super::names::Names;
+use super::route::Route;
 use super::session::PeerSession;
 use super::sink::Sink;
 use super::tls::Tls;
@@ -31,6 +33,7 @@ pub(super) struct Shared {
     /// The features that this server announces.
     pub(super) features: Features,
     pub(super) address_book: Mutex<AddressBook>,
+    pub(super) names: Arc<Names>,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) snapshots: SnapshotDir<RealDisk>,
     pub(super) hash_seed: u64,
@@ -48,6 +51,7 @@ pub(super) struct Shared {
     pub(super) runtime: Handle,
     pub(super) links: Mutex<BTreeMap<ServerId, Arc<Link>>>,
     pub(super) incoming_links: Mutex<HashMap<ServerId, Arc<IncomingLink>>>,
+    routes: Mutex<BTreeMap<ServerId, Arc<Route>>>,
     sessions: Mutex<HashMap<ConnectionId, Arc<PeerSession>>>,
     /// The last id returned by [`Shared::next_connection`].
     last_connection: AtomicU64,
@@ -68,6 +72,7 @@ impl Shared {
             connections_max: config.connections_max,
             features: config.features,
             address_book: Mutex::new(AddressBook::new(identity.server, config.addresses, config.recorded_addresses)),
+            names: Arc::new(Names::new(config.look_up, config.last_addresses)),
             sink,
             snapshots,
             hash_seed: config.hash_seed,
@@ -80,9 +85,14 @@ impl Shared {
             runtime: Handle::current(),
             links: Mutex::default(),
             incoming_links: Mutex::default(),
+            routes: Mutex::default(),
             sessions: Mutex::default(),
             last_connection: AtomicU64::new(0),
         }
+    }
+
+    pub(super) fn route(&self, peer: ServerId) -> Arc<Route> {
+        Arc::clone(self.routes.lock().entry(peer).or_insert_with(|| Arc::new(Route::new(peer, self.timing))))
     }
 
     /// Returns an unused connection id.

@@ -1,6 +1,8 @@
 //! Tests with real transports over loopback, and a sink that records all events.
 
+mod distance;
 mod links;
+mod names;
 mod refusals;
 mod sessions;
 mod snapshots;
@@ -25,8 +27,8 @@ use tokio::sync::Notify;
 
 use super::call::Call;
 use super::hello::CallKind;
-use super::{Config, Identity, PeerTlsFiles, Peers, Received, Sink, Timing};
-use crate::tls::io::Io;
+use super::socket::{Io, Socket};
+use super::{Config, Identity, LastAddresses, LookUp, PeerTlsFiles, Peers, Received, Sink, Timing};
 
 /// Longer than any test takes.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,13 +41,19 @@ const CLUSTER: ClusterId = ClusterId(7);
 #[derive(Default)]
 struct Recorder {
     inputs: Mutex<VecDeque<Input>>,
+    /// Measurements, which can come at any time: each with the number of `inputs` at that time.
+    measurements: Mutex<Vec<(usize, Input)>>,
     received: Mutex<Vec<(ConnectionId, Received)>>,
     pushed: Notify,
 }
 
 impl Sink for Recorder {
     fn push(&self, input: Input) {
-        self.inputs.lock().push_back(input);
+        let mut inputs = self.inputs.lock();
+        match input {
+            Input::RoundTrip { .. } | Input::Arriving(_) => self.measurements.lock().push((inputs.len(), input)),
+            _ => inputs.push_back(input),
+        }
         self.pushed.notify_one();
     }
 
@@ -115,11 +123,14 @@ struct Setup {
     cluster: ClusterId,
     tls: Option<PeerTlsFiles>,
     timing: Timing,
+    look_up: LookUp,
+    last_addresses: LastAddresses,
 }
 
 impl Default for Setup {
     fn default() -> Setup {
-        Setup { cluster: CLUSTER, tls: None, timing: LONG_TIMEOUTS }
+        let Config { look_up, last_addresses, .. } = Config::new(BTreeMap::new(), 0);
+        Setup { cluster: CLUSTER, tls: None, timing: LONG_TIMEOUTS, look_up, last_addresses }
     }
 }
 
@@ -142,13 +153,13 @@ impl TestServer {
     }
 
     fn start_on(listener: TcpListener, id: u8, setup: Setup) -> TestServer {
-        let Setup { cluster, tls, timing } = setup;
+        let Setup { cluster, tls, timing, look_up, last_addresses } = setup;
         let (id, dir) = (ServerId(id), tempfile::tempdir().unwrap());
         let disk = RealDisk::open(dir.path()).unwrap();
         Storage::initialize(disk.clone(), cluster, id, quorate_storage::Completeness::Complete, Salt(1)).unwrap();
         let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).unwrap();
         let (address, sink) = (listener.local_addr().unwrap(), Arc::new(Recorder::default()));
-        let config = Config { tls, timing, ..Config::new(BTreeMap::new(), 0) };
+        let config = Config { tls, timing, look_up, last_addresses, ..Config::new(BTreeMap::new(), 0) };
         let identity = Identity { cluster, server: id };
         let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), sink.clone()).unwrap();
         TestServer { id, address, sink, peers, snapshots, _dir: dir }
@@ -188,7 +199,7 @@ async fn connect(learner: &TestServer, leader: &TestServer) -> (ConnectionId, Co
 /// Starts a call in which the test can send any bytes.
 async fn call(to: SocketAddr, kind: CallKind) -> Call {
     let stream = TcpStream::connect(to).await.unwrap();
-    Call::dial(Io::Left(stream), kind).await.unwrap()
+    Call::dial(Io::Left(Socket::new(stream).unwrap()), kind).await.unwrap()
 }
 
 fn ping(seq: u64) -> Message {

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::hello::HelloRefusal;
-use crate::tls::io::Io;
+use super::socket::{Io, Socket};
 use crate::tls::rotating::Rotating;
 use crate::tls::server_verifier::{ServerVerifier, is_name_mismatch};
 use crate::tls::trusted::TrustedCertificates;
@@ -82,7 +82,7 @@ impl PeerTlsFiles {
 
     /// Performs the handshake with one of ZooKeeper's servers at `address`, with the present content of the files.
     /// ZooKeeper's default is TLS 1.2 in most versions.
-    pub(crate) async fn connect_once(&self, address: &str, stream: TcpStream) -> io::Result<Io> {
+    pub(crate) async fn connect_once(&self, address: &str, stream: TcpStream) -> io::Result<tls::io::Io> {
         let name = ServerName::try_from(host(address).to_owned()).map_err(io::Error::other)?;
         let connected =
             self.endpoints(rustls::ALL_VERSIONS).map_err(io::Error::other)?.connector.connect(name, stream).await;
@@ -90,7 +90,7 @@ impl PeerTlsFiles {
             let reason = refusal::explain(&error).unwrap_or_else(|| error.to_string());
             io::Error::other(format!("fails the TLS handshake ({reason})"))
         };
-        Ok(Io::Right(Box::new(connected.map_err(explain)?.into())))
+        Ok(tls::io::Io::Right(Box::new(connected.map_err(explain)?.into())))
     }
 
     /// `versions` are those of outgoing connections.
@@ -157,7 +157,7 @@ impl Tls {
     }
 
     /// Performs the handshake with the server at `address`, which is `host:port`.
-    pub(super) async fn connect(&self, address: &str, stream: TcpStream) -> io::Result<Io> {
+    pub(super) async fn connect(&self, address: &str, stream: Socket) -> io::Result<Io> {
         let name = ServerName::try_from(host(address).to_owned())
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let stream = self.endpoints.current().connector.connect(name, stream).await.map_err(explain)?;
@@ -165,7 +165,7 @@ impl Tls {
     }
 
     /// Performs the handshake with a server that has connected. Also returns its certificate if that must be verified.
-    pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<(Io, Option<CallerCertificate>)> {
+    pub(super) async fn accept(&self, stream: Socket) -> io::Result<(Io, Option<CallerCertificate>)> {
         let Endpoints { acceptor, caller_verifier, .. } = self.endpoints.current();
         let stream = acceptor.accept(stream).await.map_err(explain)?;
         let certificate = caller_verifier.map(|verifier| {

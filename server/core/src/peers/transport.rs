@@ -121,15 +121,17 @@ impl Peers {
     }
 
     fn set_members(&self, members: &BTreeMap<ServerId, Member>) {
-        let (wanted, own) = {
+        let (wanted, names, own) = {
             let mut address_book = self.shared.address_book.lock();
             let before = address_book.own().cloned();
             address_book.set_members(members);
             (
                 address_book.others().collect::<Vec<ServerId>>(),
+                address_book.others().flat_map(|server| address_book.candidates(server)).collect::<Vec<String>>(),
                 address_book.own().cloned().filter(|own| Some(own) != before.as_ref()),
             )
         };
+        self.shared.names.retain(&names);
         if let Some(own) = own {
             self.listen_as_configured(own);
         }

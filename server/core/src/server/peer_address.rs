@@ -67,6 +67,6 @@ pub(super) async fn report_loopback(listening: SocketAddr, members: Vec<String>,
     );
     tracing::error!("{failure}");
     let server = inbox.header().server;
-    let failure = ConnectionFailure { server_id: server.0.into(), reason: failure, running: true };
+    let failure = ConnectionFailure { server_id: server.0.into(), reason: failure, running: true, unanswered: false };
     inbox.shared().published.set_connection_failure(server, Some(failure));
 }

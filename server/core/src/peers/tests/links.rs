@@ -31,7 +31,7 @@ fn notify(to: u8, round: u64) -> PeerOutput {
 /// Accepts a link as server 2, and queues the reply to the hello.
 async fn accept_link(listener: &TcpListener) -> Call {
     let (stream, _) = listener.accept().await.unwrap();
-    let (mut call, kind) = Call::accept(Io::Left(stream), TIMEOUT).await.unwrap();
+    let (mut call, kind) = Call::accept(Io::Left(Socket::new(stream).unwrap()), TIMEOUT).await.unwrap();
     assert_eq!(kind, CallKind::Link);
     call.next().await.unwrap().expect("a hello");
     let reply = hello::reply(Identity { cluster: CLUSTER, server: ServerId(2) }, hello::NO_SESSION, None);

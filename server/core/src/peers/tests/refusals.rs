@@ -164,19 +164,8 @@ async fn dial_fails_if_no_server_answers() {
 }
 
 #[tokio::test]
-async fn tries_all_addresses_of_a_name() {
+async fn names_are_resolved_by_the_system() {
     let (dialer, server) = (TestServer::start(1).await, TestServer::start(2).await);
-    let unused = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
-    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addresses = [unused, silent.local_addr().unwrap(), server.address];
-    let now = tokio::time::Instant::now();
-    let (start_deadline, deadline) = (now + Duration::from_millis(100), now + TIMEOUT);
-    let (shared, to) = (&dialer.peers.shared, ServerId(2));
-    let dialed =
-        dial::dial_addresses(shared, to, Purpose::Session, "name:1", &addresses, start_deadline, deadline).await;
-    assert_eq!(dialed.unwrap().1.server_id, 2);
-
-    // A host name instead of an address.
     dialer.set_addresses(&[(2, format!("localhost:{}", server.address.port()))]);
     dialer.carry_out([PeerOutput::Dial { to: ServerId(2) }]);
     dialer.sink.connected(Origin::Dialed).await;
@@ -204,7 +193,7 @@ async fn slow_connection_to_newest_address_continues_while_former_one_is_tried()
     };
     tokio::select! {
         dialed = dial::dial(&dialer.peers.shared, ServerId(2), Purpose::Session) => {
-            assert_eq!(dialed.unwrap().1.server_id, 2);
+            assert_eq!(dialed.unwrap().1.reply.server_id, 2);
         }
         ended = network => panic!("the connection to the newest address ended: {ended:?}"),
     }

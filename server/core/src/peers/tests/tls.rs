@@ -8,7 +8,7 @@ use crate::tls::TlsError;
 use crate::tls::authority::{Authority, CertificateFiles};
 
 /// Returns the files of a server that trusts `trusted`, with a certificate of `authority` for `host`.
-fn files(authority: &Authority, host: &str, trusted: &Authority) -> PeerTlsFiles {
+pub(super) fn files(authority: &Authority, host: &str, trusted: &Authority) -> PeerTlsFiles {
     let CertificateFiles { cert, key } = authority.certificate(host);
     PeerTlsFiles {
         cert: cert.into(),
@@ -64,8 +64,8 @@ async fn rejects_servers_without_valid_certificate() {
     assert!(matches!(failure(&trusting, &impostor).await, DialError::Tls { .. }));
     // No certificate.
     let plain = TestServer::start(5).await;
-    assert!(matches!(failure(&plain, &server).await, DialError::Call { .. } | DialError::TimedOut));
-    assert!(matches!(failure(&server, &plain).await, DialError::Tls { .. } | DialError::TimedOut));
+    assert!(matches!(failure(&plain, &server).await, DialError::Call { .. } | DialError::HandshakeTimedOut { .. }));
+    assert!(matches!(failure(&server, &plain).await, DialError::Tls { .. } | DialError::HandshakeTimedOut { .. }));
     assert!(server.sink.inputs.lock().is_empty());
 }
 
