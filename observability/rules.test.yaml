@@ -238,6 +238,7 @@ tests:
       - { series: 'quorate_commit_duration_seconds_bucket{job="quorate", instance="b", le="+Inf"}', values: "0+100x80" }
       - { series: 'quorate_driver_stalls_total{job="quorate", instance="b"}', values: "0+30x80" }
       - { series: 'quorate_snapshots_failed_total{job="quorate", instance="b"}', values: "0x70 1x10" }
+      - { series: 'quorate_damaged_files_total{job="quorate", instance="b"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="INTERNAL"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="NO_NODE"}', values: "0+100x80" }
       - { series: 'quorate_gateway_connections_refused_total{job="quorate", instance="b"}', values: "0+1x80" }
@@ -266,6 +267,7 @@ tests:
           - { labels: '{alertname="QuorateBehind"}', value: 1 }
           - { labels: '{alertname="QuorateCertificateExpires"}', value: 1 }
           - { labels: '{alertname="QuorateConnectionsRefused"}', value: 1 }
+          - { labels: '{alertname="QuorateDamagedFiles"}', value: 1 }
           - { labels: '{alertname="QuorateDiskFull"}', value: 1 }
           - { labels: '{alertname="QuorateDiskHangs"}', value: 1 }
           - { labels: '{alertname="QuorateElections"}', value: 1 }

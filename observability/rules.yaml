@@ -269,6 +269,16 @@ groups:
             the transaction log and the time for a restart grow.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-full-disk
 
+      - alert: QuorateDamagedFiles
+        expr: increase(quorate_damaged_files_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} found its snapshot or its log damaged or missing"
+          action: >-
+            The server replaces the file by a new snapshot, and its log output names the file. Check the disk with
+            `dmesg` and `smartctl`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/disks.md#damaged-data
+
       - alert: QuorateInternalErrors
         expr: increase(quorate_replies_total{result="INTERNAL"}[10m]) > 0
         labels: { severity: warning }

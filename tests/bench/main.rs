@@ -12,7 +12,7 @@
 //! | `channel` | pipelined operations over `SessionService.Channel` |
 //! | `unary` | one operation per call, over gRPC and over REST |
 //! | `latency` | one client, one operation at a time, compared with the disk |
-//! | `million` | a million znodes: load, memory, snapshot, restart |
+//! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
 //! | `sessions` | memory and CPU time of idle sessions |
@@ -78,6 +78,8 @@ enum Group {
     Latency,
     /// A million znodes: load, memory, snapshot, restart.
     Million,
+    /// A snapshot of ten million znodes. Needs 3 GiB of memory and 15 GiB of disk.
+    Snapshot,
     /// Many watches of one znode.
     Fanout,
     /// Watches that resume from a past zxid.
@@ -224,6 +226,9 @@ fn main() {
         }
         if is_selected(Group::Million) {
             million::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Snapshot) {
+            million::measure_large_snapshot(&plan, &mut table).await;
         }
         if is_selected(Group::Fanout) {
             watches::measure_fan_out(&plan, &mut table).await;

@@ -1,13 +1,15 @@
 //! A million znodes of 100 bytes: the rate at which they are created, their memory, the effect of a snapshot on writes,
-//! and the duration of a restart after `kill -9`.
+//! and the duration of a restart after `kill -9`. Also the snapshot of ten million such znodes.
 //!
 //! Records after the snapshot cost a restart more than znodes in it: three times as much each, mostly for cache misses
 //! and the first use of memory.
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate_proto::v1;
+use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::Server;
 
@@ -23,9 +25,13 @@ const OUTSTANDING: u64 = 256;
 
 /// Creates the znodes. Returns the number of znodes created per second.
 pub(crate) async fn load(server: &Server) -> f64 {
+    load_many(server, ZNODES).await
+}
+
+async fn load_many(server: &Server, znodes: u64) -> f64 {
     let (began, deadline) = (Instant::now(), distant_deadline());
     let connections = join_all((0..CLIENTS).map(|_| server.grpc())).await;
-    let znodes_each = ZNODES / CLIENTS;
+    let znodes_each = znodes / CLIENTS;
     let clients = connections.into_iter().enumerate().map(|(client, connection)| {
         let data = payload();
         run_operations(connection, OUTSTANDING, deadline, move |id| {
@@ -35,7 +41,7 @@ pub(crate) async fn load(server: &Server) -> f64 {
         })
     });
     join_all(clients).await;
-    ZNODES as f64 / began.elapsed().as_secs_f64()
+    znodes as f64 / began.elapsed().as_secs_f64()
 }
 
 /// Returns the zxid of the newest snapshot, and the number of records after the snapshot.
@@ -109,4 +115,34 @@ async fn measure_restart(server: &mut Server, name: &str, table: &mut Table) {
     client.get(v1::GetRequest { path: "/million/0-0/000000".into(), options: None }).await.unwrap();
     let note = format!("{records} records after the snapshot");
     table.add_at_most(name, 1.0, began.elapsed().as_secs_f64(), "s", &note);
+}
+
+/// Measures how long a backup waits for a snapshot of ten million znodes, and the p99 latency of writes meanwhile.
+pub(crate) async fn measure_large_snapshot(plan: &Plan, table: &mut Table) {
+    // No snapshot begins by itself.
+    let server = super::start(plan, "snapshot", &["--snapshot-records", "1000000000", "--snapshot-bytes", "100GiB"]);
+    load_many(&server, 10 * ZNODES).await;
+    let (connection, data) = (server.grpc().await, payload());
+    let write = |id: u64| set(format!("/million/0-0/{:06}", id % 1000), data.clone());
+    for outstanding in [64, 1] {
+        let until = Instant::now() + plan.duration;
+        let without = run_operations(connection.clone(), outstanding, until, |id| Some(write(id))).await;
+        let (began, took) = (Instant::now(), Cell::new(None));
+        let snapshot = async {
+            let mut client = ClusterServiceClient::new(server.grpc().await);
+            let mut parts = client.snapshot(v1::SnapshotRequest::default()).await.unwrap().into_inner();
+            let head = parts.message().await.unwrap().and_then(|response| response.part);
+            took.set(Some(began.elapsed()));
+            let Some(v1::snapshot_response::Part::Head(head)) = head else { panic!("no head: {head:?}") };
+            head.bytes
+        };
+        let writes = |id| took.get().is_none().then(|| write(id));
+        let writes = run_operations(connection.clone(), outstanding, distant_deadline(), writes);
+        let (bytes, during) = tokio::join!(snapshot, writes);
+        let (seconds, note) = (took.get().unwrap().as_secs_f64(), format!("{} MiB", bytes >> 20));
+        table.add_at_most(&format!("snapshot of 10 M, {outstanding} writes outstanding"), 40.0, seconds, "s", &note);
+        let [without, during] = [without, during].map(|load| load.latencies.value_at_quantile(0.99) as f64 / 1000.0);
+        let note = format!("p99 {without:.2} ms without, {during:.2} ms with");
+        table.add_at_most("write p99 meanwhile", 2.0, during / without, "x without", &note);
+    }
 }

@@ -12,6 +12,7 @@ mod partitions;
 mod restore;
 mod sessions;
 mod slow_disks;
+mod snapshots;
 mod storm;
 mod synchronization;
 mod wiped_disks;

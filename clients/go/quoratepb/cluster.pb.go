@@ -1117,7 +1117,10 @@ type StatusResponse struct {
 	// the others cannot connect to it.
 	ConnectionFailures []*ConnectionFailure `protobuf:"bytes,16,rep,name=connection_failures,json=connectionFailures,proto3" json:"connection_failures,omitempty"`
 	// The commit from which the server program was built, in hexadecimal; empty if it is not known.
-	Commit        string `protobuf:"bytes,17,opt,name=commit,proto3" json:"commit,omitempty"`
+	Commit string `protobuf:"bytes,17,opt,name=commit,proto3" json:"commit,omitempty"`
+	// Who cannot reach whom, as far as this server and the servers that it reaches report it. Servers of earlier releases
+	// report nothing.
+	CutLinks      []*CutLink `protobuf:"bytes,18,rep,name=cut_links,json=cutLinks,proto3" json:"cut_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1271,6 +1274,13 @@ func (x *StatusResponse) GetCommit() string {
 	return ""
 }
 
+func (x *StatusResponse) GetCutLinks() []*CutLink {
+	if x != nil {
+		return x.CutLinks
+	}
+	return nil
+}
+
 // Why no connection to a server can be made.
 type ConnectionFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1279,7 +1289,9 @@ type ConnectionFailure struct {
 	// The reason, for people.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The server runs, but the settings do not fit: for example, it belongs to another ensemble.
-	Running       bool `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	Running bool `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	// Nothing has answered, or the server's name has no address. So the server may run, behind a fault of the network.
+	Unanswered    bool `protobuf:"varint,4,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1335,6 +1347,68 @@ func (x *ConnectionFailure) GetRunning() bool {
 	return false
 }
 
+func (x *ConnectionFailure) GetUnanswered() bool {
+	if x != nil {
+		return x.Unanswered
+	}
+	return false
+}
+
+// A server, and another one that it cannot reach.
+type CutLink struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the server that tries to connect.
+	FromId uint32 `protobuf:"varint,1,opt,name=from_id,json=fromId,proto3" json:"from_id,omitempty"`
+	// Id of the server that it cannot reach.
+	ToId          uint32 `protobuf:"varint,2,opt,name=to_id,json=toId,proto3" json:"to_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutLink) Reset() {
+	*x = CutLink{}
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutLink) ProtoMessage() {}
+
+func (x *CutLink) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutLink.ProtoReflect.Descriptor instead.
+func (*CutLink) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *CutLink) GetFromId() uint32 {
+	if x != nil {
+		return x.FromId
+	}
+	return 0
+}
+
+func (x *CutLink) GetToId() uint32 {
+	if x != nil {
+		return x.ToId
+	}
+	return 0
+}
+
 // Size of the replicated state.
 type StateSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1356,7 +1430,7 @@ type StateSummary struct {
 
 func (x *StateSummary) Reset() {
 	*x = StateSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1442,7 @@ func (x *StateSummary) String() string {
 func (*StateSummary) ProtoMessage() {}
 
 func (x *StateSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1455,7 @@ func (x *StateSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateSummary.ProtoReflect.Descriptor instead.
 func (*StateSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StateSummary) GetZnodes() uint64 {
@@ -1443,13 +1517,15 @@ type StorageSummary struct {
 	CapacityBytes uint64 `protobuf:"varint,6,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
 	// Free space on this volume in bytes.
 	AvailableBytes uint64 `protobuf:"varint,7,opt,name=available_bytes,json=availableBytes,proto3" json:"available_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// How often since its start the server has found its snapshot or its log damaged or missing.
+	DamagedFiles  uint64 `protobuf:"varint,8,opt,name=damaged_files,json=damagedFiles,proto3" json:"damaged_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageSummary) Reset() {
 	*x = StorageSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1537,7 @@ func (x *StorageSummary) String() string {
 func (*StorageSummary) ProtoMessage() {}
 
 func (x *StorageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1550,7 @@ func (x *StorageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageSummary.ProtoReflect.Descriptor instead.
 func (*StorageSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StorageSummary) GetLoggedZxid() uint64 {
@@ -1526,6 +1602,13 @@ func (x *StorageSummary) GetAvailableBytes() uint64 {
 	return 0
 }
 
+func (x *StorageSummary) GetDamagedFiles() uint64 {
+	if x != nil {
+		return x.DamagedFiles
+	}
+	return 0
+}
+
 // See ClusterService.Members.
 type MembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1535,7 +1618,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1630,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1643,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 // See ClusterService.Members.
@@ -1587,7 +1670,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1599,7 +1682,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1612,7 +1695,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MembersResponse) GetHeader() *ReplyHeader {
@@ -1698,7 +1781,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1793,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1806,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Member) GetServerId() uint32 {
@@ -1827,7 +1910,7 @@ type MemberAddress struct {
 
 func (x *MemberAddress) Reset() {
 	*x = MemberAddress{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1922,7 @@ func (x *MemberAddress) String() string {
 func (*MemberAddress) ProtoMessage() {}
 
 func (x *MemberAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1935,7 @@ func (x *MemberAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberAddress.ProtoReflect.Descriptor instead.
 func (*MemberAddress) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MemberAddress) GetPeer() string {
@@ -1898,7 +1981,7 @@ type MemberSpec struct {
 
 func (x *MemberSpec) Reset() {
 	*x = MemberSpec{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +1993,7 @@ func (x *MemberSpec) String() string {
 func (*MemberSpec) ProtoMessage() {}
 
 func (x *MemberSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2006,7 @@ func (x *MemberSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSpec.ProtoReflect.Descriptor instead.
 func (*MemberSpec) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MemberSpec) GetServerId() uint32 {
@@ -1965,7 +2048,7 @@ type ReconfigureRequest struct {
 
 func (x *ReconfigureRequest) Reset() {
 	*x = ReconfigureRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2060,7 @@ func (x *ReconfigureRequest) String() string {
 func (*ReconfigureRequest) ProtoMessage() {}
 
 func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2073,7 @@ func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureRequest.ProtoReflect.Descriptor instead.
 func (*ReconfigureRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReconfigureRequest) GetChange() isReconfigureRequest_Change {
@@ -2054,7 +2137,7 @@ type MemberList struct {
 
 func (x *MemberList) Reset() {
 	*x = MemberList{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2149,7 @@ func (x *MemberList) String() string {
 func (*MemberList) ProtoMessage() {}
 
 func (x *MemberList) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2162,7 @@ func (x *MemberList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberList.ProtoReflect.Descriptor instead.
 func (*MemberList) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MemberList) GetMembers() []*MemberSpec {
@@ -2102,7 +2185,7 @@ type MemberSteps struct {
 
 func (x *MemberSteps) Reset() {
 	*x = MemberSteps{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2197,7 @@ func (x *MemberSteps) String() string {
 func (*MemberSteps) ProtoMessage() {}
 
 func (x *MemberSteps) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2210,7 @@ func (x *MemberSteps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSteps.ProtoReflect.Descriptor instead.
 func (*MemberSteps) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MemberSteps) GetAdd() []*MemberSpec {
@@ -2159,7 +2242,7 @@ type ReconfigureResponse struct {
 
 func (x *ReconfigureResponse) Reset() {
 	*x = ReconfigureResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2254,7 @@ func (x *ReconfigureResponse) String() string {
 func (*ReconfigureResponse) ProtoMessage() {}
 
 func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2267,7 @@ func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureResponse.ProtoReflect.Descriptor instead.
 func (*ReconfigureResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReconfigureResponse) GetHeader() *ReplyHeader {
@@ -2219,7 +2302,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2314,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2327,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TransferLeadershipRequest) GetServerId() uint32 {
@@ -2267,7 +2350,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2362,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2375,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TransferLeadershipResponse) GetHeader() *ReplyHeader {
@@ -2318,7 +2401,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2413,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2426,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 // See ClusterService.Digest.
@@ -2361,7 +2444,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2456,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2469,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DigestResponse) GetHeader() *ReplyHeader {
@@ -2474,7 +2557,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\bIdentity\x12\x16\n" +
 	"\x06scheme\x18\x01 \x01(\tR\x06scheme\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x0f\n" +
-	"\rStatusRequest\"\x9a\x05\n" +
+	"\rStatusRequest\"\xcc\x05\n" +
 	"\x0eStatusResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -2494,12 +2577,19 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x0fenforces_quotas\x18\x0e \x01(\bH\x00R\x0eenforcesQuotas\x88\x01\x01\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x04R\x06timeMs\x12N\n" +
 	"\x13connection_failures\x18\x10 \x03(\v2\x1d.quorate.v1.ConnectionFailureR\x12connectionFailures\x12\x16\n" +
-	"\x06commit\x18\x11 \x01(\tR\x06commitB\x12\n" +
-	"\x10_enforces_quotas\"b\n" +
+	"\x06commit\x18\x11 \x01(\tR\x06commit\x120\n" +
+	"\tcut_links\x18\x12 \x03(\v2\x13.quorate.v1.CutLinkR\bcutLinksB\x12\n" +
+	"\x10_enforces_quotas\"\x82\x01\n" +
 	"\x11ConnectionFailure\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
-	"\arunning\x18\x03 \x01(\bR\arunning\"\xce\x01\n" +
+	"\arunning\x18\x03 \x01(\bR\arunning\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x04 \x01(\bR\n" +
+	"unanswered\"7\n" +
+	"\aCutLink\x12\x17\n" +
+	"\afrom_id\x18\x01 \x01(\rR\x06fromId\x12\x13\n" +
+	"\x05to_id\x18\x02 \x01(\rR\x04toId\"\xce\x01\n" +
 	"\fStateSummary\x12\x16\n" +
 	"\x06znodes\x18\x01 \x01(\x04R\x06znodes\x12\x1d\n" +
 	"\n" +
@@ -2509,7 +2599,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"ephemerals\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x12!\n" +
 	"\fmemory_bytes\x18\x05 \x01(\x04R\vmemoryBytes\x12,\n" +
-	"\x12memory_limit_bytes\x18\x06 \x01(\x04R\x10memoryLimitBytes\"\xf6\x01\n" +
+	"\x12memory_limit_bytes\x18\x06 \x01(\x04R\x10memoryLimitBytes\"\x9b\x02\n" +
 	"\x0eStorageSummary\x12\x1f\n" +
 	"\vlogged_zxid\x18\x01 \x01(\x04R\n" +
 	"loggedZxid\x12!\n" +
@@ -2518,7 +2608,8 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x04full\x18\x04 \x01(\bR\x04full\x12\x17\n" +
 	"\async_ms\x18\x05 \x01(\x04R\x06syncMs\x12%\n" +
 	"\x0ecapacity_bytes\x18\x06 \x01(\x04R\rcapacityBytes\x12'\n" +
-	"\x0favailable_bytes\x18\a \x01(\x04R\x0eavailableBytes\"\x10\n" +
+	"\x0favailable_bytes\x18\a \x01(\x04R\x0eavailableBytes\x12#\n" +
+	"\rdamaged_files\x18\b \x01(\x04R\fdamagedFiles\"\x10\n" +
 	"\x0eMembersRequest\"\x9f\x02\n" +
 	"\x0fMembersResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x1c\n" +
@@ -2626,7 +2717,7 @@ func file_quorate_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_quorate_v1_cluster_proto_goTypes = []any{
 	(Membership)(0),                    // 0: quorate.v1.Membership
 	(*RestoreRequest)(nil),             // 1: quorate.v1.RestoreRequest
@@ -2647,81 +2738,83 @@ var file_quorate_v1_cluster_proto_goTypes = []any{
 	(*StatusRequest)(nil),              // 16: quorate.v1.StatusRequest
 	(*StatusResponse)(nil),             // 17: quorate.v1.StatusResponse
 	(*ConnectionFailure)(nil),          // 18: quorate.v1.ConnectionFailure
-	(*StateSummary)(nil),               // 19: quorate.v1.StateSummary
-	(*StorageSummary)(nil),             // 20: quorate.v1.StorageSummary
-	(*MembersRequest)(nil),             // 21: quorate.v1.MembersRequest
-	(*MembersResponse)(nil),            // 22: quorate.v1.MembersResponse
-	(*Member)(nil),                     // 23: quorate.v1.Member
-	(*MemberAddress)(nil),              // 24: quorate.v1.MemberAddress
-	(*MemberSpec)(nil),                 // 25: quorate.v1.MemberSpec
-	(*ReconfigureRequest)(nil),         // 26: quorate.v1.ReconfigureRequest
-	(*MemberList)(nil),                 // 27: quorate.v1.MemberList
-	(*MemberSteps)(nil),                // 28: quorate.v1.MemberSteps
-	(*ReconfigureResponse)(nil),        // 29: quorate.v1.ReconfigureResponse
-	(*TransferLeadershipRequest)(nil),  // 30: quorate.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 31: quorate.v1.TransferLeadershipResponse
-	(*DigestRequest)(nil),              // 32: quorate.v1.DigestRequest
-	(*DigestResponse)(nil),             // 33: quorate.v1.DigestResponse
-	(*ReplyHeader)(nil),                // 34: quorate.v1.ReplyHeader
-	(*RequestOptions)(nil),             // 35: quorate.v1.RequestOptions
-	(Role)(0),                          // 36: quorate.v1.Role
+	(*CutLink)(nil),                    // 19: quorate.v1.CutLink
+	(*StateSummary)(nil),               // 20: quorate.v1.StateSummary
+	(*StorageSummary)(nil),             // 21: quorate.v1.StorageSummary
+	(*MembersRequest)(nil),             // 22: quorate.v1.MembersRequest
+	(*MembersResponse)(nil),            // 23: quorate.v1.MembersResponse
+	(*Member)(nil),                     // 24: quorate.v1.Member
+	(*MemberAddress)(nil),              // 25: quorate.v1.MemberAddress
+	(*MemberSpec)(nil),                 // 26: quorate.v1.MemberSpec
+	(*ReconfigureRequest)(nil),         // 27: quorate.v1.ReconfigureRequest
+	(*MemberList)(nil),                 // 28: quorate.v1.MemberList
+	(*MemberSteps)(nil),                // 29: quorate.v1.MemberSteps
+	(*ReconfigureResponse)(nil),        // 30: quorate.v1.ReconfigureResponse
+	(*TransferLeadershipRequest)(nil),  // 31: quorate.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 32: quorate.v1.TransferLeadershipResponse
+	(*DigestRequest)(nil),              // 33: quorate.v1.DigestRequest
+	(*DigestResponse)(nil),             // 34: quorate.v1.DigestResponse
+	(*ReplyHeader)(nil),                // 35: quorate.v1.ReplyHeader
+	(*RequestOptions)(nil),             // 36: quorate.v1.RequestOptions
+	(Role)(0),                          // 37: quorate.v1.Role
 }
 var file_quorate_v1_cluster_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.RestoreRequest.head:type_name -> quorate.v1.RestoreHead
-	34, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
-	35, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
+	35, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
+	36, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
 	6,  // 3: quorate.v1.SnapshotResponse.head:type_name -> quorate.v1.SnapshotHead
 	7,  // 4: quorate.v1.SnapshotResponse.end:type_name -> quorate.v1.SnapshotEnd
-	34, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
-	34, // 6: quorate.v1.ReportBackupResponse.header:type_name -> quorate.v1.ReplyHeader
-	34, // 7: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
+	35, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
+	35, // 6: quorate.v1.ReportBackupResponse.header:type_name -> quorate.v1.ReplyHeader
+	35, // 7: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
 	15, // 8: quorate.v1.WhoAmIResponse.identities:type_name -> quorate.v1.Identity
 	14, // 9: quorate.v1.ListProvidersResponse.providers:type_name -> quorate.v1.Provider
-	34, // 10: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
-	19, // 11: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
-	20, // 12: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
-	23, // 13: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
+	35, // 10: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
+	20, // 11: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
+	21, // 12: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
+	24, // 13: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
 	18, // 14: quorate.v1.StatusResponse.connection_failures:type_name -> quorate.v1.ConnectionFailure
-	34, // 15: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
-	23, // 16: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
-	36, // 17: quorate.v1.Member.role:type_name -> quorate.v1.Role
-	0,  // 18: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
-	24, // 19: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
-	0,  // 20: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
-	24, // 21: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
-	27, // 22: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
-	28, // 23: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
-	25, // 24: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
-	25, // 25: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
-	34, // 26: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
-	25, // 27: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
-	34, // 28: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
-	34, // 29: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
-	16, // 30: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
-	21, // 31: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
-	26, // 32: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
-	30, // 33: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
-	10, // 34: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
-	12, // 35: quorate.v1.ClusterService.ListProviders:input_type -> quorate.v1.ListProvidersRequest
-	32, // 36: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
-	4,  // 37: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
-	8,  // 38: quorate.v1.ClusterService.ReportBackup:input_type -> quorate.v1.ReportBackupRequest
-	1,  // 39: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
-	17, // 40: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
-	22, // 41: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
-	29, // 42: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
-	31, // 43: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
-	11, // 44: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
-	13, // 45: quorate.v1.ClusterService.ListProviders:output_type -> quorate.v1.ListProvidersResponse
-	33, // 46: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
-	5,  // 47: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
-	9,  // 48: quorate.v1.ClusterService.ReportBackup:output_type -> quorate.v1.ReportBackupResponse
-	3,  // 49: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
-	40, // [40:50] is the sub-list for method output_type
-	30, // [30:40] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	19, // 15: quorate.v1.StatusResponse.cut_links:type_name -> quorate.v1.CutLink
+	35, // 16: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
+	24, // 17: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
+	37, // 18: quorate.v1.Member.role:type_name -> quorate.v1.Role
+	0,  // 19: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
+	25, // 20: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
+	0,  // 21: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
+	25, // 22: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
+	28, // 23: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
+	29, // 24: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
+	26, // 25: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
+	26, // 26: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
+	35, // 27: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
+	26, // 28: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
+	35, // 29: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
+	35, // 30: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
+	16, // 31: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
+	22, // 32: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
+	27, // 33: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
+	31, // 34: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
+	10, // 35: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
+	12, // 36: quorate.v1.ClusterService.ListProviders:input_type -> quorate.v1.ListProvidersRequest
+	33, // 37: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
+	4,  // 38: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
+	8,  // 39: quorate.v1.ClusterService.ReportBackup:input_type -> quorate.v1.ReportBackupRequest
+	1,  // 40: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
+	17, // 41: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
+	23, // 42: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
+	30, // 43: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
+	32, // 44: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
+	11, // 45: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
+	13, // 46: quorate.v1.ClusterService.ListProviders:output_type -> quorate.v1.ListProvidersResponse
+	34, // 47: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
+	5,  // 48: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
+	9,  // 49: quorate.v1.ClusterService.ReportBackup:output_type -> quorate.v1.ReportBackupResponse
+	3,  // 50: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
+	41, // [41:51] is the sub-list for method output_type
+	31, // [31:41] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_cluster_proto_init() }
@@ -2741,20 +2834,20 @@ func file_quorate_v1_cluster_proto_init() {
 	}
 	file_quorate_v1_cluster_proto_msgTypes[10].OneofWrappers = []any{}
 	file_quorate_v1_cluster_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[21].OneofWrappers = []any{}
 	file_quorate_v1_cluster_proto_msgTypes[22].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[25].OneofWrappers = []any{
+	file_quorate_v1_cluster_proto_msgTypes[23].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[26].OneofWrappers = []any{
 		(*ReconfigureRequest_Members)(nil),
 		(*ReconfigureRequest_Steps)(nil),
 	}
-	file_quorate_v1_cluster_proto_msgTypes[29].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_cluster_proto_rawDesc), len(file_quorate_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

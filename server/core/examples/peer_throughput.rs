@@ -97,8 +97,7 @@ async fn start_transport(
         .expect("the directory is empty");
     let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).expect("the storage was initialized");
     let (inbox, identity) = (Arc::new(Inbox::default()), Identity { cluster: CLUSTER, server });
-    let hash_seed = 0;
-    let config = Config::new(addresses, hash_seed);
+    let config = Config::new(addresses);
     let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), Arc::clone(&inbox) as _);
     std::fs::remove_dir_all(&dir).expect("the directory exists");
     (peers.expect("no certificates are configured"), inbox, address)

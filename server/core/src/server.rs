@@ -253,7 +253,7 @@ impl Server {
                     true => Features::ALL | Features::QUOTA_ENFORCEMENT,
                     false => Features::ALL,
                 },
-                ..peers::Config::new(addresses, incarnation)
+                ..peers::Config::new(addresses)
             };
             let peers = Peers::start(peers_config, identity, listener, snapshot_dir.clone(), Arc::new(inbox.clone()));
             Ok((peers.map_err(StartError::PeerTls)?, address))

@@ -163,6 +163,14 @@ pub enum SnapshotOp {
     },
     /// Give the log some of the space that is reserved for the next snapshot.
     YieldReserve,
+    /// Read the whole snapshot at `zxid`. Answered by [`crate::DiskInput::SnapshotChecked`].
+    Check {
+        zxid: Zxid,
+    },
+    /// Load the next part of the state in the snapshot from a leader. Answered by
+    /// [`crate::DiskInput::SnapshotLoading`] or [`crate::DiskInput::SnapshotLoaded`]. If the snapshot cannot be loaded,
+    /// the process has to end, because the replica has no state.
+    Load,
     /// Remove the data that the snapshot from a leader has replaced, including a snapshot that was being written.
     /// Requested once the [`DiskOp::Install`] of the received snapshot is durable.
     Adopt {

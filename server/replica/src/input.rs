@@ -29,16 +29,17 @@ pub enum Input {
         /// if it can.
         refusal: Option<String>,
     },
-    /// A snapshot from a leader was received, verified and decoded.
+    /// A snapshot from a leader was received and verified.
     SnapshotReceived {
         connection: ConnectionId,
         base: SnapshotBase,
+        /// Empty and unused.
         tree: Box<Tree>,
     },
 }
 
 /// A report of a disk thread.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub enum DiskInput {
     /// All [`DiskOp`](crate::DiskOp)s with tokens up to `token` are durable.
     Synced {
@@ -75,6 +76,26 @@ pub enum DiskInput {
     /// A snapshot could not be written, and its partial file was removed. This is not fatal: the log still has
     /// everything.
     SnapshotFailed,
+    /// Answers [`crate::DiskOp::Read`] if the records are damaged.
+    LogDamaged { token: u64 },
+    /// A backup could not read a snapshot.
+    SnapshotUnreadable,
+    /// Answers [`crate::SnapshotOp::Check`].
+    SnapshotChecked { zxid: Zxid, is_damaged: bool },
+    /// Answers [`crate::SnapshotOp::Load`] if more parts follow.
+    SnapshotLoading,
+    /// Answers the last [`crate::SnapshotOp::Load`].
+    SnapshotLoaded(LoadedState),
+}
+
+/// The state in a snapshot from a leader.
+#[derive(Debug)]
+pub struct LoadedState(pub Box<Tree>);
+
+impl PartialEq for LoadedState {
+    fn eq(&self, other: &LoadedState) -> bool {
+        (self.0.applied(), self.0.digest()) == (other.0.applied(), other.0.digest())
+    }
 }
 
 /// Free disk space for the log, from the most to the least.

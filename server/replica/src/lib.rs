@@ -56,6 +56,7 @@ pub mod history;
 mod in_flight;
 pub mod input;
 mod inspection;
+mod installation;
 mod keep_alives;
 pub mod limits;
 mod membership;
@@ -83,7 +84,7 @@ mod writes;
 
 pub use config::Config;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
-pub use input::{ClientInput, DiskInput, Input, Order, SpaceLevel};
+pub use input::{ClientInput, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};

@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use quorate_tree::Tree;
 use quorate_types::codec::request::Forwarded;
 use quorate_types::takeover::{FollowedChange, Phase};
 use quorate_types::{
@@ -16,6 +17,7 @@ use crate::agreement::Serving;
 use crate::context::ConfirmedReadIndex;
 use crate::effect::{AddressCheck, DiskOp, Halted, SnapshotOp};
 use crate::errors::{outcome_unknown, session_moved};
+use crate::installation::Installation;
 use crate::membership::Membership;
 use crate::messages::{ToLeader, ToLearner};
 use crate::replica::Replica;
@@ -36,7 +38,11 @@ impl Replica {
             }
             Output::Truncate { token, after } => self.submit(token, DiskOp::Truncate { token, after }),
             Output::Readmit { token } => self.submit(token, DiskOp::Readmit { token }),
-            Output::InstallSnapshot { token, base } => self.submit(token, DiskOp::Install { token, base }),
+            Output::InstallSnapshot { token, base } => {
+                self.replace_state(base.zxid, Tree::discard_content);
+                self.installation = Some(Installation::new(base.zxid));
+                self.submit(token, DiskOp::Install { token, base });
+            }
             Output::ReadLog { token, after, bytes_max } => {
                 self.cx.effects.disk.push(DiskOp::Read { token, after, bytes_max });
             }
@@ -85,6 +91,7 @@ impl Replica {
             return;
         }
         let zxid = frame.zxid();
+        assert!(self.installation.is_none(), "{zxid:?} is delivered while a snapshot is installed");
         match frame.kind() {
             FrameKind::Txn => match decode(zxid, frame.payload()) {
                 Ok(txn) => self.apply(zxid, &txn),
@@ -201,13 +208,21 @@ impl Replica {
         }
     }
 
-    /// Replaces the state by the snapshot from a leader. The changes between the two states are unknown, so clients
-    /// have to reconnect and restore their watches.
+    /// Ends the installation of the snapshot from a leader.
     fn install_received(&mut self, position: LogPosition) {
-        let Some((base, tree)) = self.received_snapshot.take() else {
-            panic!("the snapshot at {position:?} is installed, but was never received")
+        let Some(tree) = self.installation.take().and_then(Installation::into_tree) else {
+            panic!("the snapshot at {position:?} is installed, but was never loaded")
         };
-        assert_eq!(base.position, position, "the installed snapshot is not the received one");
+        assert_eq!(tree.applied(), position.zxid, "the installed snapshot is not the loaded one");
+        self.replace_state(position.zxid, |_| tree);
+        self.expiry.save_ages_soon();
+        self.snapshots.on_snapshot_installed(position.zxid);
+        self.cx.effects.snapshot.push(SnapshotOp::Adopt { zxid: position.zxid });
+    }
+
+    /// Replaces the state because of the leader's snapshot at `zxid`: first by a stand-in, then by the snapshot. The
+    /// changes between the two states are unknown, so clients have to reconnect and restore their watches.
+    fn replace_state(&mut self, zxid: Zxid, replacement: impl FnOnce(&mut Tree) -> Tree) {
         let error = Error::new(Code::Unavailable, "this server has installed a newer state; connect again");
         for outbox in self.cx.pipeline.ordered() {
             self.close_with_error(outbox, error.clone());
@@ -223,16 +238,14 @@ impl Replica {
         }
         self.snapshots.fail_waiters(&error, &mut self.cx);
         let ages = self.cx.tree.ages().clone();
-        self.cx.tree = tree;
+        self.cx.tree = replacement(&mut self.cx.tree);
         self.cx.tree.resume_ages(ages);
-        self.expiry.save_ages_soon();
         self.cx.pending.clear();
-        self.snapshots.on_snapshot_installed(position.zxid);
-        self.cx.effects.snapshot.push(SnapshotOp::Adopt { zxid: position.zxid });
+        self.snapshots.on_state_replaced();
         self.sessions.on_state_loaded(&self.cx);
         self.counts.on_state_replaced();
         // Unordered outboxes stay open. Their watches end, because they have missed changes.
-        self.watches.on_state_replaced(&self.cx.tree, position.zxid, &mut self.cx.effects);
+        self.watches.on_state_replaced(&self.cx.tree, zxid, &mut self.cx.effects);
     }
 
     // ---- Leaders ---------------------------------------------------------------------------------------------------

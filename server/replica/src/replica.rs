@@ -8,17 +8,18 @@ use alloc::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{Code, Error, LogHints, Now, OutboxId, ServerId, TenantName, TimelineId};
-use quorate_zab::{Digest, Member, Members, SnapshotBase, Zab};
+use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role, ServerId, TenantName, TimelineId};
+use quorate_zab::{Digest, Member, Members, Zab};
 
 use crate::agreement::{Agreement, ExpectedDigests, Serving};
 use crate::config::Config;
 use crate::context::Context;
 use crate::disk_space::DiskSpace;
-use crate::effect::{Delivery, DiskOp, Effects};
+use crate::effect::{Delivery, Effects};
 use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
-use crate::input::{ClientInput, DiskInput, Input, SpaceLevel};
+use crate::input::{ClientInput, DiskInput, Input, LoadedState, SpaceLevel};
+use crate::installation::Installation;
 use crate::keep_alives::KeepAlives;
 use crate::membership::Membership;
 use crate::membership::config_znode::{self, ConfigZnode, MemberLines};
@@ -64,8 +65,8 @@ pub struct Replica {
     pub(crate) memory: MemoryUsage,
     pub(crate) in_flight: InFlightWrites,
     pub(crate) digests: ExpectedDigests,
-    /// The snapshot from a leader, until agreement installs it.
-    pub(crate) received_snapshot: Option<(SnapshotBase, Tree)>,
+    /// Set while a snapshot from a leader replaces the state.
+    pub(crate) installation: Option<Installation>,
     /// The work for new requests since the last flush. Answers that had to wait have the budget of the pipeline, so
     /// they cannot keep new requests from being served.
     request_budget: WorkBudget,
@@ -101,7 +102,7 @@ impl Replica {
             memory: MemoryUsage::default(),
             in_flight: InFlightWrites::default(),
             digests: ExpectedDigests::default(),
-            received_snapshot: None,
+            installation: None,
             request_budget: WorkBudget::default(),
             has_work: false,
         }
@@ -123,17 +124,21 @@ impl Replica {
             Input::Tick { received_until_ms } => replica.tick(received_until_ms),
             Input::Disk(input) => replica.step_disk(input),
             Input::Client(input) => replica.step_client(input),
+            Input::Peer(quorate_zab::Input::SnapshotFailed(connection))
+                if replica.cx.agreement.zab.role() == Role::Leading =>
+            {
+                replica.snapshots.on_unreadable(Some(connection), &mut replica.cx);
+            }
             Input::Peer(input) => replica.cx.agreement.step(now.monotonic_ms, input),
             Input::AddressChecked { number, server, refusal } => {
                 replica.membership.on_address_checked(number, server, refusal, &mut replica.cx);
             }
-            Input::SnapshotReceived { connection, base, tree } => {
-                replica.received_snapshot = Some((base.clone(), *tree));
+            Input::SnapshotReceived { connection, base, tree: _ } => {
                 replica.cx.agreement.step(now.monotonic_ms, quorate_zab::Input::SnapshotReceived { connection, base });
                 replica.settle();
-                if !matches!(replica.cx.effects.disk.last(), Some(DiskOp::Install { .. })) {
-                    // Agreement has ignored the snapshot, because the connection to the leader has ended.
-                    replica.received_snapshot = None;
+                // Agreement ignores the snapshot if the connection to the leader has ended.
+                if let Some(installation) = &mut replica.installation {
+                    installation.connection = Some(connection);
                 }
             }
         });
@@ -153,7 +158,7 @@ impl Replica {
             replica.cx.agreement.flush(digest);
             replica.settle();
             replica.cx.pipeline.turn += 1;
-            if replica.cx.effects.halted.is_none() {
+            if replica.cx.effects.halted.is_none() && replica.installation.is_none() {
                 replica.snapshots.begin_if_due(&replica.in_flight, &replica.disk_space, &mut replica.cx);
             }
             replica.in_flight.end_flush();
@@ -161,6 +166,9 @@ impl Replica {
         self.cx.pipeline.budget = WorkBudget::default();
         self.request_budget = WorkBudget::default();
         self.has_work = has_watch_work || has_deletions || self.has_backlog();
+        if let Some(installation) = &mut self.installation {
+            self.has_work |= installation.flush(&mut self.cx);
+        }
         let tree = &self.cx.tree;
         self.cx.effects.hints =
             LogHints { commit: self.cx.agreement.zab.commit(), digest: tree.digest(), digest_zxid: tree.applied() };
@@ -206,7 +214,9 @@ impl Replica {
     /// their own, which does not depend on the new requests of this turn.
     fn work_on_backlog(&mut self) {
         self.cx.pipeline.budget = WorkBudget::default();
-        self.counts.work(&mut self.cx);
+        if self.installation.is_none() {
+            self.counts.work(&mut self.cx);
+        }
         self.resume_applied();
         self.settle();
     }
@@ -236,7 +246,9 @@ impl Replica {
     }
 
     fn has_backlog(&self) -> bool {
-        self.cx.pipeline.has_ready() || self.counts.has_work() || self.cx.unanswered.has_applied(self.cx.tree.applied())
+        self.cx.pipeline.has_ready()
+            || self.counts.has_work() && self.installation.is_none()
+            || self.cx.unanswered.has_applied(self.cx.tree.applied())
     }
 
     // ---- Inputs ----------------------------------------------------------------------------------------------------
@@ -260,8 +272,9 @@ impl Replica {
         }
         self.cx.tree.sweep(limits::SWEPT_VERSIONS_PER_TICK);
         self.memory.measure(&self.cx.tree);
-        self.snapshots.purge_log(&mut self.cx);
-        self.snapshots.reserve_space(&self.disk_space, &mut self.cx);
+        if self.installation.is_none() {
+            self.snapshots.tick(&self.disk_space, &mut self.cx);
+        }
         self.time_out();
         self.membership.answer_timed_out(&mut self.cx);
         if self.cx.agreement.is_established_leader() && !self.cx.agreement.zab.is_transferring() {
@@ -326,7 +339,18 @@ impl Replica {
             }
             DiskInput::SnapshotsThinned { oldest_kept } => self.snapshots.on_thinned(oldest_kept, &mut self.cx),
             DiskInput::SnapshotFailed => self.snapshots.on_failed(self.disk_space.is_full(), &mut self.cx),
+            DiskInput::LogDamaged { token } => self.snapshots.on_log_damaged(token, &self.cx),
+            DiskInput::SnapshotUnreadable => self.snapshots.on_unreadable(None, &mut self.cx),
+            DiskInput::SnapshotChecked { zxid, is_damaged } => {
+                self.snapshots.on_checked(zxid, is_damaged, &mut self.cx);
+            }
+            DiskInput::SnapshotLoading => self.on_loaded(None),
+            DiskInput::SnapshotLoaded(LoadedState(tree)) => self.on_loaded(Some(tree)),
         }
+    }
+
+    fn on_loaded(&mut self, tree: Option<alloc::boxed::Box<Tree>>) {
+        self.installation.as_mut().expect("only an installation loads a snapshot").on_loaded(tree, &mut self.cx);
     }
 
     fn step_client(&mut self, input: ClientInput) {

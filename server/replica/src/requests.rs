@@ -403,6 +403,14 @@ impl Replica {
         if local.request.deadline_ms <= self.cx.now_ms() {
             return Err(deadline_exceeded());
         }
+        if let Some(installation) = &self.installation
+            && !matches!(local.request.op, LocalOp::Status)
+        {
+            // The stand-in has the zxid of the old state, which the snapshot need not exceed.
+            let zxid = installation.zxid.max(Zxid(self.cx.tree.applied().0 + 1));
+            self.cx.wait(Awaits::Applied(zxid), Waiting::Local(local));
+            return Ok(None);
+        }
         if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
             (local.arrival, local.has_read_index) = (Arrival::in_turn(self.cx.pipeline.turn), false);
         }

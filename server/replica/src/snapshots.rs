@@ -5,15 +5,18 @@
 //!
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
-//! the next snapshot.
+//! the next snapshot. A snapshot also begins when data on the disk turns out to be damaged: see `repair`.
+
+mod repair;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use quorate_tree::{SnapshotEncoder, Tree};
 use quorate_types::{Code, Error, LogPosition, OutboxId, Reply, Response, Tag, Zxid};
-use quorate_zab::{Input, Phase};
+use quorate_zab::{ConnectionId, Input, LogRead, Phase};
 
+use self::repair::{Damage, Repair};
 use crate::context::Context;
 use crate::disk_space::DiskSpace;
 use crate::effect::{DiskOp, SnapshotOp};
@@ -45,6 +48,7 @@ pub(crate) struct Snapshots {
     reserve_again_at_ms: u64,
     /// Size of the space that is reserved for the next snapshot, according to the last report.
     reserved_bytes: u64,
+    repair: Repair,
 }
 
 #[derive(Debug)]
@@ -90,6 +94,7 @@ impl Snapshots {
             requested_bytes: 0,
             reserve_again_at_ms: 0,
             reserved_bytes: 0,
+            repair: Repair::default(),
         }
     }
 
@@ -102,10 +107,11 @@ impl Snapshots {
     /// the reserved space, so new space has to be reserved before the log takes the rest of the disk.
     pub(crate) fn on_snapshot_installed(&mut self, newest: Zxid) {
         (self.newest, self.state, self.oldest_kept) = (newest, State::Idle, None);
+        self.repair.on_new_snapshot();
         (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
     }
 
-    /// Drops a snapshot in progress after a backup has replaced the state, because its remaining znodes are lost. The
+    /// Drops a snapshot in progress after the state was replaced, because its remaining znodes are lost. The
     /// snapshot thread discards the incomplete file when the next snapshot begins.
     pub(crate) fn on_state_replaced(&mut self) {
         if matches!(self.state, State::Writing { .. }) {
@@ -124,7 +130,7 @@ impl Snapshots {
         if cx.tree.restoring().is_some() {
             return Some(Err(restore_in_progress()));
         }
-        if zxid == self.newest && zxid != Zxid::ZERO {
+        if zxid == self.newest && zxid != Zxid::ZERO && self.repair.is_intact() {
             return Some(Ok(Reply::SnapshotTaken { zxid }));
         }
         if zxid == Zxid::ZERO {
@@ -150,8 +156,9 @@ impl Snapshots {
         };
         // A snapshot that does not fit into the reserved space would take the log space that deletes need, and fail.
         let fits = level < SpaceLevel::Low || self.reserved_bytes >= state_bytes(&cx.tree);
-        let is_due = fits && (has_logged_enough || is_urgent) || !self.waiters.is_empty();
-        if !is_due || !matches!(self.state, State::Idle) || cx.tree.applied() == self.newest {
+        let damage = self.repair.due(cx.now_ms());
+        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || !self.waiters.is_empty();
+        if !is_due || !matches!(self.state, State::Idle) || cx.tree.applied() == self.newest && damage.is_none() {
             return;
         }
         if cx.tree.restoring().is_some() {
@@ -164,7 +171,8 @@ impl Snapshots {
         let history = cx.agreement.zab.history();
         assert_eq!(history.delivered(), cx.tree.applied(), "delivered but not applied");
         let base = history.snapshot_base();
-        cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent: level != SpaceLevel::Ample });
+        let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
+        cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
         let (zxid, digest, znodes) = (cx.tree.applied(), cx.tree.digest(), cx.tree.znode_count() as u64);
         self.state = State::Writing { encoder: Box::new(SnapshotEncoder::new(&mut cx.tree)), zxid, digest, znodes };
         self.write_next_chunk(cx);
@@ -200,17 +208,51 @@ impl Snapshots {
             // The snapshot has the state before a leader's snapshot was installed, and was removed with that state.
             return false;
         }
-        let zxid = position.zxid;
-        (self.state, self.newest) = (State::Idle, zxid);
-        let served = self.waiters.partition_point(|waiter| waiter.zxid <= zxid);
-        for SnapshotWaiter { outbox, tag, .. } in self.waiters.drain(..served) {
-            cx.answer_at(zxid, outbox, tag, Ok(Reply::SnapshotTaken { zxid }));
-        }
+        (self.state, self.newest) = (State::Idle, position.zxid);
+        self.repair.on_new_snapshot();
+        self.answer_waiters(cx);
         cx.agreement.step(cx.now.monotonic_ms, Input::SnapshotTaken(position));
         // The snapshot has used the reserved space.
         (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
         self.on_thinned(oldest_kept, cx);
         true
+    }
+
+    /// Answers the clients for which the newest snapshot is new enough.
+    fn answer_waiters(&mut self, cx: &mut Context) {
+        let zxid = self.newest;
+        let served = self.waiters.partition_point(|waiter| waiter.zxid <= zxid);
+        for SnapshotWaiter { outbox, tag, .. } in self.waiters.drain(..served) {
+            cx.answer_at(zxid, outbox, tag, Ok(Reply::SnapshotTaken { zxid }));
+        }
+    }
+
+    /// Handles a snapshot that could not be read for a backup, or for the learner of this connection.
+    pub(crate) fn on_unreadable(&mut self, learner: Option<ConnectionId>, cx: &mut Context) {
+        self.repair.check(self.newest, cx);
+        if let Some(connection) = learner {
+            self.repair.hold(Input::SnapshotFailed(connection), cx.now_ms());
+        }
+    }
+
+    pub(crate) fn on_checked(&mut self, zxid: Zxid, is_damaged: bool, cx: &mut Context) {
+        self.repair.on_checked(is_damaged && zxid == self.newest);
+        if self.repair.is_intact() {
+            self.answer_waiters(cx);
+        }
+    }
+
+    /// Handles records that could not be read for a learner, which gets a snapshot instead.
+    pub(crate) fn on_log_damaged(&mut self, token: u64, cx: &Context) {
+        self.repair.on_log_damaged();
+        self.repair.hold(Input::LogRead { token, read: LogRead::NotInLog }, cx.now_ms());
+    }
+
+    pub(crate) fn tick(&mut self, disk_space: &DiskSpace, cx: &mut Context) {
+        // First, because learners that wait keep the log from being purged.
+        self.repair.release(cx);
+        self.purge_log(cx);
+        self.reserve_space(disk_space, cx);
     }
 
     /// Handles the removal of older snapshots: the log before the oldest remaining snapshot can be removed.
@@ -220,7 +262,7 @@ impl Snapshots {
     }
 
     /// Removes the log before the oldest snapshot that is kept, unless a learner still needs it.
-    pub(crate) fn purge_log(&mut self, cx: &mut Context) {
+    fn purge_log(&mut self, cx: &mut Context) {
         let Some(oldest_kept) = self.oldest_kept else { return };
         if cx.agreement.zab.oldest_needed().is_none_or(|needed| needed >= oldest_kept) {
             self.oldest_kept = None;
@@ -230,7 +272,7 @@ impl Snapshots {
     }
 
     /// Reserves space for the next snapshot when the state has outgrown the last reservation, and at regular intervals.
-    pub(crate) fn reserve_space(&mut self, disk_space: &DiskSpace, cx: &mut Context) {
+    fn reserve_space(&mut self, disk_space: &DiskSpace, cx: &mut Context) {
         let state_bytes = state_bytes(&cx.tree);
         // The margin is a quarter of the state and `RESERVE_BYTES_MIN`. It is renewed once half of it is used up.
         let is_due = state_bytes + state_bytes / 8 + RESERVE_BYTES_MIN / 2 > self.requested_bytes
@@ -272,6 +314,7 @@ impl Snapshots {
         if let State::Writing { encoder, .. } = core::mem::replace(&mut self.state, State::Idle) {
             encoder.close(&mut cx.tree);
         }
+        self.repair.on_snapshot_failed(cx.now_ms());
         let (code, detail) = match is_disk_full {
             true => (
                 Code::DiskFull,

@@ -67,7 +67,7 @@ pub enum LogError {
     /// The log does not hold the record: it was purged, or never existed.
     #[error("zxid {0} is not in the log")]
     NotInLog(Zxid),
-    /// Data was read that differs from what was written. The process has to end.
+    /// Data was read that differs from what was written.
     #[error(transparent)]
     Corrupt(Corruption),
     /// The data directory or one of its files was deleted or replaced. The process has to end, because its writes are
@@ -99,6 +99,13 @@ impl LogError {
         } else {
             LogError::Io(error)
         }
+    }
+
+    /// Whether a read has failed because the disk has damaged the records. Unlike after a failed write, the log can
+    /// still be used, so the error is not fatal for a caller who can do without these records.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, LogError::Corrupt(_)) || matches!(self, LogError::Io(error) if error.is_device_error())
     }
 
     #[must_use]

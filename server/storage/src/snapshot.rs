@@ -234,6 +234,11 @@ impl<D: Disk> Snapshots<D> {
         read
     }
 
+    /// Stops counting a snapshot that cannot be read among those that are kept. Its file stays for an operator.
+    pub fn forget(&mut self, zxid: Zxid) {
+        self.infos.remove(&zxid);
+    }
+
     /// Begins to write a snapshot of this server's own state.
     ///
     /// # Errors

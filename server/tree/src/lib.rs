@@ -43,6 +43,7 @@ mod tree;
 pub mod acl;
 mod apply;
 mod count;
+mod discard;
 mod expiry_sweep;
 mod import;
 mod pending;

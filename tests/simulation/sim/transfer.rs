@@ -88,8 +88,7 @@ impl World {
         };
         let header = reader.header().clone();
         let learner = self.servers[transfer.learner.0].process.as_mut()?;
-        let hash_seed = transfer.connection.0;
-        let receiver = SnapshotReceiver::begin(learner.snapshots.dir(), header, hash_seed).ok()?;
+        let receiver = SnapshotReceiver::begin(learner.snapshots.dir(), header).ok()?;
         learner.snapshot_slot = SnapshotSlot::Receiving(transfer.connection);
         transfer.streams = Some((reader, receiver));
         Some(Progress::Unfinished)

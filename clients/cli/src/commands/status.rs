@@ -58,6 +58,7 @@ struct StatusDocument<'a> {
     #[serde(skip)]
     disk_low: bool,
     disk_sync_ms: u64,
+    disk_damaged_files: u64,
     disk_available_bytes: Option<u64>,
     disk_capacity_bytes: Option<u64>,
     awaited_ids: &'a [u32],
@@ -97,6 +98,7 @@ impl<'a> StatusDocument<'a> {
             disk_full: status.disk_full,
             disk_low: problems::is_low(status, details),
             disk_sync_ms: details.sync_ms,
+            disk_damaged_files: details.damaged_files,
             disk_available_bytes: available,
             disk_capacity_bytes: capacity,
             awaited_ids: &status.awaited_ids,
@@ -151,6 +153,7 @@ fn table(status: &StatusDocument<'_>) -> Table {
     let disk = match status.disk_sync_ms {
         _ if status.disk_full => "full: writes fail".to_owned(),
         sync_ms @ SLOW_SYNC_MS.. => format!("slow: a sync takes {:.1} s", sync_ms as f64 / 1000.0),
+        _ if status.disk_damaged_files > 0 => format!("has damaged {}", count_of(status.disk_damaged_files, "file")),
         _ if !status.disk_low => "ok".to_owned(),
         _ => status.disk_available_bytes.map_or("low".to_owned(), |free| format!("low: {} free", format_size(free))),
     };

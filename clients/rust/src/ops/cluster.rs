@@ -111,6 +111,7 @@ impl ClusterCall<GetStatus> {
         let details = StatusDetails {
             enforces_quotas: response.enforces_quotas,
             sync_ms: storage.sync_ms,
+            damaged_files: storage.damaged_files,
             volume_bytes: (storage.available_bytes, storage.capacity_bytes),
             memory_bytes: (state.memory_bytes, state.memory_limit_bytes),
             time_ms: response.time_ms,
@@ -148,6 +149,8 @@ pub struct StatusDetails {
     pub enforces_quotas: Option<bool>,
     /// Duration of the last sync of the server's log, or of the present one if that already takes longer.
     pub sync_ms: u64,
+    /// How often since its start the server has found its snapshot or its log damaged or missing.
+    pub damaged_files: u64,
     /// Free space and size of the volume of the data directory; 0 if they are not known.
     pub volume_bytes: (u64, u64),
     /// Memory of the znodes, and its limit; 0 for none.

@@ -51,6 +51,7 @@ async fn status(incoming: IncomingCall<'_>) -> Response<Body> {
         response.connection_failures.retain(|failure| failure.server_id != own || !is_serving);
         if let Some(storage) = &mut response.storage {
             (storage.capacity_bytes, storage.available_bytes) = inbox.shared().metrics.volume.get();
+            storage.damaged_files = inbox.shared().metrics.damaged_files.get();
         }
         Ok(response)
     };

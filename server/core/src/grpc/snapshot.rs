@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use quorate_proto::v1;
 use quorate_proto::v1::snapshot_response::Part;
+use quorate_replica::DiskInput;
 use quorate_storage::{Disk, RealDisk, SnapshotCopy, SnapshotDir, SnapshotError};
 use quorate_tree::strip_timeline;
 use quorate_types::{Code, Error, LocalOp, Reply, Zxid};
@@ -36,6 +37,7 @@ pub(super) struct SnapshotFiles {
 struct SnapshotSender {
     copy: SnapshotFile,
     sent_bytes: u64,
+    inbox: Inbox,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -86,12 +88,12 @@ impl SnapshotFiles {
         };
         let dir = self.dir.clone();
         let open = move || if with_timeline { dir.copy(zxid) } else { dir.copy_changed(zxid, strip_timeline) };
-        let copy = run_blocking(zxid, open).await?;
+        let copy = run_blocking(inbox, zxid, open).await?;
         let digest = Bytes::copy_from_slice(&copy.footer().digest.to_be_bytes());
         let (bytes, znodes) = (copy.file_bytes(), copy.footer().counts[0]);
         let header = Some(route::reply_header(&inbox.header()));
         let head = v1::SnapshotHead { header, zxid: zxid.0, bytes, digest, znodes };
-        let sender = SnapshotSender { copy, sent_bytes: 0, _permit: permit };
+        let sender = SnapshotSender { copy, sent_bytes: 0, inbox: inbox.clone(), _permit: permit };
         Ok(stream::try_unfold(Next::Head(head, sender), async |next| match next {
             Next::Head(head, sender) => Ok(Some((response(Part::Head(head)), Next::Piece(sender)))),
             Next::Piece(sender) => sender.next().await.map(Some),
@@ -104,7 +106,7 @@ impl SnapshotSender {
     async fn next(mut self) -> Result<(v1::SnapshotResponse, Next), Status> {
         let (zxid, mut copy) = (self.copy.header().position.zxid, self.copy);
         let read = move || copy.next_piece().map(|piece| (piece, copy));
-        let (piece, copy) = run_blocking(zxid, read).await?;
+        let (piece, copy) = run_blocking(&self.inbox, zxid, read).await?;
         self.copy = copy;
         Ok(match piece {
             Some(piece) => {
@@ -122,19 +124,17 @@ fn response(part: Part) -> v1::SnapshotResponse {
 
 /// Runs `read`, which reads the snapshot at `zxid`, on a thread that may block.
 async fn run_blocking<T: Send + 'static>(
+    inbox: &Inbox,
     zxid: Zxid,
     read: impl FnOnce() -> Result<T, SnapshotError> + Send + 'static,
 ) -> Result<T, Status> {
     let failed = match tokio::task::spawn_blocking(read).await {
         Ok(Ok(done)) => return Ok(done),
-        Ok(Err(SnapshotError::NotFound(_))) => {
-            let detail = "the snapshot was deleted, because newer ones exist; try again";
-            return Err(error::plain(&Error::new(Code::Unavailable, detail)));
-        }
         Ok(Err(failed)) => failed.to_string(),
         Err(failed) => failed.to_string(),
     };
-    tracing::error!(zxid = %zxid, error = failed, "cannot read snapshot: check the disk");
-    let detail = "this server cannot read its snapshot; see its log, or use another server";
-    Err(error::plain(&Error::new(Code::Internal, detail)))
+    tracing::warn!(zxid = %zxid, error = failed, "cannot read snapshot for a backup");
+    inbox.shared().report(DiskInput::SnapshotUnreadable);
+    let detail = "the snapshot is damaged, or was deleted; try again, and the server sends a new one";
+    Err(error::plain(&Error::new(Code::Unavailable, detail)))
 }

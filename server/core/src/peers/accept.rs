@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
-use quorate_types::{Features, ServerId, Zxid};
+use quorate_types::{Features, ServerId};
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -112,7 +112,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream) -> Result<(), AcceptErro
         IncomingPurpose::Link => link::accept(shared, call, from).await?,
         IncomingPurpose::Session => session::accept(shared, call, from, features).await?,
         IncomingPurpose::Snapshot(request) => match snapshot::take_offer(shared, from, &request) {
-            Some(session) => snapshot::send(shared, call, &session, Zxid(request.zxid)).await?,
+            Some(session) => snapshot::send(shared, call, &session, request).await?,
             None => return Err(refuse(shared, call, CallKind::Snapshot, HelloRefusal::Snapshot).await),
         },
     }

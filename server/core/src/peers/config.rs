@@ -23,8 +23,6 @@ pub struct Config {
     pub tls: Option<PeerTlsFiles>,
     /// Maximum rate of a snapshot transfer. Leaves disk and network bandwidth to the log.
     pub snapshot_bytes_per_second: u64,
-    /// Hash seed of the trees that are decoded from snapshots.
-    pub hash_seed: u64,
     pub timing: Timing,
     /// Maximum number of incoming connections at each listening socket.
     pub connections_max: usize,
@@ -60,7 +58,7 @@ impl Default for Timing {
 impl Config {
     /// Settings without TLS, and with 100 MiB/s for snapshots.
     #[must_use]
-    pub fn new(addresses: BTreeMap<ServerId, MemberAddress>, hash_seed: u64) -> Config {
+    pub fn new(addresses: BTreeMap<ServerId, MemberAddress>) -> Config {
         Config {
             addresses,
             recorded_addresses: BTreeMap::new(),
@@ -68,7 +66,6 @@ impl Config {
             look_up: names::ask_system,
             tls: None,
             snapshot_bytes_per_second: 100 * 1024 * 1024,
-            hash_seed,
             timing: Timing::default(),
             connections_max: CONNECTIONS_MAX,
             features: Features::ALL,

@@ -80,10 +80,13 @@ pub(super) struct Dialed {
 pub(super) enum Purpose {
     Link,
     Session,
-    /// Copies the snapshot at `zxid`, which the leader has offered in the session with this token.
+    /// Copies the snapshot at `zxid`, which the leader has offered in the session with this token. The other fields
+    /// are those of [`v1::SnapshotRequest`].
     Snapshot {
         session_token: u64,
         zxid: u64,
+        offset: u64,
+        checksum: u32,
     },
 }
 
@@ -106,8 +109,9 @@ impl Purpose {
                 let body = Some(v1::session_request::Body::Hello(hello));
                 codec::put(&v1::SessionRequest { body }, out);
             }
-            Purpose::Snapshot { session_token, zxid } => {
-                codec::put(&v1::SnapshotRequest { hello: Some(hello), session_token, zxid }, out);
+            Purpose::Snapshot { session_token, zxid, offset, checksum } => {
+                let (hello, acknowledges) = (Some(hello), true);
+                codec::put(&v1::SnapshotRequest { hello, session_token, zxid, acknowledges, offset, checksum }, out);
             }
         }
     }

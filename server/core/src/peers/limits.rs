@@ -54,6 +54,9 @@ pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Delay before a failed snapshot transfer is repeated.
 pub(super) const SNAPSHOT_RETRY: Duration = Duration::from_millis(500);
 
+/// Time for which a learner keeps the file of an interrupted snapshot transfer, in case no other transfer follows.
+pub(super) const SNAPSHOT_KEPT: Duration = Duration::from_secs(600);
+
 /// Minimum number of bytes that show that a message is under way. HTTP/2's own frames, which the other server sends
 /// even while its agreement is stuck, have fewer.
 pub(super) const ARRIVING_BYTES_MIN: u64 = 128;

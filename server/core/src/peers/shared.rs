@@ -21,6 +21,7 @@ use super::names::Names;
 use super::route::Route;
 use super::session::PeerSession;
 use super::sink::Sink;
+use super::snapshot::IncomingSnapshot;
 use super::tls::Tls;
 use crate::telemetry::log_rate_limiter::LogRateLimiter;
 
@@ -36,7 +37,7 @@ pub(super) struct Shared {
     pub(super) names: Arc<Names>,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) snapshots: SnapshotDir<RealDisk>,
-    pub(super) hash_seed: u64,
+    pub(super) incoming_snapshot: IncomingSnapshot,
     pub(super) snapshot_bytes_per_second: u64,
     /// Permit to receive a snapshot. There is only one, because a data directory can hold only one received snapshot
     /// beside the current data.
@@ -75,7 +76,7 @@ impl Shared {
             names: Arc::new(Names::new(config.look_up, config.last_addresses)),
             sink,
             snapshots,
-            hash_seed: config.hash_seed,
+            incoming_snapshot: IncomingSnapshot::default(),
             snapshot_bytes_per_second: config.snapshot_bytes_per_second,
             receive_permit: Arc::new(Semaphore::new(1)),
             log_limiter: LogRateLimiter::default(),

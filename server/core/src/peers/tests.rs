@@ -129,7 +129,7 @@ struct Setup {
 
 impl Default for Setup {
     fn default() -> Setup {
-        let Config { look_up, last_addresses, .. } = Config::new(BTreeMap::new(), 0);
+        let Config { look_up, last_addresses, .. } = Config::new(BTreeMap::new());
         Setup { cluster: CLUSTER, tls: None, timing: LONG_TIMEOUTS, look_up, last_addresses }
     }
 }
@@ -140,7 +140,7 @@ struct TestServer {
     sink: Arc<Recorder>,
     peers: Peers,
     snapshots: Snapshots<RealDisk>,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 impl TestServer {
@@ -159,10 +159,10 @@ impl TestServer {
         Storage::initialize(disk.clone(), cluster, id, quorate_storage::Completeness::Complete, Salt(1)).unwrap();
         let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).unwrap();
         let (address, sink) = (listener.local_addr().unwrap(), Arc::new(Recorder::default()));
-        let config = Config { tls, timing, look_up, last_addresses, ..Config::new(BTreeMap::new(), 0) };
+        let config = Config { tls, timing, look_up, last_addresses, ..Config::new(BTreeMap::new()) };
         let identity = Identity { cluster, server: id };
         let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), sink.clone()).unwrap();
-        TestServer { id, address, sink, peers, snapshots, _dir: dir }
+        TestServer { id, address, sink, peers, snapshots, dir }
     }
 
     fn carry_out(&self, outputs: impl IntoIterator<Item = PeerOutput>) {

@@ -43,12 +43,12 @@ const SLOW_STEP: Duration = Duration::from_millis(20);
 /// Interval between checks that the files of the log are still in the data directory.
 const CHECK_FILES_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After each chunk of a snapshot, the snapshot thread pauses for this multiple of the time that the chunk took, so
-/// that the log has the device for most of the time.
-const PAUSE_FACTOR: u32 = 2;
-/// Minimum pause, which limits how often the driver encodes a chunk.
-const PAUSE_MIN: Duration = Duration::from_millis(2);
-/// Maximum pause, so that a snapshot on a slow device does not take hours.
+/// A snapshot is written at one chunk in this interval: 64 MiB per second. That leaves the driver, which encodes the
+/// chunks, and the device to the writes of clients for most of the time.
+const CHUNK_INTERVAL: Duration = Duration::from_millis(1);
+/// Maximum delay that the following chunks make up for.
+const CHUNK_DELAY_MAX: Duration = Duration::from_millis(20);
+/// After a chunk, the log has the device for at least as long as the chunk took, up to this maximum.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// What to do if too many files are open.
@@ -102,6 +102,7 @@ impl Disk {
             work: snapshot_work,
             permit: None,
             snapshot_began: Instant::now(),
+            next_chunk_at: Instant::now(),
             inbox: inbox.clone(),
             metrics: Arc::clone(&inbox.shared().metrics),
         };
@@ -249,6 +250,7 @@ impl LogThread {
                     tracing::warn!("disk space short: snapshots are taken early; free some space")
                 }
                 DiskInput::Space(SpaceLevel::Ample) => tracing::info!("space for the log available again"),
+                DiskInput::LogDamaged { .. } => _ = self.metrics.damaged_files.inc(),
                 _ => {}
             }
             self.inbox.shared().report(input);
@@ -273,6 +275,7 @@ struct SnapshotThread {
     permit: Option<ReceivePermit>,
     /// Start of the current snapshot.
     snapshot_began: Instant,
+    next_chunk_at: Instant,
     inbox: Inbox,
     metrics: Arc<Metrics>,
 }
@@ -304,7 +307,7 @@ impl SnapshotThread {
             self.snapshot_began = began;
             tracing::info!(zxid = %base.position.zxid, "snapshot started");
         }
-        let is_adoption = matches!(op, SnapshotOp::Adopt { .. });
+        let (is_load, is_adoption) = (op == SnapshotOp::Load, matches!(op, SnapshotOp::Adopt { .. }));
         let input = match self.work.carry_out(op, || !self.jobs.is_closed()) {
             Ok(None) => {
                 if is_adoption {
@@ -313,6 +316,18 @@ impl SnapshotThread {
                 return;
             }
             Ok(Some(input)) => input,
+            Err(SnapshotError::Io(error)) if is_load && error.is_too_many_files() => {
+                self.jobs.pause(FULL_RETRY);
+                DiskInput::SnapshotLoading
+            }
+            Err(error) if is_load => {
+                tracing::error!(
+                    %error,
+                    "cannot load the leader's snapshot, stopping. The data is unchanged: check the disk, and start the \
+                     server again"
+                );
+                std::process::exit(EXIT_IO_ERROR)
+            }
             Err(error) => {
                 let remedy = match &error {
                     SnapshotError::Io(error) if error.is_too_many_files() => RAISE_FILE_LIMIT,
@@ -324,8 +339,7 @@ impl SnapshotThread {
             }
         };
         match &input {
-            DiskInput::SnapshotReady if self.work.is_urgent() => {}
-            DiskInput::SnapshotReady => self.jobs.pause((began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)),
+            DiskInput::SnapshotChecked { is_damaged: true, .. } => _ = self.metrics.damaged_files.inc(),
             DiskInput::SnapshotWritten { position, .. } => {
                 let took = self.snapshot_began.elapsed();
                 let took_ms = took.as_millis() as u64;
@@ -334,7 +348,14 @@ impl SnapshotThread {
             }
             _ => {}
         }
+        let pauses = input == DiskInput::SnapshotReady && !self.work.is_urgent();
+        // The driver encodes the next chunk during the pause.
         self.inbox.shared().report(input);
+        if pauses {
+            let now = Instant::now();
+            self.next_chunk_at = (self.next_chunk_at + CHUNK_INTERVAL + CHUNK_DELAY_MAX).max(now) - CHUNK_DELAY_MAX;
+            self.jobs.pause((self.next_chunk_at - now).max(now - began).min(PAUSE_MAX));
+        }
     }
 }
 

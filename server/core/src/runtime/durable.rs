@@ -9,6 +9,6 @@ mod snapshot_work;
 
 pub use confirmation::{Confirmation, NextConfirmation};
 pub use log_work::{LogDone, LogWork};
-pub use receive::{ReceiveError, ReceivedSnapshot, SnapshotReceiver};
+pub use receive::{ReceivedSnapshot, SnapshotReceiver};
 pub use recover::{RecoverError, Recovered, recover};
 pub use snapshot_work::SnapshotWork;

@@ -57,6 +57,7 @@ pub(crate) struct Metrics {
     stalls: Counter,
     snapshots: Counter,
     snapshots_failed: Counter,
+    pub(crate) damaged_files: Counter,
     snapshot_seconds: Histogram,
     /// Learners that were synchronized with txns of the log, while this server led.
     pub(crate) diffs_sent: Counter,
@@ -133,6 +134,7 @@ impl Metrics {
             stalls: counter(&mut registry, "driver_stalls", "Turns of the event loop that took over 20 ms"),
             snapshots: counter(&mut registry, "snapshots", "Snapshots written"),
             snapshots_failed: counter(&mut registry, "snapshots_failed", "Snapshots that could not be written"),
+            damaged_files: counter(&mut registry, "damaged_files", "Snapshots and logs found damaged or missing"),
             snapshot_seconds: histogram_of_seconds(
                 &mut registry,
                 "snapshot_duration",

@@ -3,6 +3,7 @@
 mod expiry;
 mod quotas;
 mod restores;
+mod snapshots;
 mod tenants;
 mod timelines;
 mod work_budget;

@@ -33,7 +33,7 @@ impl<F: DiskFile> SnapshotCopy<F> {
     ) -> Result<SnapshotCopy<F>, SnapshotError> {
         let mut reader = SnapshotReader::open(file, path)?;
         reader.check_identity(cluster_id, zxid)?;
-        let mut footer = reader.read_footer_ahead()?;
+        let (_, mut footer) = reader.read_footer_ahead()?;
         let mut file_bytes = reader.file_bytes();
         let (mut framer, beginning) = SnapshotFramer::begin(reader.header());
         let mut buffer = BytesMut::from(beginning);

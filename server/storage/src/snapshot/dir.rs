@@ -61,7 +61,15 @@ impl<D: Disk> SnapshotDir<D> {
     /// # Errors
     /// See [`SnapshotError`].
     pub fn read(&self, zxid: Zxid) -> Result<SnapshotReader<D::File>, SnapshotError> {
-        let (file, path) = self.open(zxid)?;
+        self.read_in(self.generation(), zxid)
+    }
+
+    /// As [`SnapshotDir::read`], also for a snapshot from the leader that is not adopted yet.
+    ///
+    /// # Errors
+    /// See [`SnapshotError`].
+    pub fn read_in(&self, generation: u64, zxid: Zxid) -> Result<SnapshotReader<D::File>, SnapshotError> {
+        let (file, path) = self.open(generation, zxid)?;
         let reader = SnapshotReader::open(file, path)?;
         reader.check_identity(self.cluster_id, zxid)?;
         Ok(reader)
@@ -86,12 +94,12 @@ impl<D: Disk> SnapshotDir<D> {
         zxid: Zxid,
         change: impl FnOnce(Bytes) -> (Bytes, u128),
     ) -> Result<SnapshotCopy<D::File>, SnapshotError> {
-        let (file, path) = self.open(zxid)?;
+        let (file, path) = self.open(self.generation(), zxid)?;
         SnapshotCopy::open(file, path, self.cluster_id, zxid, change)
     }
 
-    fn open(&self, zxid: Zxid) -> Result<(D::File, String), SnapshotError> {
-        let path = layout::snapshot(self.generation(), zxid);
+    fn open(&self, generation: u64, zxid: Zxid) -> Result<(D::File, String), SnapshotError> {
+        let path = layout::snapshot(generation, zxid);
         match self.dir.disk.open(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(SnapshotError::NotFound(zxid)),
             opened => Ok((opened.during("open", &path)?, path)),

@@ -38,8 +38,7 @@ impl SnapshotFramer {
         encode_footer(&self.totals, footer)
     }
 
-    /// The checksum of the header, which identifies the snapshot.
-    pub(super) fn header_crc(&self) -> u32 {
-        self.totals.header_crc
+    pub(super) fn totals(&self) -> &Totals {
+        &self.totals
     }
 }

@@ -20,6 +20,8 @@ pub struct SnapshotReader<F> {
     header: SnapshotHeader,
     offset: u64,
     totals: Totals,
+    /// `totals` lacks the first chunks.
+    has_skipped: bool,
     footer: Option<SnapshotFooter>,
 }
 
@@ -33,7 +35,7 @@ impl<F: DiskFile> SnapshotReader<F> {
         let (header, header_crc) = decode_header(&header_bytes).ok_or_else(damaged)?;
         let offset = header_bytes.len() as u64;
         let totals = Totals { header_crc, ..Totals::default() };
-        Ok(SnapshotReader { file, path, file_bytes, header, offset, totals, footer: None })
+        Ok(SnapshotReader { file, path, file_bytes, header, offset, totals, has_skipped: false, footer: None })
     }
 
     pub(crate) fn check_identity(&self, cluster_id: ClusterId, zxid: Zxid) -> Result<(), SnapshotError> {
@@ -48,10 +50,35 @@ impl<F: DiskFile> SnapshotReader<F> {
     }
 
     /// The footer, before the content was compared with it.
-    pub(crate) fn read_footer_ahead(&self) -> Result<SnapshotFooter, SnapshotError> {
+    pub(crate) fn read_footer_ahead(&self) -> Result<(Totals, SnapshotFooter), SnapshotError> {
         let offset = self.file_bytes.saturating_sub(FOOTER_BYTES as u64);
         let footer = decode_footer(&read_exactly(&self.file, &self.path, offset, FOOTER_BYTES)?);
-        footer.map(|(_, footer)| footer).ok_or_else(|| self.corrupt("the footer is not readable"))
+        footer.ok_or_else(|| self.corrupt("the footer is not readable"))
+    }
+
+    /// The checksum of all chunks, according to the footer. It identifies the file.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Corrupt`] if the footer differs from what was written.
+    pub fn checksum(&self) -> Result<u32, SnapshotError> {
+        Ok(self.read_footer_ahead()?.0.crc)
+    }
+
+    /// Continues at an offset of the file, for a copy that has the bytes before it. Only that copy can be compared with
+    /// [`SnapshotReader::checksum`] then. Returns `false` if neither a chunk nor the footer begins at the offset.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn skip_to(&mut self, offset: u64) -> Result<bool, SnapshotError> {
+        if self.file_bytes.checked_sub(offset) != Some(FOOTER_BYTES as u64) {
+            let beginning = read_up_to(&self.file, &self.path, offset.min(self.file_bytes), CHUNK_HEADER_BYTES)?;
+            match ChunkHeader::decode(&beginning) {
+                Some(chunk) if chunk.header_crc == self.totals.header_crc => self.totals.chunks = chunk.index,
+                Some(_) | None => return Ok(false),
+            }
+        }
+        (self.offset, self.has_skipped) = (offset, true);
+        Ok(true)
     }
 
     pub(crate) fn totals(&self) -> &Totals {
@@ -118,7 +145,7 @@ impl<F: DiskFile> SnapshotReader<F> {
         let Some((totals, footer)) = decode_footer(bytes) else {
             return Err(self.corrupt("the footer does not match its checksum"));
         };
-        if totals != self.totals || self.offset + FOOTER_BYTES as u64 != self.file_bytes {
+        if totals != self.totals && !self.has_skipped || self.offset + FOOTER_BYTES as u64 != self.file_bytes {
             return Err(self.corrupt("the footer does not match the content"));
         }
         self.footer = Some(footer);

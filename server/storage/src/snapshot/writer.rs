@@ -10,6 +10,9 @@ use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir};
 use crate::{Disk, DiskFile};
 
+/// The device gets a snapshot in portions of this size, between which the syncs of the log have their turn.
+const PORTION_BYTES: u64 = 128 * 1024;
+
 /// The origin of the file that a snapshot is written to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileSource {
@@ -81,13 +84,29 @@ impl<D: Disk> SnapshotWriter<D> {
         self.position.zxid
     }
 
+    /// Length of the file so far.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.len
+    }
+
+    /// The checksum of the chunks so far. After the last one, it is the [`SnapshotReader::checksum`].
+    #[must_use]
+    pub fn checksum(&self) -> u32 {
+        self.framer.totals().crc
+    }
+
     /// Appends a chunk. Some calls wait for a sync, so that the last sync is short.
     ///
     /// # Errors
     /// The snapshot cannot be completed: drop the writer.
     pub fn write_chunk(&mut self, content: &Bytes) -> Result<(), SnapshotError> {
         let before = self.framer.chunk_header(content);
+        let portions = self.len / PORTION_BYTES;
         self.write(&[&before, content])?;
+        if self.len / PORTION_BYTES > portions {
+            self.file.drop_cache();
+        }
         if self.len - self.synced >= self.flush_bytes {
             self.sync()?;
         }
@@ -127,7 +146,7 @@ impl<D: Disk> SnapshotWriter<D> {
         let file = self.dir.disk.open(&self.path).during("open", &self.path)?;
         let len = file_len(&file, &self.path)?;
         let mut reader = SnapshotReader::open(file, self.path.clone())?;
-        let has_same_header = reader.totals().header_crc == self.framer.header_crc() && len == self.len;
+        let has_same_header = reader.totals().header_crc == self.framer.totals().header_crc && len == self.len;
         while has_same_header && reader.next_chunk()?.is_some() {
             if !is_wanted() {
                 return Ok(false);

@@ -34,6 +34,13 @@ pub(super) fn find(status: &Status, details: &StatusDetails, clock_ahead_ms: i64
     // With wrong settings, starting or initializing servers does not help.
     let lacks_servers = problems.is_empty() && !status.serving && !status.disk_full;
     problems.extend(of_disk(status, details));
+    if details.damaged_files > 0 {
+        problems.push(format!(
+            "server {own} has found {} damaged or missing since its start, and replaces such files by a new snapshot: \
+             its log names them. Check the disk with `dmesg` and `smartctl`",
+            count_of(details.damaged_files, "file")
+        ));
+    }
     if lacks_servers {
         problems.push(status.missing_servers().unwrap_or_else(|| why_not_serving(status)));
     }

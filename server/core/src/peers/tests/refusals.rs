@@ -70,7 +70,8 @@ async fn reply_to(server: &TestServer, kind: CallKind, change: impl FnOnce(&mut 
             codec::put(&v1::SessionRequest { body }, &mut out);
         }
         CallKind::Snapshot => {
-            codec::put(&v1::SnapshotRequest { hello: Some(hello), session_token: 77, zxid: 1 }, &mut out);
+            let request = v1::SnapshotRequest { hello: Some(hello), session_token: 77, zxid: 1, ..Default::default() };
+            codec::put(&request, &mut out);
         }
     }
     call.send(&mut out).unwrap();

@@ -1,12 +1,14 @@
 //! Tests of snapshot transfers.
 
 use bytes::Bytes;
-use quorate_storage::{SnapshotFooter, SnapshotHeader};
+use quorate_storage::{SnapshotFooter, SnapshotHeader, layout};
 use quorate_tree::{Pending, PrepareRequest, Prepared, SnapshotEncoder, Tree};
 use quorate_types::txn::Route;
 use quorate_types::{AclEntry, Caller, CreateMode, LogPosition, Path, Perms, SessionId, Update, WriteOp};
 
 use super::*;
+
+const CHUNK_BYTES: usize = 10_000;
 
 /// Returns a state of about 400 chunks.
 fn tree() -> Tree {
@@ -38,8 +40,7 @@ fn tree() -> Tree {
     tree
 }
 
-/// Writes a snapshot whose footer has `digest`.
-fn write_snapshot(server: &mut TestServer, tree: &mut Tree, digest: u128) -> LogPosition {
+fn write_snapshot(server: &mut TestServer, tree: &mut Tree) -> LogPosition {
     let position = LogPosition { zxid: tree.applied(), chain: 99 };
     let header = SnapshotHeader {
         cluster_id: CLUSTER,
@@ -49,11 +50,11 @@ fn write_snapshot(server: &mut TestServer, tree: &mut Tree, digest: u128) -> Log
     };
     let mut writer = server.snapshots.begin(&header).unwrap();
     let mut encoder = SnapshotEncoder::new(tree);
-    while let Some(chunk) = encoder.next_chunk(tree, 10_000) {
+    while let Some(chunk) = encoder.next_chunk(tree, CHUNK_BYTES) {
         writer.write_chunk(&chunk).unwrap();
     }
     encoder.close(tree);
-    let footer = SnapshotFooter { digest, ..SnapshotFooter::default() };
+    let footer = SnapshotFooter { digest: tree.digest(), ..SnapshotFooter::default() };
     server.snapshots.add(writer.finish(&footer, || true).unwrap().unwrap());
     position
 }
@@ -70,8 +71,7 @@ fn receive_snapshot(connection: ConnectionId, from: &TestServer, base: LogPositi
 async fn receives_and_stores_snapshot() {
     let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
     let mut tree = tree();
-    let digest = tree.digest();
-    let base = write_snapshot(&mut leader, &mut tree, digest);
+    let base = write_snapshot(&mut leader, &mut tree);
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     leader.carry_out([offer(at_leader, &learner, base)]);
     learner.carry_out([receive_snapshot(at_learner, &leader, base)]);
@@ -90,7 +90,7 @@ async fn receives_and_stores_snapshot() {
     let (connection, received) = learner.sink.received.lock().pop().unwrap();
     assert_eq!(connection, at_learner);
     let snapshot = &received.snapshot;
-    assert_eq!((snapshot.tree.digest(), snapshot.tree.applied()), (digest, base.zxid));
+    assert!(read_file(&learner, 2, base) == read_file(&leader, 1, base), "the files differ");
     assert_eq!(snapshot.info.generation, 2, "the snapshot is in the next generation");
     assert!(snapshot.info.verified);
     assert_eq!(snapshot.base, found);
@@ -111,8 +111,7 @@ async fn receives_and_stores_snapshot() {
 async fn next_snapshot_waits_for_receive_permit() {
     let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
     let mut tree = tree();
-    let digest = tree.digest();
-    let base = write_snapshot(&mut leader, &mut tree, digest);
+    let base = write_snapshot(&mut leader, &mut tree);
     let is_received = |input| matches!(input, Input::SnapshotReceived { .. }).then_some(());
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     leader.carry_out([offer(at_leader, &learner, base)]);
@@ -135,7 +134,6 @@ async fn next_snapshot_waits_for_receive_permit() {
 async fn failed_transfers_are_reported() {
     let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
     let mut tree = tree();
-    let digest = tree.digest();
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     // The leader has offered no snapshot.
     let base = LogPosition { zxid: tree.applied(), chain: 99 };
@@ -145,34 +143,97 @@ async fn failed_transfers_are_reported() {
     leader.carry_out([offer(at_leader, &learner, base)]);
     learner.carry_out([receive_snapshot(at_learner, &leader, base)]);
     assert_eq!(leader.sink.next().await, Input::SnapshotFailed(at_leader));
-    assert_eq!(learner.sink.next().await, Input::SnapshotFailed(at_learner));
+    // The learner waits until the leader ends the session.
+    leader.carry_out([PeerOutput::Close { connection: at_leader }]);
+    assert_eq!(learner.sink.next().await, Input::Disconnected(at_learner));
+    let (at_learner, at_leader) = connect(&learner, &leader).await;
     // The snapshot exists, but has another chain hash.
-    write_snapshot(&mut leader, &mut tree, digest);
+    write_snapshot(&mut leader, &mut tree);
     leader.carry_out([offer(at_leader, &learner, base)]);
     learner.carry_out([receive_snapshot(at_learner, &leader, LogPosition { chain: 98, ..base })]);
     assert_eq!(learner.sink.next().await, Input::SnapshotFailed(at_learner));
 }
 
+fn path(server: &TestServer, file: String) -> std::path::PathBuf {
+    server.dir.path().join(file)
+}
+
+fn read_file(server: &TestServer, generation: u64, base: LogPosition) -> Vec<u8> {
+    std::fs::read(path(server, layout::snapshot(generation, base.zxid))).unwrap()
+}
+
+/// Inverts a byte of the leader's snapshot. Another call repairs it.
+fn invert_byte(leader: &TestServer, base: LogPosition, offset: usize) {
+    let mut bytes = read_file(leader, 1, base);
+    bytes[offset] = !bytes[offset];
+    std::fs::write(path(leader, layout::snapshot(1, base.zxid)), bytes).unwrap();
+}
+
+/// Begins a transfer in a new session. Returns the leader's end of the session.
+async fn begin_transfer(learner: &TestServer, leader: &TestServer, base: LogPosition) -> ConnectionId {
+    let (at_learner, at_leader) = connect(learner, leader).await;
+    leader.carry_out([offer(at_leader, learner, base)]);
+    learner.carry_out([receive_snapshot(at_learner, leader, base)]);
+    at_leader
+}
+
+/// Ends the session of a transfer that cannot get beyond its middle, after the learner has written the first chunks.
+async fn interrupt_transfer(learner: &TestServer, leader: &TestServer, base: LogPosition) {
+    const MIDDLE: usize = 2_000_000;
+    invert_byte(leader, base, MIDDLE);
+    let connection = begin_transfer(learner, leader, base).await;
+    leader.sink.until_input(&Input::SnapshotFailed(connection)).await;
+    let partial = path(learner, layout::snapshot_tmp(2, base.zxid));
+    while !partial.metadata().is_ok_and(|file| file.len() > 2 * CHUNK_BYTES as u64) {
+        tokio::task::yield_now().await;
+    }
+    leader.carry_out([PeerOutput::Close { connection }]);
+    invert_byte(leader, base, MIDDLE);
+}
+
+async fn complete_transfer(learner: &TestServer, leader: &TestServer, base: LogPosition) {
+    begin_transfer(learner, leader, base).await;
+    let is_end = |input: &Input| matches!(input, Input::SnapshotFailed(_) | Input::SnapshotReceived { .. });
+    let end = learner.sink.until(|input| Some(input).filter(is_end)).await;
+    assert!(matches!(end, Input::SnapshotReceived { .. }), "{end:?}");
+}
+
 #[tokio::test]
-async fn rejects_snapshot_with_wrong_digest() {
+async fn interrupted_transfer_continues_at_its_offset() {
     let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
-    let mut tree = tree();
-    let wrong = tree.digest() ^ 1;
-    let base = write_snapshot(&mut leader, &mut tree, wrong);
-    let (at_learner, at_leader) = connect(&learner, &leader).await;
-    leader.carry_out([offer(at_leader, &learner, base)]);
-    learner.carry_out([receive_snapshot(at_learner, &leader, base)]);
-    let failed = |input| matches!(input, Input::SnapshotFailed(_) | Input::SnapshotReceived { .. }).then_some(input);
-    assert_eq!(learner.sink.until(failed).await, Input::SnapshotFailed(at_learner));
-    assert!(learner.sink.received.lock().is_empty());
+    let base = write_snapshot(&mut leader, &mut tree());
+    let intact = read_file(&leader, 1, base);
+    interrupt_transfer(&learner, &leader, base).await;
+    // The leader can no longer send the first chunk.
+    invert_byte(&leader, base, CHUNK_BYTES / 2);
+    complete_transfer(&learner, &leader, base).await;
+    assert!(read_file(&learner, 2, base) == intact, "the files differ");
+}
+
+#[tokio::test]
+async fn transfer_of_another_file_at_the_same_zxid_starts_over() {
+    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let base = write_snapshot(&mut leader, &mut tree());
+    interrupt_transfer(&learner, &leader, base).await;
+    // Its chunks begin at the same offsets.
+    let (mut next_leader, mut other) = (TestServer::start(3).await, tree());
+    other.advance(base.zxid.next());
+    let header = leader.snapshots.read(base.zxid).unwrap().header().clone();
+    let mut writer = next_leader.snapshots.begin(&header).unwrap();
+    let mut encoder = SnapshotEncoder::new(&mut other);
+    while let Some(chunk) = encoder.next_chunk(&other, CHUNK_BYTES) {
+        writer.write_chunk(&chunk).unwrap();
+    }
+    next_leader.snapshots.add(writer.finish(&SnapshotFooter::default(), || true).unwrap().unwrap());
+    complete_transfer(&learner, &next_leader, base).await;
+    assert!(read_file(&learner, 2, base) == read_file(&next_leader, 1, base), "the files differ");
 }
 
 #[tokio::test]
 async fn transfer_ends_with_its_session() {
     let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
     let mut tree = tree();
-    let digest = tree.digest();
-    let base = write_snapshot(&mut leader, &mut tree, digest);
+    let base = write_snapshot(&mut leader, &mut tree);
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     leader.carry_out([offer(at_leader, &learner, base)]);
     learner.carry_out([receive_snapshot(at_learner, &leader, base)]);

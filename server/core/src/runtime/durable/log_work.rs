@@ -277,7 +277,13 @@ impl<D: Disk> LogWork<D> {
             }
             DiskOp::Read { token, after, bytes_max } => {
                 let (token, after, bytes_max) = (*token, *after, *bytes_max);
-                inputs.push(DiskInput::LogRead { token, read: self.read(after, bytes_max)? });
+                inputs.push(match self.read(after, bytes_max) {
+                    Err(error) if error.is_damage() => {
+                        tracing::error!(%error, "log damaged: a new snapshot replaces it. Check the disk");
+                        DiskInput::LogDamaged { token }
+                    }
+                    read => DiskInput::LogRead { token, read: read? },
+                });
             }
             DiskOp::Purge { oldest_kept } => {
                 self.pending_purge = self.pending_purge.max(Some(*oldest_kept));

@@ -117,7 +117,8 @@ pub fn recover<D: Disk>(
         Completeness::Incomplete => (VotingStatus::Amnesiac, false),
         Completeness::New => (VotingStatus::Amnesiac, true),
     };
-    let (incarnation, cluster, at_snapshot) = (config.incarnation, config.cluster, base.position.zxid);
+    let Config { incarnation, cluster, hash_seed, .. } = config;
+    let at_snapshot = base.position.zxid;
     // Records before the snapshot are read, too: they rebuild the history from which watches resume.
     let mut after = log.start_before(at_snapshot, config.history_bytes as u64).zxid;
     let log_start = log.start().zxid;
@@ -141,7 +142,7 @@ pub fn recover<D: Disk>(
         progress(after, found.last.zxid);
     }
     let log = LogWork::new(log, meta, incarnation);
-    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, cluster), found })
+    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, cluster, hash_seed), found })
 }
 
 #[cfg(test)]

@@ -1,11 +1,16 @@
-//! `SnapshotWork`: writes, purges and adopts snapshots.
+//! `SnapshotWork`: writes, checks, purges, loads and adopts snapshots.
 
-use quorate_replica::{DiskInput, SnapshotOp};
+use quorate_replica::{DiskInput, LoadedState, SnapshotOp};
 use quorate_storage::{
-    Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo, SnapshotWriter, Snapshots,
+    Corruption, Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo, SnapshotReader,
+    SnapshotWriter, Snapshots, layout,
 };
+use quorate_tree::SnapshotDecoder;
 use quorate_types::{ClusterId, Zxid};
 use quorate_zab::SnapshotBase;
+
+/// Bytes of a snapshot that are loaded between two reports of progress: some milliseconds of work.
+const LOAD_STEP_BYTES: usize = 4 * 1024 * 1024;
 
 /// The state of the snapshot thread.
 pub struct SnapshotWork<D: Disk> {
@@ -16,11 +21,15 @@ pub struct SnapshotWork<D: Disk> {
     is_urgent: bool,
     /// Snapshot that was received from the leader, for [`SnapshotOp::Adopt`].
     received: Option<SnapshotInfo>,
+    /// The progress of [`SnapshotOp::Load`].
+    loading: Option<(SnapshotReader<D::File>, SnapshotDecoder)>,
+    /// For the hash tables of a loaded state.
+    hash_seed: u64,
 }
 
 impl<D: Disk> SnapshotWork<D> {
-    pub(crate) fn new(snapshots: Snapshots<D>, cluster: ClusterId) -> SnapshotWork<D> {
-        SnapshotWork { snapshots, cluster, writer: None, is_urgent: false, received: None }
+    pub(crate) fn new(snapshots: Snapshots<D>, cluster: ClusterId, hash_seed: u64) -> SnapshotWork<D> {
+        SnapshotWork { snapshots, cluster, writer: None, is_urgent: false, received: None, loading: None, hash_seed }
     }
 
     /// Whether disk space is short, so that the current snapshot must be written without pauses.
@@ -49,6 +58,47 @@ impl<D: Disk> SnapshotWork<D> {
         })
     }
 
+    /// Reads a whole snapshot. Returns whether it is damaged or missing.
+    fn is_damaged(&mut self, zxid: Zxid) -> bool {
+        match self.snapshots.verify(zxid) {
+            Ok(_) => false,
+            Err(SnapshotError::Io(error)) if error.is_too_many_files() => false,
+            Err(error) => {
+                tracing::error!(%error, "snapshot damaged or missing: a new one is written. Check the disk");
+                self.snapshots.forget(zxid);
+                true
+            }
+        }
+    }
+
+    /// Loads the next part of the snapshot from the leader.
+    fn load(&mut self) -> Result<DiskInput, SnapshotError> {
+        let info = self.received.as_ref().expect("the replica loads only a snapshot that was received");
+        let (generation, zxid) = (info.generation, info.position.zxid);
+        let invalid = |reason: String| {
+            let file = layout::snapshot(generation, zxid);
+            SnapshotError::Corrupt(Corruption { file, offset: 0, batch: None, after: zxid, reason })
+        };
+        let (mut reader, mut decoder) = match self.loading.take() {
+            Some(loading) => loading,
+            None => (self.dir().read_in(generation, zxid)?, SnapshotDecoder::new(self.hash_seed)),
+        };
+        let mut bytes = 0;
+        while let Some(chunk) = reader.next_chunk()? {
+            decoder.push(&chunk).map_err(|error| invalid(error.to_string()))?;
+            bytes += chunk.len();
+            if bytes >= LOAD_STEP_BYTES {
+                self.loading = Some((reader, decoder));
+                return Ok(DiskInput::SnapshotLoading);
+            }
+        }
+        let tree = decoder.finish().map_err(|error| invalid(error.to_string()))?;
+        if (tree.digest(), tree.applied()) != (reader.read_to_end()?.digest, zxid) {
+            return Err(invalid("the content does not match its digest and zxid".to_owned()));
+        }
+        Ok(DiskInput::SnapshotLoaded(LoadedState(Box::new(tree))))
+    }
+
     /// Directory of the snapshots, for transfers between servers.
     #[must_use]
     pub fn dir(&self) -> &SnapshotDir<D> {
@@ -66,7 +116,8 @@ impl<D: Disk> SnapshotWork<D> {
     /// when `is_wanted` returns `false`.
     ///
     /// # Errors
-    /// The snapshot has failed, which must be reported as [`DiskInput::SnapshotFailed`]. Never fatal.
+    /// The snapshot has failed, which must be reported as [`DiskInput::SnapshotFailed`]. Fatal only for
+    /// [`SnapshotOp::Load`].
     pub fn carry_out(
         &mut self,
         op: SnapshotOp,
@@ -131,6 +182,10 @@ impl<D: Disk> SnapshotWork<D> {
                 }
                 Ok(reserved.map(|bytes| DiskInput::SnapshotSpace { bytes }))
             }
+            SnapshotOp::Check { zxid } => {
+                Ok(Some(DiskInput::SnapshotChecked { zxid, is_damaged: self.is_damaged(zxid) }))
+            }
+            SnapshotOp::Load => self.load().map(Some),
             SnapshotOp::Adopt { zxid } => {
                 self.writer = None;
                 let info = self.received.take().filter(|info| info.position.zxid == zxid);

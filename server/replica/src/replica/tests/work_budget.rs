@@ -174,14 +174,10 @@ fn count_restarts_when_the_state_is_replaced() {
     server.replica.step(Input::Client(send), server.now);
     server.replica.run(server.now, |replica| replica.counts.work(&mut replica.cx));
     assert_eq!(server.take_replies(), [], "the count takes more than two slices");
-    let base = server.replica.cx.agreement.zab.history().snapshot_base();
-    let mut tree = Tree::new(1);
-    tree.advance(base.position.zxid);
-    let position = base.position;
-    server.replica.received_snapshot = Some((base, tree));
-    let restored = quorate_zab::Output::Restored(position);
-    server.replica.run(server.now, |replica| replica.handle_output(restored));
-    server.flush();
+    let position = server.replica.cx.agreement.zab.history().snapshot_base().position;
+    server.begin_installation(position);
+    assert_eq!(server.take_replies(), [], "nothing is counted in the stand-in");
+    server.finish_installation(position);
     let counted = |delivery| match delivery {
         Delivery::Reply { tag: Tag(7), response, .. } => Some(response),
         _ => None,

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/cluster.proto.
  */
 export const file_quorate_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiFQoTUmVwb3J0QmFja3VwUmVxdWVzdCI/ChRSZXBvcnRCYWNrdXBSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIg8KDVdob0FtSVJlcXVlc3QitwEKDldob0FtSVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoKaWRlbnRpdGllcxgCIAMoCzIULnF1b3JhdGUudjEuSWRlbnRpdHkSDgoGdGVuYW50GAMgASgJEg4KBnNjb3BlcxgEIAMoCRIdChB0b2tlbl9leHBpcmVzX21zGAUgASgESACIAQFCEwoRX3Rva2VuX2V4cGlyZXNfbXMiFgoUTGlzdFByb3ZpZGVyc1JlcXVlc3QiQAoVTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEicKCXByb3ZpZGVycxgBIAMoCzIULnF1b3JhdGUudjEuUHJvdmlkZXIiyAEKCFByb3ZpZGVyEgwKBG5hbWUYASABKAkSDgoGaXNzdWVyGAIgASgJEhEKCWNsaWVudF9pZBgDIAEoCRIVCg1jbGllbnRfc2VjcmV0GAQgASgJEg4KBnNjb3BlcxgFIAMoCRIRCglhdWRpZW5jZXMYBiADKAkSGQoRYWNjZXB0c19pZF90b2tlbnMYByABKAgSHgoWYXV0aG9yaXphdGlvbl9lbmRwb2ludBgIIAEoCRIWCg50b2tlbl9lbmRwb2ludBgJIAEoCSImCghJZGVudGl0eRIOCgZzY2hlbWUYASABKAkSCgoCaWQYAiABKAkiDwoNU3RhdHVzUmVxdWVzdCLqAwoOU3RhdHVzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgd2ZXJzaW9uGAIgASgJEg8KB3NlcnZpbmcYAyABKAgSEQoJbGVhZGVyX2lkGAQgASgNEhEKCXVwdGltZV9tcxgFIAEoBBInCgVzdGF0ZRgGIAEoCzIYLnF1b3JhdGUudjEuU3RhdGVTdW1tYXJ5EisKB3N0b3JhZ2UYByABKAsyGi5xdW9yYXRlLnYxLlN0b3JhZ2VTdW1tYXJ5EhAKCHNlc3Npb25zGAggASgEEg8KB3dhdGNoZXMYCSABKAQSDwoHc3RyZWFtcxgKIAEoBBIUCgxoaXN0b3J5X3p4aWQYCyABKAQSIwoHbWVtYmVycxgMIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyEhMKC2F3YWl0ZWRfaWRzGA0gAygNEhwKD2VuZm9yY2VzX3F1b3RhcxgOIAEoCEgAiAEBEg8KB3RpbWVfbXMYDyABKAQSOgoTY29ubmVjdGlvbl9mYWlsdXJlcxgQIAMoCzIdLnF1b3JhdGUudjEuQ29ubmVjdGlvbkZhaWx1cmUSDgoGY29tbWl0GBEgASgJQhIKEF9lbmZvcmNlc19xdW90YXMiRwoRQ29ubmVjdGlvbkZhaWx1cmUSEQoJc2VydmVyX2lkGAEgASgNEg4KBnJlYXNvbhgCIAEoCRIPCgdydW5uaW5nGAMgASgIIogBCgxTdGF0ZVN1bW1hcnkSDgoGem5vZGVzGAEgASgEEhIKCmRhdGFfYnl0ZXMYAiABKAQSEgoKZXBoZW1lcmFscxgDIAEoBBIOCgZkaWdlc3QYBCABKAwSFAoMbWVtb3J5X2J5dGVzGAUgASgEEhoKEm1lbW9yeV9saW1pdF9ieXRlcxgGIAEoBCKiAQoOU3RvcmFnZVN1bW1hcnkSEwoLbG9nZ2VkX3p4aWQYASABKAQSFAoMZHVyYWJsZV96eGlkGAIgASgEEhUKDXNuYXBzaG90X3p4aWQYAyABKAQSDAoEZnVsbBgEIAEoCBIPCgdzeW5jX21zGAUgASgEEhYKDmNhcGFjaXR5X2J5dGVzGAYgASgEEhcKD2F2YWlsYWJsZV9ieXRlcxgHIAEoBCIQCg5NZW1iZXJzUmVxdWVzdCLZAQoPTWVtYmVyc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEgoKdG9sZF9ieV9pZBgCIAEoDRIRCglsZWFkZXJfaWQYAyABKA0SDwoHdmVyc2lvbhgEIAEoBBIcCg9wZW5kaW5nX3ZlcnNpb24YBSABKARIAIgBARIOCgZxdW9ydW0YBiABKA0SIwoHbWVtYmVycxgHIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyQhIKEF9wZW5kaW5nX3ZlcnNpb24i5wIKBk1lbWJlchIRCglzZXJ2ZXJfaWQYASABKA0SHgoEcm9sZRgCIAEoDjIQLnF1b3JhdGUudjEuUm9sZRIRCgR6eGlkGAMgASgESACIAQESKgoKbWVtYmVyc2hpcBgEIAEoDjIWLnF1b3JhdGUudjEuTWVtYmVyc2hpcBIqCgdhZGRyZXNzGAUgASgLMhkucXVvcmF0ZS52MS5NZW1iZXJBZGRyZXNzEhMKC3VucmVhY2hhYmxlGAYgASgIEhAKCGFtbmVzaWFjGAcgASgIEhUKDXN5bmNocm9uaXppbmcYCCABKAgSEwoGYmVoaW5kGAkgASgESAGIAQESEwoGbGFnX21zGAogASgESAKIAQESFwoKbGF0ZW5jeV9tcxgLIAEoBEgDiAEBEhAKCGRpc2tfbG93GAwgASgIQgcKBV96eGlkQgkKB19iZWhpbmRCCQoHX2xhZ19tc0INCgtfbGF0ZW5jeV9tcyJMCg1NZW1iZXJBZGRyZXNzEgwKBHBlZXIYASABKAkSDAoEZ3JwYxgCIAEoCRIMCgRodHRwGAMgASgJEhEKCXpvb2tlZXBlchgEIAEoCSJ3CgpNZW1iZXJTcGVjEhEKCXNlcnZlcl9pZBgBIAEoDRIqCgptZW1iZXJzaGlwGAIgASgOMhYucXVvcmF0ZS52MS5NZW1iZXJzaGlwEioKB2FkZHJlc3MYAyABKAsyGS5xdW9yYXRlLnYxLk1lbWJlckFkZHJlc3MilQEKElJlY29uZmlndXJlUmVxdWVzdBIpCgdtZW1iZXJzGAEgASgLMhYucXVvcmF0ZS52MS5NZW1iZXJMaXN0SAASKAoFc3RlcHMYAiABKAsyFy5xdW9yYXRlLnYxLk1lbWJlclN0ZXBzSAASFAoHdmVyc2lvbhgDIAEoBEgBiAEBQggKBmNoYW5nZUIKCghfdmVyc2lvbiI1CgpNZW1iZXJMaXN0EicKB21lbWJlcnMYASADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMiRgoLTWVtYmVyU3RlcHMSIwoDYWRkGAEgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjEhIKCnJlbW92ZV9pZHMYAiADKA0ieAoTUmVjb25maWd1cmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB3ZlcnNpb24YAiABKAQSJwoHbWVtYmVycxgDIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYyJBChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EhYKCXNlcnZlcl9pZBgBIAEoDUgAiAEBQgwKCl9zZXJ2ZXJfaWQiWAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCglsZWFkZXJfaWQYAiABKA0iDwoNRGlnZXN0UmVxdWVzdCJXCg5EaWdlc3RSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEgwKBHp4aWQYAiABKAQSDgoGZGlnZXN0GAMgASgMKl0KCk1lbWJlcnNoaXASGgoWTUVNQkVSU0hJUF9VTlNQRUNJRklFRBAAEhoKFk1FTUJFUlNISVBfUEFSVElDSVBBTlQQARIXChNNRU1CRVJTSElQX09CU0VSVkVSEAIyhAYKDkNsdXN0ZXJTZXJ2aWNlEj8KBlN0YXR1cxIZLnF1b3JhdGUudjEuU3RhdHVzUmVxdWVzdBoaLnF1b3JhdGUudjEuU3RhdHVzUmVzcG9uc2USQgoHTWVtYmVycxIaLnF1b3JhdGUudjEuTWVtYmVyc1JlcXVlc3QaGy5xdW9yYXRlLnYxLk1lbWJlcnNSZXNwb25zZRJOCgtSZWNvbmZpZ3VyZRIeLnF1b3JhdGUudjEuUmVjb25maWd1cmVSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZWNvbmZpZ3VyZVJlc3BvbnNlEmMKElRyYW5zZmVyTGVhZGVyc2hpcBIlLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBomLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USPwoGV2hvQW1JEhkucXVvcmF0ZS52MS5XaG9BbUlSZXF1ZXN0GhoucXVvcmF0ZS52MS5XaG9BbUlSZXNwb25zZRJUCg1MaXN0UHJvdmlkZXJzEiAucXVvcmF0ZS52MS5MaXN0UHJvdmlkZXJzUmVxdWVzdBohLnF1b3JhdGUudjEuTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEj8KBkRpZ2VzdBIZLnF1b3JhdGUudjEuRGlnZXN0UmVxdWVzdBoaLnF1b3JhdGUudjEuRGlnZXN0UmVzcG9uc2USRwoIU25hcHNob3QSGy5xdW9yYXRlLnYxLlNuYXBzaG90UmVxdWVzdBocLnF1b3JhdGUudjEuU25hcHNob3RSZXNwb25zZTABElEKDFJlcG9ydEJhY2t1cBIfLnF1b3JhdGUudjEuUmVwb3J0QmFja3VwUmVxdWVzdBogLnF1b3JhdGUudjEuUmVwb3J0QmFja3VwUmVzcG9uc2USRAoHUmVzdG9yZRIaLnF1b3JhdGUudjEuUmVzdG9yZVJlcXVlc3QaGy5xdW9yYXRlLnYxLlJlc3RvcmVSZXNwb25zZSgBYgZwcm90bzM", [file_quorate_v1_common]);
+  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiFQoTUmVwb3J0QmFja3VwUmVxdWVzdCI/ChRSZXBvcnRCYWNrdXBSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIg8KDVdob0FtSVJlcXVlc3QitwEKDldob0FtSVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoKaWRlbnRpdGllcxgCIAMoCzIULnF1b3JhdGUudjEuSWRlbnRpdHkSDgoGdGVuYW50GAMgASgJEg4KBnNjb3BlcxgEIAMoCRIdChB0b2tlbl9leHBpcmVzX21zGAUgASgESACIAQFCEwoRX3Rva2VuX2V4cGlyZXNfbXMiFgoUTGlzdFByb3ZpZGVyc1JlcXVlc3QiQAoVTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEicKCXByb3ZpZGVycxgBIAMoCzIULnF1b3JhdGUudjEuUHJvdmlkZXIiyAEKCFByb3ZpZGVyEgwKBG5hbWUYASABKAkSDgoGaXNzdWVyGAIgASgJEhEKCWNsaWVudF9pZBgDIAEoCRIVCg1jbGllbnRfc2VjcmV0GAQgASgJEg4KBnNjb3BlcxgFIAMoCRIRCglhdWRpZW5jZXMYBiADKAkSGQoRYWNjZXB0c19pZF90b2tlbnMYByABKAgSHgoWYXV0aG9yaXphdGlvbl9lbmRwb2ludBgIIAEoCRIWCg50b2tlbl9lbmRwb2ludBgJIAEoCSImCghJZGVudGl0eRIOCgZzY2hlbWUYASABKAkSCgoCaWQYAiABKAkiDwoNU3RhdHVzUmVxdWVzdCKSBAoOU3RhdHVzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgd2ZXJzaW9uGAIgASgJEg8KB3NlcnZpbmcYAyABKAgSEQoJbGVhZGVyX2lkGAQgASgNEhEKCXVwdGltZV9tcxgFIAEoBBInCgVzdGF0ZRgGIAEoCzIYLnF1b3JhdGUudjEuU3RhdGVTdW1tYXJ5EisKB3N0b3JhZ2UYByABKAsyGi5xdW9yYXRlLnYxLlN0b3JhZ2VTdW1tYXJ5EhAKCHNlc3Npb25zGAggASgEEg8KB3dhdGNoZXMYCSABKAQSDwoHc3RyZWFtcxgKIAEoBBIUCgxoaXN0b3J5X3p4aWQYCyABKAQSIwoHbWVtYmVycxgMIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyEhMKC2F3YWl0ZWRfaWRzGA0gAygNEhwKD2VuZm9yY2VzX3F1b3RhcxgOIAEoCEgAiAEBEg8KB3RpbWVfbXMYDyABKAQSOgoTY29ubmVjdGlvbl9mYWlsdXJlcxgQIAMoCzIdLnF1b3JhdGUudjEuQ29ubmVjdGlvbkZhaWx1cmUSDgoGY29tbWl0GBEgASgJEiYKCWN1dF9saW5rcxgSIAMoCzITLnF1b3JhdGUudjEuQ3V0TGlua0ISChBfZW5mb3JjZXNfcXVvdGFzIlsKEUNvbm5lY3Rpb25GYWlsdXJlEhEKCXNlcnZlcl9pZBgBIAEoDRIOCgZyZWFzb24YAiABKAkSDwoHcnVubmluZxgDIAEoCBISCgp1bmFuc3dlcmVkGAQgASgIIikKB0N1dExpbmsSDwoHZnJvbV9pZBgBIAEoDRINCgV0b19pZBgCIAEoDSKIAQoMU3RhdGVTdW1tYXJ5Eg4KBnpub2RlcxgBIAEoBBISCgpkYXRhX2J5dGVzGAIgASgEEhIKCmVwaGVtZXJhbHMYAyABKAQSDgoGZGlnZXN0GAQgASgMEhQKDG1lbW9yeV9ieXRlcxgFIAEoBBIaChJtZW1vcnlfbGltaXRfYnl0ZXMYBiABKAQiuQEKDlN0b3JhZ2VTdW1tYXJ5EhMKC2xvZ2dlZF96eGlkGAEgASgEEhQKDGR1cmFibGVfenhpZBgCIAEoBBIVCg1zbmFwc2hvdF96eGlkGAMgASgEEgwKBGZ1bGwYBCABKAgSDwoHc3luY19tcxgFIAEoBBIWCg5jYXBhY2l0eV9ieXRlcxgGIAEoBBIXCg9hdmFpbGFibGVfYnl0ZXMYByABKAQSFQoNZGFtYWdlZF9maWxlcxgIIAEoBCIQCg5NZW1iZXJzUmVxdWVzdCLZAQoPTWVtYmVyc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEgoKdG9sZF9ieV9pZBgCIAEoDRIRCglsZWFkZXJfaWQYAyABKA0SDwoHdmVyc2lvbhgEIAEoBBIcCg9wZW5kaW5nX3ZlcnNpb24YBSABKARIAIgBARIOCgZxdW9ydW0YBiABKA0SIwoHbWVtYmVycxgHIAMoCzISLnF1b3JhdGUudjEuTWVtYmVyQhIKEF9wZW5kaW5nX3ZlcnNpb24i5wIKBk1lbWJlchIRCglzZXJ2ZXJfaWQYASABKA0SHgoEcm9sZRgCIAEoDjIQLnF1b3JhdGUudjEuUm9sZRIRCgR6eGlkGAMgASgESACIAQESKgoKbWVtYmVyc2hpcBgEIAEoDjIWLnF1b3JhdGUudjEuTWVtYmVyc2hpcBIqCgdhZGRyZXNzGAUgASgLMhkucXVvcmF0ZS52MS5NZW1iZXJBZGRyZXNzEhMKC3VucmVhY2hhYmxlGAYgASgIEhAKCGFtbmVzaWFjGAcgASgIEhUKDXN5bmNocm9uaXppbmcYCCABKAgSEwoGYmVoaW5kGAkgASgESAGIAQESEwoGbGFnX21zGAogASgESAKIAQESFwoKbGF0ZW5jeV9tcxgLIAEoBEgDiAEBEhAKCGRpc2tfbG93GAwgASgIQgcKBV96eGlkQgkKB19iZWhpbmRCCQoHX2xhZ19tc0INCgtfbGF0ZW5jeV9tcyJMCg1NZW1iZXJBZGRyZXNzEgwKBHBlZXIYASABKAkSDAoEZ3JwYxgCIAEoCRIMCgRodHRwGAMgASgJEhEKCXpvb2tlZXBlchgEIAEoCSJ3CgpNZW1iZXJTcGVjEhEKCXNlcnZlcl9pZBgBIAEoDRIqCgptZW1iZXJzaGlwGAIgASgOMhYucXVvcmF0ZS52MS5NZW1iZXJzaGlwEioKB2FkZHJlc3MYAyABKAsyGS5xdW9yYXRlLnYxLk1lbWJlckFkZHJlc3MilQEKElJlY29uZmlndXJlUmVxdWVzdBIpCgdtZW1iZXJzGAEgASgLMhYucXVvcmF0ZS52MS5NZW1iZXJMaXN0SAASKAoFc3RlcHMYAiABKAsyFy5xdW9yYXRlLnYxLk1lbWJlclN0ZXBzSAASFAoHdmVyc2lvbhgDIAEoBEgBiAEBQggKBmNoYW5nZUIKCghfdmVyc2lvbiI1CgpNZW1iZXJMaXN0EicKB21lbWJlcnMYASADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMiRgoLTWVtYmVyU3RlcHMSIwoDYWRkGAEgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjEhIKCnJlbW92ZV9pZHMYAiADKA0ieAoTUmVjb25maWd1cmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB3ZlcnNpb24YAiABKAQSJwoHbWVtYmVycxgDIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYyJBChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EhYKCXNlcnZlcl9pZBgBIAEoDUgAiAEBQgwKCl9zZXJ2ZXJfaWQiWAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCglsZWFkZXJfaWQYAiABKA0iDwoNRGlnZXN0UmVxdWVzdCJXCg5EaWdlc3RSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEgwKBHp4aWQYAiABKAQSDgoGZGlnZXN0GAMgASgMKl0KCk1lbWJlcnNoaXASGgoWTUVNQkVSU0hJUF9VTlNQRUNJRklFRBAAEhoKFk1FTUJFUlNISVBfUEFSVElDSVBBTlQQARIXChNNRU1CRVJTSElQX09CU0VSVkVSEAIyhAYKDkNsdXN0ZXJTZXJ2aWNlEj8KBlN0YXR1cxIZLnF1b3JhdGUudjEuU3RhdHVzUmVxdWVzdBoaLnF1b3JhdGUudjEuU3RhdHVzUmVzcG9uc2USQgoHTWVtYmVycxIaLnF1b3JhdGUudjEuTWVtYmVyc1JlcXVlc3QaGy5xdW9yYXRlLnYxLk1lbWJlcnNSZXNwb25zZRJOCgtSZWNvbmZpZ3VyZRIeLnF1b3JhdGUudjEuUmVjb25maWd1cmVSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5SZWNvbmZpZ3VyZVJlc3BvbnNlEmMKElRyYW5zZmVyTGVhZGVyc2hpcBIlLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBomLnF1b3JhdGUudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USPwoGV2hvQW1JEhkucXVvcmF0ZS52MS5XaG9BbUlSZXF1ZXN0GhoucXVvcmF0ZS52MS5XaG9BbUlSZXNwb25zZRJUCg1MaXN0UHJvdmlkZXJzEiAucXVvcmF0ZS52MS5MaXN0UHJvdmlkZXJzUmVxdWVzdBohLnF1b3JhdGUudjEuTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEj8KBkRpZ2VzdBIZLnF1b3JhdGUudjEuRGlnZXN0UmVxdWVzdBoaLnF1b3JhdGUudjEuRGlnZXN0UmVzcG9uc2USRwoIU25hcHNob3QSGy5xdW9yYXRlLnYxLlNuYXBzaG90UmVxdWVzdBocLnF1b3JhdGUudjEuU25hcHNob3RSZXNwb25zZTABElEKDFJlcG9ydEJhY2t1cBIfLnF1b3JhdGUudjEuUmVwb3J0QmFja3VwUmVxdWVzdBogLnF1b3JhdGUudjEuUmVwb3J0QmFja3VwUmVzcG9uc2USRAoHUmVzdG9yZRIaLnF1b3JhdGUudjEuUmVzdG9yZVJlcXVlc3QaGy5xdW9yYXRlLnYxLlJlc3RvcmVSZXNwb25zZSgBYgZwcm90bzM", [file_quorate_v1_common]);
 
 /**
  * See ClusterService.Restore. The client sends one head, then the pieces.
@@ -654,6 +654,14 @@ export type StatusResponse = Message<"quorate.v1.StatusResponse"> & {
    * @generated from field: string commit = 17;
    */
   commit: string;
+
+  /**
+   * Who cannot reach whom, as far as this server and the servers that it reaches report it. Servers of earlier releases
+   * report nothing.
+   *
+   * @generated from field: repeated quorate.v1.CutLink cut_links = 18;
+   */
+  cutLinks: CutLink[];
 };
 
 /**
@@ -689,6 +697,13 @@ export type ConnectionFailure = Message<"quorate.v1.ConnectionFailure"> & {
    * @generated from field: bool running = 3;
    */
   running: boolean;
+
+  /**
+   * Nothing has answered, or the server's name has no address. So the server may run, behind a fault of the network.
+   *
+   * @generated from field: bool unanswered = 4;
+   */
+  unanswered: boolean;
 };
 
 /**
@@ -697,6 +712,34 @@ export type ConnectionFailure = Message<"quorate.v1.ConnectionFailure"> & {
  */
 export const ConnectionFailureSchema: GenMessage<ConnectionFailure> = /*@__PURE__*/
   messageDesc(file_quorate_v1_cluster, 17);
+
+/**
+ * A server, and another one that it cannot reach.
+ *
+ * @generated from message quorate.v1.CutLink
+ */
+export type CutLink = Message<"quorate.v1.CutLink"> & {
+  /**
+   * Id of the server that tries to connect.
+   *
+   * @generated from field: uint32 from_id = 1;
+   */
+  fromId: number;
+
+  /**
+   * Id of the server that it cannot reach.
+   *
+   * @generated from field: uint32 to_id = 2;
+   */
+  toId: number;
+};
+
+/**
+ * Describes the message quorate.v1.CutLink.
+ * Use `create(CutLinkSchema)` to create a new message.
+ */
+export const CutLinkSchema: GenMessage<CutLink> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_cluster, 18);
 
 /**
  * Size of the replicated state.
@@ -752,7 +795,7 @@ export type StateSummary = Message<"quorate.v1.StateSummary"> & {
  * Use `create(StateSummarySchema)` to create a new message.
  */
 export const StateSummarySchema: GenMessage<StateSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 18);
+  messageDesc(file_quorate_v1_cluster, 19);
 
 /**
  * State of a server's disk.
@@ -808,6 +851,13 @@ export type StorageSummary = Message<"quorate.v1.StorageSummary"> & {
    * @generated from field: uint64 available_bytes = 7;
    */
   availableBytes: bigint;
+
+  /**
+   * How often since its start the server has found its snapshot or its log damaged or missing.
+   *
+   * @generated from field: uint64 damaged_files = 8;
+   */
+  damagedFiles: bigint;
 };
 
 /**
@@ -815,7 +865,7 @@ export type StorageSummary = Message<"quorate.v1.StorageSummary"> & {
  * Use `create(StorageSummarySchema)` to create a new message.
  */
 export const StorageSummarySchema: GenMessage<StorageSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 19);
+  messageDesc(file_quorate_v1_cluster, 20);
 
 /**
  * See ClusterService.Members.
@@ -830,7 +880,7 @@ export type MembersRequest = Message<"quorate.v1.MembersRequest"> & {
  * Use `create(MembersRequestSchema)` to create a new message.
  */
 export const MembersRequestSchema: GenMessage<MembersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 20);
+  messageDesc(file_quorate_v1_cluster, 21);
 
 /**
  * See ClusterService.Members.
@@ -894,7 +944,7 @@ export type MembersResponse = Message<"quorate.v1.MembersResponse"> & {
  * Use `create(MembersResponseSchema)` to create a new message.
  */
 export const MembersResponseSchema: GenMessage<MembersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 21);
+  messageDesc(file_quorate_v1_cluster, 22);
 
 /**
  * One server of the ensemble. Fields that the reporting server (`told_by_id`) does not know are absent.
@@ -993,7 +1043,7 @@ export type Member = Message<"quorate.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 22);
+  messageDesc(file_quorate_v1_cluster, 23);
 
 /**
  * The addresses of a server, each a name or an IP address with a port: `host:port`. At most 4,096 bytes together.
@@ -1035,7 +1085,7 @@ export type MemberAddress = Message<"quorate.v1.MemberAddress"> & {
  * Use `create(MemberAddressSchema)` to create a new message.
  */
 export const MemberAddressSchema: GenMessage<MemberAddress> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 23);
+  messageDesc(file_quorate_v1_cluster, 24);
 
 /**
  * One member of a configuration.
@@ -1070,7 +1120,7 @@ export type MemberSpec = Message<"quorate.v1.MemberSpec"> & {
  * Use `create(MemberSpecSchema)` to create a new message.
  */
 export const MemberSpecSchema: GenMessage<MemberSpec> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 24);
+  messageDesc(file_quorate_v1_cluster, 25);
 
 /**
  * See ClusterService.Reconfigure.
@@ -1114,7 +1164,7 @@ export type ReconfigureRequest = Message<"quorate.v1.ReconfigureRequest"> & {
  * Use `create(ReconfigureRequestSchema)` to create a new message.
  */
 export const ReconfigureRequestSchema: GenMessage<ReconfigureRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 25);
+  messageDesc(file_quorate_v1_cluster, 26);
 
 /**
  * All servers of an ensemble.
@@ -1135,7 +1185,7 @@ export type MemberList = Message<"quorate.v1.MemberList"> & {
  * Use `create(MemberListSchema)` to create a new message.
  */
 export const MemberListSchema: GenMessage<MemberList> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 26);
+  messageDesc(file_quorate_v1_cluster, 27);
 
 /**
  * Changes to single members, applied together.
@@ -1163,7 +1213,7 @@ export type MemberSteps = Message<"quorate.v1.MemberSteps"> & {
  * Use `create(MemberStepsSchema)` to create a new message.
  */
 export const MemberStepsSchema: GenMessage<MemberSteps> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 27);
+  messageDesc(file_quorate_v1_cluster, 28);
 
 /**
  * See ClusterService.Reconfigure.
@@ -1198,7 +1248,7 @@ export type ReconfigureResponse = Message<"quorate.v1.ReconfigureResponse"> & {
  * Use `create(ReconfigureResponseSchema)` to create a new message.
  */
 export const ReconfigureResponseSchema: GenMessage<ReconfigureResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 28);
+  messageDesc(file_quorate_v1_cluster, 29);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -1219,7 +1269,7 @@ export type TransferLeadershipRequest = Message<"quorate.v1.TransferLeadershipRe
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 29);
+  messageDesc(file_quorate_v1_cluster, 30);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -1247,7 +1297,7 @@ export type TransferLeadershipResponse = Message<"quorate.v1.TransferLeadershipR
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 30);
+  messageDesc(file_quorate_v1_cluster, 31);
 
 /**
  * See ClusterService.Digest.
@@ -1262,7 +1312,7 @@ export type DigestRequest = Message<"quorate.v1.DigestRequest"> & {
  * Use `create(DigestRequestSchema)` to create a new message.
  */
 export const DigestRequestSchema: GenMessage<DigestRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 31);
+  messageDesc(file_quorate_v1_cluster, 32);
 
 /**
  * See ClusterService.Digest.
@@ -1297,7 +1347,7 @@ export type DigestResponse = Message<"quorate.v1.DigestResponse"> & {
  * Use `create(DigestResponseSchema)` to create a new message.
  */
 export const DigestResponseSchema: GenMessage<DigestResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 32);
+  messageDesc(file_quorate_v1_cluster, 33);
 
 /**
  * Whether a member votes.
