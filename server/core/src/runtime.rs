@@ -7,9 +7,9 @@
 //! | `pending_calls` | replica | unary calls | a slot in a table instead of an allocation for each call |
 //! | `DiskQueue` in [`disk`] | replica | a disk thread | taken as a whole, so that one sync serves many records |
 //!
-//! `driver` is the loop: drain, step, flush, dispatch. `disk` has the log thread and the snapshot thread, which run the
-//! code in [`durable`]. `poll_sender` sends to the inbox from a `poll` function. The APIs read `published` and `clock`
-//! without a request to the replica.
+//! `driver` is the loop: drain, step, flush, dispatch. [`scheduler`] decides what each of its turns does. `disk` has the
+//! log thread and the snapshot thread, which run the code in [`durable`]. `poll_sender` sends to the inbox from a `poll`
+//! function. The APIs read `published` and `clock` without a request to the replica.
 //!
 //! Tenants take turns, and have limits:
 //!
@@ -21,7 +21,7 @@
 
 pub(crate) mod client_origin;
 pub(crate) mod clock;
-pub(crate) mod delivery_queue;
+pub mod delivery_queue;
 pub mod disk;
 pub(crate) mod driver;
 pub mod durable;
@@ -29,3 +29,4 @@ pub mod inbox;
 mod pending_calls;
 pub(crate) mod poll_sender;
 pub(crate) mod published;
+pub mod scheduler;

@@ -19,7 +19,7 @@ use crate::runtime::inbox::Batch;
 /// reads slowly.
 pub(crate) const HIGH_WATER_BYTES: usize = 1024 * 1024;
 
-pub(crate) struct DeliveryQueue {
+pub struct DeliveryQueue {
     id: OutboxId,
     /// The tenant of the client.
     tenant: OnceLock<TenantName>,
@@ -51,14 +51,14 @@ impl State {
 }
 
 /// Result of [`DeliveryQueue::poll_take`].
-pub(crate) struct Taken {
-    pub(crate) popped: Popped,
+pub struct Taken {
+    pub popped: Popped,
     /// Requests with which the driver can continue.
-    pub(crate) continued: Option<Batch>,
+    pub continued: Option<Batch>,
 }
 
 impl DeliveryQueue {
-    pub(crate) fn new(id: OutboxId, limits: OutboxLimits) -> DeliveryQueue {
+    pub fn new(id: OutboxId, limits: OutboxLimits) -> DeliveryQueue {
         let state = State {
             outbox: Outbox::new(limits),
             reader: None,
@@ -81,7 +81,7 @@ impl DeliveryQueue {
     }
 
     /// Puts the client into a tenant, in which it stays.
-    pub(crate) fn enter_tenant(&self, tenant: TenantName) {
+    pub fn enter_tenant(&self, tenant: TenantName) {
         // Fails if the client is in a tenant already. It cannot enter another one.
         let _ = self.tenant.set(tenant);
     }
@@ -182,7 +182,7 @@ impl DeliveryQueue {
     }
 
     /// Stops the client from sending requests until the driver has finished the earlier ones.
-    pub(crate) fn hold(&self) {
+    pub fn hold(&self) {
         self.state.lock().is_held = true;
     }
 
@@ -198,7 +198,7 @@ impl DeliveryQueue {
     }
 
     /// Takes deliveries in order, up to about `bytes_max` bytes.
-    pub(crate) fn poll_take(
+    pub fn poll_take(
         &self,
         cx: &mut Context<'_>,
         into: &mut Vec<Delivery>,
@@ -232,7 +232,7 @@ impl DeliveryQueue {
     }
 
     /// Waits until the client may send requests.
-    pub(crate) fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<()> {
+    pub fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
         if state.is_writable() || self.is_closed() {
             return Poll::Ready(());
@@ -242,7 +242,7 @@ impl DeliveryQueue {
     }
 
     /// Closes the queue. Queued deliveries can still be taken.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.closed.store(true, Ordering::Release);
         let mut state = self.state.lock();
         let wakers = [state.reader.take(), state.writer.take()];

@@ -84,11 +84,11 @@ struct Arrivals {
 }
 
 /// Requests of one client that are processed in order.
-pub(crate) type Batch = VecDeque<(Tag, Request)>;
+pub type Batch = VecDeque<(Tag, Request)>;
 
 /// What the driver gets from clients.
 #[expect(clippy::large_enum_variant, reason = "a call's request in a box would cost each call an allocation")]
-pub(crate) enum ClientItem {
+pub enum ClientItem {
     Open { delivery_queue: Arc<DeliveryQueue>, order: Order },
     Requests { delivery_queue: Arc<DeliveryQueue>, batch: Batch },
     Call { tag: Tag, request: Request },
@@ -128,12 +128,17 @@ pub(crate) enum PeerItem {
 }
 
 /// What was drained. The buffers are reused in each turn.
-#[derive(Default)]
-pub(crate) struct Drained {
-    pub(crate) disk: Vec<DiskInput>,
-    pub(crate) peers: Vec<PeerItem>,
-    pub(crate) ready: Vec<OutboxId>,
-    pub(crate) clients: Vec<Arrived>,
+pub struct Drained<P> {
+    pub disk: Vec<DiskInput>,
+    pub peers: Vec<P>,
+    pub ready: Vec<OutboxId>,
+    pub clients: Vec<Arrived>,
+}
+
+impl<P> Default for Drained<P> {
+    fn default() -> Drained<P> {
+        Drained { disk: Vec::new(), peers: Vec::new(), ready: Vec::new(), clients: Vec::new() }
+    }
 }
 
 impl Inbox {
@@ -299,7 +304,7 @@ impl Sink for Inbox {
 impl Shared {
     /// Drains all queues into `into`, whose lists are empty. If there is nothing to do, registers the task of `cx` to be
     /// woken.
-    pub(crate) fn poll_drain(&self, cx: &mut Context<'_>, into: &mut Drained) -> Poll<()> {
+    pub(crate) fn poll_drain(&self, cx: &mut Context<'_>, into: &mut Drained<PeerItem>) -> Poll<()> {
         let mut arrivals = self.arrivals.lock();
         if arrivals.disk.is_empty()
             && arrivals.peers.is_empty()

@@ -18,7 +18,7 @@ use crate::runtime::published::Registry;
 
 /// The cost of requests, which counts towards the maximum rates of a tenant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Cost {
+pub struct Cost {
     pub(crate) requests: u64,
     /// Size of the paths, data and ACLs in writes.
     pub(crate) written_bytes: u64,

@@ -31,9 +31,9 @@ const GONE_MS: u64 = 1_000;
 const SHARED_MS: u64 = 1_000;
 
 /// A client item, and the monotonic time at which it arrived, or an earlier time.
-pub(crate) struct Arrived {
-    pub(crate) item: ClientItem,
-    pub(crate) since_ms: u64,
+pub struct Arrived {
+    pub item: ClientItem,
+    pub since_ms: u64,
 }
 
 #[derive(Default)]
