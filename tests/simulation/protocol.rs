@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `rules` | the safety rules of the protocol; each can be disabled |
 //! | `discovery` | phase 1: propose an epoch, join, promise |
-//! | `synchronization` | phase 2: the follower's log becomes a prefix of the leader's |
+//! | `synchronization` | phase 2: the follower's log becomes a prefix of the leader's; loans of a log |
 //! | `broadcast` | phase 3: propose, append, sync; readmission of wiped servers |
 //! | `faults` | broken connections, isolated leaders, leaders that step down, crashes, wiped disks |
 //! | `properties` | the invariants, and events that the search has to reach |
@@ -61,17 +61,20 @@ use self::rules::Rules;
 use self::zab::{Bounds, Zab};
 
 /// Bounds without `QUORATE_MODEL`.
-const USUAL_BOUNDS: [Bounds; 2] = [
-    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 1, cuts: 1, wipes: 0 } },
-    Bounds { epochs: 2, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1 } },
+const USUAL_BOUNDS: [Bounds; 3] = [
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 0, loans: 1 } },
+    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 1, cuts: 1, wipes: 0, loans: 0 } },
+    Bounds { epochs: 2, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 0 } },
 ];
 
 /// Bounds with `QUORATE_MODEL=large`.
-const LARGE_BOUNDS: [Bounds; 4] = [
-    Bounds { epochs: 3, budget: Budget { txns: 3, crashes: 2, cuts: 1, wipes: 0 } },
-    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1 } },
-    Bounds { epochs: 4, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 0 } },
-    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 1 } },
+const LARGE_BOUNDS: [Bounds; 6] = [
+    Bounds { epochs: 4, budget: Budget { txns: 1, crashes: 2, cuts: 1, wipes: 0, loans: 1 } },
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 2 } },
+    Bounds { epochs: 3, budget: Budget { txns: 3, crashes: 2, cuts: 1, wipes: 0, loans: 0 } },
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 0 } },
+    Bounds { epochs: 4, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 0, loans: 0 } },
+    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 1, loans: 0 } },
 ];
 
 /// Visits all states within the bounds. Returns the `sometimes` properties that were reached.

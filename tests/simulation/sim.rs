@@ -1,24 +1,26 @@
 //! The simulator: an ensemble of servers with its clients, network and disks, on a simulated clock. The seed of a run
 //! determines all events.
 //!
-//! The replicas, the work of the disk threads and the storage are production code. The simulated disks lose unsynced
-//! data, tear writes, fail and fill up. The simulated network delays and loses messages, and is partitioned. A seed
-//! first draws the kinds and rates of its faults, then everything else. At the end all faults stop, and the ensemble
-//! has to recover.
+//! The replicas, their scheduler, the work of the disk threads and the storage are production code. The simulated disks
+//! lose unsynced data, tear writes, fail and fill up. The simulated network has distances and rates, loses messages, and
+//! is partitioned. A seed first draws the kinds and rates of its faults, then everything else. At the end all faults
+//! stop, and the ensemble has to recover.
 //!
 //! | file | holds |
 //! | --- | --- |
 //! | `swarm` | the configuration that a seed draws first |
 //! | `world` | the clock, the event queue, and the trace |
 //! | `server` | a machine with its disk, its clocks and its process |
-//! | `driver` | the event loop and the disk threads of a server |
+//! | `driver` | the starts, the crashes and the disk threads of a server |
+//! | `turn` | the turns of a server, as its own scheduler decides them |
+//! | `api` | the connections of a server's clients |
 //! | `confirmations` | the thread that records the last batch of an idle server as durable |
 //! | `network` | the state of the network between servers |
 //! | `peer_traffic` | messages between servers |
 //! | `transfer` | snapshot transfers |
 //! | `clients` | clients that write, read and watch |
 //! | `connections` | how clients connect, leave, send requests and read deliveries |
-//! | `anonymous_reader` | a client that connects, reads once and disconnects |
+//! | `anonymous_reader` | a client that reads in unary calls |
 //! | `contender` | clients that compete for a lock by the rules of the client libraries |
 //! | `administrator` | a client that changes the members and transfers leadership |
 //! | `restorer` | a client that takes and restores backups |
@@ -27,6 +29,7 @@
 //! | `faults` | fault injection |
 //! | `coverage` | the number of faults for each role of a server |
 //! | `slow_disks` | ensembles whose only fault are slow disks |
+//! | `progress` | ensembles on slow links and in partial partitions, which have to keep serving |
 //! | `takeover` | ensembles that take over a model of ZooKeeper, and give it back |
 //! | `quiescence` | checks that the ensemble recovers when faults stop |
 //! | `invariants` | the invariants, and where each is checked |
@@ -38,6 +41,7 @@
 
 mod administrator;
 mod anonymous_reader;
+mod api;
 mod backup;
 mod client_links;
 mod clients;
@@ -52,6 +56,7 @@ mod invariants;
 mod mutations;
 mod network;
 mod peer_traffic;
+mod progress;
 mod quiescence;
 mod regression_seeds;
 mod restorer;
@@ -60,6 +65,7 @@ mod slow_disks;
 mod swarm;
 mod takeover;
 mod transfer;
+mod turn;
 mod world;
 
 use std::collections::BTreeMap;
@@ -121,6 +127,9 @@ const REQUIRED_EVENTS: &[&str] = &[
     "crashes during a confirmation",
     "locks acquired",
     "slow syncs",
+    "parts of messages",
+    "hole x leading",
+    "handoffs for a loan",
 ];
 
 fn repeat_command(seed: u64) -> String {

@@ -89,8 +89,8 @@ impl Ensemble {
         self.server_mut(server).role = Role::Following(Connection { stage: Stage::EpochAcked, ..connection });
         let Some(leader) = self.leader_mut(connection.leader) else { return };
         let Some(promised) = leader.discovery.filter(|_| is_counted) else { return };
-        if follower_last > leader_last && rules.enforces(Rule::StepDownForLaterZxid) {
-            return self.start_looking(connection.leader);
+        if follower_last > leader_last && rules.enforces(Rule::CountNoLaterLog) {
+            return;
         }
         leader.discovery = Some(promised.with(server));
         if promised.with(server).is_quorum() {

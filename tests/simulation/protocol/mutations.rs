@@ -19,9 +19,9 @@ struct Mutation {
 }
 
 /// Neither txns nor faults.
-const NONE: Budget = Budget { txns: 0, crashes: 0, cuts: 0, wipes: 0 };
+const NONE: Budget = Budget { txns: 0, crashes: 0, cuts: 0, wipes: 0, loans: 0 };
 
-const MUTATIONS: [Mutation; 9] = [
+const MUTATIONS: [Mutation; 10] = [
     // One epoch has two prospective leaders. A server promises the epoch to one of them, loses the promise in a crash,
     // and promises the epoch to the other leader.
     Mutation {
@@ -39,10 +39,17 @@ const MUTATIONS: [Mutation; 9] = [
     },
     // A server without a committed marker (the first record of an epoch) leads servers that have the marker.
     Mutation {
-        without: Rule::StepDownForLaterZxid,
+        without: Rule::CountNoLaterLog,
         violates: LEADER_COMPLETENESS,
         steps: 8,
         bounds: Bounds { epochs: 2, budget: Budget { crashes: 1, ..NONE } },
+    },
+    // A server that has acknowledged a marker copies the empty log of the third server.
+    Mutation {
+        without: Rule::BorrowOnlyLaterLog,
+        violates: DURABLE_COMMITS,
+        steps: 7,
+        bounds: Bounds { epochs: 1, budget: Budget { cuts: 1, loans: 1, ..NONE } },
     },
     // The marker of a deposed leader stays in its log, before the marker of the new leader.
     Mutation {

@@ -6,8 +6,10 @@ pub(crate) enum Rule {
     PersistPromiseBeforeResponse,
     /// A server promises an epoch to one leader only.
     PromiseEpochToOneLeader,
-    /// A prospective leader steps down when it receives a later last zxid than its own.
-    StepDownForLaterZxid,
+    /// A prospective leader does not count the promise of a server with a later last zxid than its own.
+    CountNoLaterLog,
+    /// Without a quorum, a server copies only a log that ends later than its own.
+    BorrowOnlyLaterLog,
     /// A learner truncates its log to the common prefix before it appends records.
     TruncateDivergentSuffix,
     /// A snapshot that replaces a learner's log includes the whole common prefix.

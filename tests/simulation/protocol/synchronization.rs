@@ -49,6 +49,31 @@ impl Ensemble {
         Some(self)
     }
 
+    /// A loan: without a quorum, a server makes its log a prefix of a later one, with `len` records. It has promised the
+    /// lender an epoch before, which is at least the lender's own promise.
+    ///
+    /// This is one step: a loan that is interrupted equals a loan of fewer records.
+    pub(crate) fn borrow(mut self, server: ServerId, lender: ServerId, len: usize, rules: Rules) -> Option<Ensemble> {
+        let (own, lent) = (*self.server(server), *self.server(lender));
+        let is_later = lent.durable_log().last() > own.log.last() || !rules.enforces(Rule::BorrowOnlyLaterLog);
+        let log = lent.durable_log().truncated(len);
+        let are_intact = own.counts_in_quorums(rules) && lent.counts_in_quorums(rules);
+        if !is_later || !are_intact || log == own.log || log.len() != len || len < lent.log.common_prefix(&own.log) {
+            return None;
+        }
+        self.budget.loans = self.budget.loans.checked_sub(1)?;
+        if !own.log.is_prefix_of(&log) {
+            self.history.event = Some(Event::TruncatedForLoan);
+        }
+        let borrower = self.server_mut(server);
+        borrower.log = log;
+        if lent.promise.epoch > own.promise.epoch {
+            borrower.promise = lent.promise;
+        }
+        borrower.sync();
+        Some(self)
+    }
+
     /// The connection of a follower, if discovery has finished and the follower has not been synchronized.
     fn connection_to_synchronize(&self, server: ServerId) -> Option<Connection> {
         let (connection, leader) = self.connection(server)?;

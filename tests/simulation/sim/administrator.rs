@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order};
+use quorate_replica::{Delivery, Order};
 use quorate_storage::sim::Rng;
 use quorate_types::{
     Caller, LeaderOp, MemberRole, MembersChange, NewMember, Op, OutboxId, Reconfigure, Reply, Request, Response,
@@ -167,7 +167,7 @@ impl World {
             request.deadline_ms = self.now_of(server).monotonic_ms + 1 + self.administrator.rng.below(10_000);
         }
         let Some(process) = &mut self.servers[server.0].process else { return };
-        process.arrivals.clients.push_back(Input::Client(ClientInput::Request { outbox, tag, request }));
+        process.api.send(outbox, tag, request);
         self.wake(server);
     }
 
@@ -202,9 +202,7 @@ impl World {
     pub(crate) fn read_administrator_deliveries(&mut self) {
         self.administrator.is_read_due = false;
         let Some(Connection { server, outbox, .. }) = self.administrator.connection else { return };
-        let Some(queue) = self.outbox(server, outbox) else { return };
-        let mut batch = Vec::new();
-        queue.pop(&mut batch, usize::MAX);
+        let Some(batch) = self.receive(server, outbox, usize::MAX) else { return };
         for delivery in batch {
             self.print(|| format!("administrator <- {delivery:?}"));
             match delivery {

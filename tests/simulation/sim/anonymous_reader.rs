@@ -1,10 +1,10 @@
-//! `AnonymousReader`: a client that connects to a random server, reads one znode and disconnects. Its requests have no
+//! `AnonymousReader`: a client that reads one znode from a random server, in a unary call. Its requests have no
 //! session and no minimum zxid, so its replies show whether servers keep to the maximum staleness of reads.
 
 use std::sync::Arc;
 
-use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order};
+use quorate_replica::Delivery;
+use quorate_server::runtime::inbox::ClientItem;
 use quorate_storage::sim::Rng;
 use quorate_types::{Caller, Code, LocalOp, Op, Path, ReadOp, Request, Tag};
 
@@ -20,6 +20,7 @@ const INTERVAL_MAX_US: u64 = 200_000;
 pub(crate) struct AnonymousReader {
     rng: Rng,
     connection: Option<Connection>,
+    tag: Tag,
     path: &'static str,
     sent_us: u64,
     is_answered: bool,
@@ -27,16 +28,20 @@ pub(crate) struct AnonymousReader {
 
 impl AnonymousReader {
     pub(crate) fn new(rng: Rng) -> AnonymousReader {
-        AnonymousReader { rng, connection: None, path: SHARED[0], sent_us: 0, is_answered: false }
+        AnonymousReader { rng, connection: None, tag: Tag(0), path: SHARED[0], sent_us: 0, is_answered: false }
     }
 
     pub(crate) fn on_crash(&mut self, id: Id) {
         self.connection.take_if(|connection| connection.server == id);
     }
 
+    pub(crate) fn awaits(&self, from: Connection, tag: Tag) -> bool {
+        self.connection == Some(from) && self.tag == tag
+    }
+
     /// Checks a delivery, if it is for this client.
     pub(crate) fn receive(&mut self, from: Connection, delivery: &Delivery, now_us: u64, checker: &mut Checker) {
-        if self.connection != Some(from) {
+        if !matches!(delivery, Delivery::Reply { tag, .. } if self.awaits(from, *tag)) {
             return;
         }
         self.is_answered = true;
@@ -59,8 +64,8 @@ impl World {
     pub(crate) fn run_anonymous_reader(&mut self) {
         let disconnects =
             self.faults_stopped || self.anonymous_reader.is_answered || self.anonymous_reader.rng.below(20) == 0;
-        if disconnects && let Some(Connection { server, outbox, .. }) = self.anonymous_reader.connection.take() {
-            self.schedule(0, Some(server), Event::ClientDisconnected(server, outbox));
+        if disconnects {
+            self.anonymous_reader.connection = None;
         }
         if self.faults_stopped {
             return;
@@ -79,7 +84,10 @@ impl World {
         let rng = &mut self.anonymous_reader.rng;
         let id = running[rng.below(running.len() as u64) as usize];
         let path = SHARED[rng.below(SHARED.len() as u64) as usize];
-        let connection = self.open_outbox(id, Order::None, OutboxLimits::default());
+        let server = &mut self.servers[id.0];
+        let Some(process) = &mut server.process else { return };
+        let connection = Connection { server: id, incarnation: server.incarnation, outbox: process.calls };
+        self.anonymous_reader.tag.0 += 1;
         (self.anonymous_reader.path, self.anonymous_reader.is_answered) = (path, false);
         (self.anonymous_reader.connection, self.anonymous_reader.sent_us) = (Some(connection), self.now_us);
         let op = Op::Local(LocalOp::Read {
@@ -87,8 +95,7 @@ impl World {
             watch: false,
         });
         let request = Request::new(op, Arc::new(Caller::anonymous()));
-        let Connection { outbox, .. } = connection;
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        process.arrivals.clients.push_back(Input::Client(ClientInput::Request { outbox, tag: Tag(1), request }));
+        process.api.add(ClientItem::Call { tag: self.anonymous_reader.tag, request });
+        self.wake(id);
     }
 }

@@ -4,7 +4,6 @@
 
 use std::collections::VecDeque;
 
-use quorate_replica::{ClientInput, Input};
 use quorate_types::{Request, Tag};
 
 use super::clients::Connection;
@@ -71,10 +70,8 @@ impl World {
             return;
         }
         let Some(process) = &mut self.servers[server.0].process else { return };
-        if process.outboxes.contains_key(&outbox) {
-            process.arrivals.clients.push_back(Input::Client(ClientInput::Request { outbox, tag, request }));
-            self.wake(server);
-        }
+        process.api.send(outbox, tag, request);
+        self.wake(server);
     }
 
     /// A client has left this connection. Its requests in flight are lost or arrive late. Without an exclusive session,

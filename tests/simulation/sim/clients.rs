@@ -64,7 +64,7 @@ pub(crate) struct Connection {
 
 pub(crate) struct Client {
     id: u64,
-    tenant: Option<TenantName>,
+    pub(crate) tenant: Option<TenantName>,
     /// Only in runs with operators.
     origin: Option<Arc<Origin>>,
     /// The client still has to create its tenant.

@@ -1,8 +1,8 @@
 //! Connections of clients: connecting, leaving, sending requests and reading deliveries.
 
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order, Outbox, SpaceLevel};
-use quorate_types::{OutboxId, Request, Tag};
+use quorate_replica::{Delivery, Order, SpaceLevel};
+use quorate_types::{OutboxId, Request, Tag, TenantName};
 
 use super::clients::{ClientContext, Connection};
 use super::server::{Id, Server};
@@ -76,10 +76,8 @@ impl World {
             return;
         }
         let Some(process) = &mut self.servers[id.0].process else { return };
-        if process.outboxes.remove(&outbox).is_some() {
-            process.arrivals.clients.push_back(Input::Client(ClientInput::Closed { outbox }));
-            self.wake(id);
-        }
+        process.api.close(outbox);
+        self.wake(id);
     }
 
     fn connect_client(&mut self, index: usize) -> bool {
@@ -89,27 +87,44 @@ impl World {
         }
         let client = &mut self.clients[index];
         let id = running[client.rng.below(running.len() as u64) as usize];
+        self.connect_client_to(index, id);
+        true
+    }
+
+    fn connect_client_to(&mut self, index: usize, id: Id) {
         // A resumed watch may get more events at once than these limits allow. Until faults stop, such a watch is
         // canceled as lagging and resumed again.
         let small_limits = OutboxLimits { bytes_max: 1 << 20, watch_bytes_max: 8_000, low_water_bytes: 2_000 };
         let limits = if self.faults_stopped { OutboxLimits::default() } else { small_limits };
-        let connection = self.open_outbox(id, Order::Fifo, limits);
+        let connection = self.open_outbox_in(self.clients[index].tenant.clone(), id, Order::Fifo, limits);
         self.print(|| format!("client {index} connects to {} as {:?}", id.server_id(), connection.outbox));
         self.clients[index].on_connect(connection, self.now_us);
-        true
     }
 
     /// Opens a connection to a running server.
     pub(crate) fn open_outbox(&mut self, id: Id, order: Order, limits: OutboxLimits) -> Connection {
+        self.open_outbox_in(None, id, order, limits)
+    }
+
+    fn open_outbox_in(&mut self, tenant: Option<TenantName>, id: Id, order: Order, limits: OutboxLimits) -> Connection {
         let server = &mut self.servers[id.0];
         let incarnation = server.incarnation;
         let process = server.process.as_mut().expect("the server runs");
         process.next_outbox += 1;
         let outbox = OutboxId(process.next_outbox);
-        process.outboxes.insert(outbox, Outbox::new(limits));
-        process.arrivals.clients.push_back(Input::Client(ClientInput::Open { outbox, order }));
+        process.api.open(outbox, tenant, order, limits);
         self.wake(id);
         Connection { server: id, incarnation, outbox }
+    }
+
+    /// Reads about `bytes_max` bytes of the deliveries of an outbox. `None` if its connection has ended.
+    pub(crate) fn receive(&mut self, id: Id, outbox: OutboxId, bytes_max: usize) -> Option<Vec<Delivery>> {
+        let api = &mut self.servers[id.0].process.as_mut()?.api;
+        let deliveries = api.receive(outbox, bytes_max)?;
+        if api.has_arrivals() {
+            self.wake(id);
+        }
+        Some(deliveries)
     }
 
     /// Whether a server may reject writes for lack of disk space: a disk is full, or was full until recently, and the
@@ -154,12 +169,13 @@ impl World {
         }
     }
 
-    /// A client sends a write that has to succeed.
-    pub(crate) fn probe(&mut self, index: usize) {
+    /// A client sends a write that has to succeed, to this server or to any.
+    pub(crate) fn probe(&mut self, index: usize, server: Option<Id>) {
         // The session may have ended, so the write uses none.
         self.disconnect_client(index);
         self.clients[index].abandon_session();
-        if self.connect_client(index) {
+        server.into_iter().for_each(|id| self.connect_client_to(index, id));
+        if server.is_some() || self.connect_client(index) {
             let (tag, request) = self.clients[index].probe(&mut self.checker);
             self.send_request(index, tag, request);
         }
@@ -193,16 +209,9 @@ impl World {
         }
         self.clients[index].is_read_due = false;
         let Some(Connection { server, outbox, .. }) = self.clients[index].connection else { return };
-        let Some(queue) = self.outbox(server, outbox) else { return };
-        let mut batch = Vec::new();
-        let popped = queue.pop(&mut batch, READ_BYTES);
-        let has_more = !queue.is_empty();
-        if popped.ready {
-            let Some(process) = &mut self.servers[server.0].process else { return };
-            process.arrivals.clients.push_back(Input::Client(ClientInput::Ready { outbox }));
-            self.wake(server);
-        }
-        if !batch.is_empty() {
+        let Some(batch) = self.receive(server, outbox, READ_BYTES) else { return };
+        let has_more = !batch.is_empty();
+        if has_more {
             self.clients[index].last_delivery_us = self.now_us;
         }
         for delivery in batch {

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order};
+use quorate_replica::{Delivery, Order};
 use quorate_storage::sim::Rng;
 use quorate_types::{
     Acl, Caller, Code, CreateMode, LocalOp, Op, Path, Precondition, Reply, Request, RequestId, Response, SessionId,
@@ -204,9 +204,7 @@ impl World {
     /// Returns whether the server has closed the connection.
     fn read_contender_deliveries(&mut self, index: usize) -> bool {
         let Some(Connection { server, outbox, .. }) = self.contenders[index].connection else { return false };
-        let mut deliveries = Vec::new();
-        let Some(queue) = self.outbox(server, outbox) else { return true };
-        queue.pop(&mut deliveries, usize::MAX);
+        let Some(deliveries) = self.receive(server, outbox, usize::MAX) else { return true };
         for delivery in deliveries {
             self.print(|| format!("contender {index} <- {delivery:?}"));
             match delivery {
@@ -234,7 +232,7 @@ impl World {
         let Some((tag, request)) = contender.next_request(self.now_us, &mut self.checker.promises) else { return };
         self.print(|| format!("contender {index} -> {} {tag:?} {:?}", server.server_id(), request.op));
         let process = self.servers[server.0].process.as_mut().expect("connections end with their process");
-        process.arrivals.clients.push_back(Input::Client(ClientInput::Request { outbox, tag, request }));
+        process.api.send(outbox, tag, request);
         self.wake(server);
     }
 }

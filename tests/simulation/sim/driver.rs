@@ -1,20 +1,18 @@
-//! The runtime of a simulated server: starts and crashes, turns of the driver, and the work of the disk threads.
+//! The runtime of a simulated server: starts and crashes, and the work of the disk threads.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_proto::peer::v1::MemberAddress;
-use quorate_replica::{
-    AddressCheck, ClientInput, Config, Delivery, DiskInput, DiskOp, Effects, Input, MemberLines, Outbox, SnapshotOp,
-    SpaceLevel, limits,
-};
+use quorate_replica::{Config, DiskInput, DiskOp, Effects, MemberLines, SnapshotOp, SpaceLevel};
 use quorate_server::runtime::durable::{RecoverError, Recovered, recover};
+use quorate_server::runtime::scheduler::Scheduler;
 use quorate_storage::sim::{Crash, Faults};
 use quorate_storage::{Completeness, Disk, OpenError, Options, Salt, SimDisk, Storage};
-use quorate_types::{LocalOp, LogHints, Op, OutboxId, Request, Role, ServerId, Status, TimelineId, Zxid};
-use quorate_zab::{Member, MemberRole, Members, PeerOutput};
+use quorate_types::{LogHints, OutboxId, ServerId, Zxid};
+use quorate_zab::{Member, MemberRole, Members};
 
-use super::administrator::UNAVAILABLE_ADDRESS;
-use super::clients::{Client, Connection};
+use super::api::Api;
+use super::clients::Client;
 use super::confirmations::Confirmations;
 use super::server::{Id, Inbox, Process, SnapshotSlot};
 use super::world::{CLUSTER, Event, World};
@@ -25,8 +23,8 @@ const PREPARE_US: u64 = 1_000;
 /// Interval at which the log thread checks a full disk for space.
 pub(crate) const FULL_RETRY_US: u64 = 200_000;
 
-/// Minimum delay between an input and the turn that handles it. The maximum is twice as long.
-const WAKE_US: u64 = 40;
+/// Time after which a client that does not read is disconnected.
+const BLOCKED_MS_MAX: u64 = 30_000;
 
 /// The member lines that clients read in `/zookeeper/config`.
 pub(crate) fn member_lines(members: &Members) -> MemberLines {
@@ -60,12 +58,18 @@ impl World {
         self.server(id).completeness = found.meta.completeness;
         self.checker.history.on_restart(id, &found, recovery.tree().applied());
         let now = self.now_of(id);
-        let replica = recovery.finish(now);
+        let mut replica = recovery.finish(now);
+        // Outbox ids are unique across restarts: a txn may still name an outbox of an earlier process.
+        let calls = OutboxId(incarnation << 32);
         self.server(id).process = Some(Process {
+            scheduler: Scheduler::new(calls, BLOCKED_MS_MAX, &mut replica, now),
             replica,
             arrivals: Inbox::default(),
+            api: Api::default(),
+            calls,
             is_turn_due: false,
-            received_until_ms: now.monotonic_ms,
+            timer_us: 0,
+            busy_until_us: 0,
             log,
             log_queue: Vec::new(),
             log_batch: Vec::new(),
@@ -79,14 +83,11 @@ impl World {
             snapshots,
             snapshot_queue: VecDeque::new(),
             is_snapshot_due: false,
-            outboxes: BTreeMap::new(),
             ended: BTreeSet::new(),
-            lagged: Vec::new(),
             snapshot_slot: SnapshotSlot::Free,
             offered: BTreeMap::new(),
             members: BTreeSet::new(),
-            // Outbox ids are unique across restarts: a txn may still name an outbox of an earlier process.
-            next_outbox: incarnation << 32,
+            next_outbox: calls.0,
         });
         self.hash_into_trace(found.last.zxid.0);
         let leads = false;
@@ -94,7 +95,7 @@ impl World {
         self.update_members(id);
         self.note_busy_log(id);
         self.ask_for_confirmation(id);
-        self.tick(id);
+        self.turn(id);
         self.check_links_of(id);
     }
 
@@ -111,7 +112,7 @@ impl World {
     }
 
     /// Updates the servers that a server keeps links with.
-    fn update_members(&mut self, id: Id) {
+    pub(crate) fn update_members(&mut self, id: Id) {
         if let Some(process) = &mut self.servers[id.0].process {
             process.members = process.replica.members().into_keys().map(Id::of).collect();
         }
@@ -211,237 +212,9 @@ impl World {
         self.schedule(in_us, None, Event::Start(id));
     }
 
-    // ---- The driver ------------------------------------------------------------------------------------------------
-
-    /// Schedules a turn, unless one is due.
-    pub(crate) fn wake(&mut self, id: Id) {
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if !std::mem::replace(&mut process.is_turn_due, true) {
-            let in_us = WAKE_US + self.rngs.process.below(WAKE_US);
-            self.schedule(in_us, Some(id), Event::Turn(id));
-        }
-    }
-
-    pub(crate) fn turn(&mut self, id: Id) {
-        self.run_turn(id, false);
-    }
-
-    pub(crate) fn tick(&mut self, id: Id) {
-        self.run_turn(id, true);
-    }
-
-    /// One turn: steps the replica with waiting inputs, flushes it, and carries out its effects. `has_tick`: the turn
-    /// includes an [`Input::Tick`].
-    fn run_turn(&mut self, id: Id, has_tick: bool) {
-        let now = self.now_of(id);
-        let is_partial = !self.faults_stopped && self.rngs.process.chance(self.swarm.partial_turns);
-        let mut inputs_left = if is_partial { self.rngs.process.below(4) } else { u64::MAX };
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        process.is_turn_due = false;
-        let Process { replica, arrivals, lagged, outboxes, .. } = process;
-        for (outbox, watch) in lagged.drain(..) {
-            if outboxes.get_mut(&outbox).is_some_and(|queue| queue.finish_cancellation(watch)) {
-                replica.step(Input::Client(ClientInput::Lagged { outbox, watch }), now);
-            }
-        }
-        while inputs_left > 0
-            && let Some(input) = arrivals.disk.pop_front()
-        {
-            inputs_left -= 1;
-            replica.step(input, now);
-        }
-        self.step_peers(id, &mut inputs_left);
-        self.step_clients(id, &mut inputs_left);
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if process.arrivals.clients.is_empty() {
-            process.received_until_ms = now.monotonic_ms;
-        }
-        if has_tick {
-            let received_until_ms = process.received_until_ms;
-            process.replica.step(Input::Tick { received_until_ms }, now);
-            self.checker.sessions.on_tick(id);
-            let in_us = limits::TICK_MS * 1000 * 1_000_000 / self.servers[id.0].clock.rate;
-            self.schedule(in_us, Some(id), Event::Tick(id));
-        }
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if let Some(lines) = process.replica.config_to_publish(has_tick).map(member_lines) {
-            process.replica.publish_config(Some(&lines), now);
-        }
-        if process.replica.lacks_timeline_id() {
-            process.replica.propose_timeline_id(TimelineId(now.wall_ms as u64 | 1), now);
-        }
-        self.finish_turn(id);
-    }
-
-    fn step_peers(&mut self, id: Id, inputs_left: &mut u64) {
-        let now = self.now_of(id);
-        while *inputs_left > 0 {
-            let Some(process) = &mut self.servers[id.0].process else { return };
-            let Some((input, reported_touches)) = process.arrivals.peers.pop_front() else { return };
-            *inputs_left -= 1;
-            if let Input::Peer(quorate_zab::Input::Message { connection, .. }) = &input {
-                let sender = self.network.ends(*connection).map(|(_, other)| (other.server, other.incarnation));
-                if let Some(sender) = sender {
-                    self.checker.sessions.on_message(id, sender, reported_touches, now.monotonic_ms);
-                }
-            }
-            let (ended, received) = match &input {
-                Input::Peer(quorate_zab::Input::Disconnected(connection)) => (Some(*connection), None),
-                Input::SnapshotReceived { connection, .. } => (None, Some(*connection)),
-                _ => (None, None),
-            };
-            process.replica.step(input, now);
-            if let Some(connection) = ended {
-                self.drop_transfers(id, connection);
-            }
-            if let Some(connection) = received {
-                self.update_snapshot_slot(id, connection);
-            }
-        }
-    }
-
-    fn step_clients(&mut self, id: Id, inputs_left: &mut u64) {
-        let now = self.now_of(id);
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if process.replica.is_busy() {
-            return;
-        }
-        while *inputs_left > 0
-            && let Some(input) = process.arrivals.clients.pop_front()
-        {
-            *inputs_left -= 1;
-            if let Input::Client(ClientInput::Request { request, outbox, .. }) = &input
-                && !process.has_ended(*outbox)
-                && let Request { session: Some((session, _)), op, deadline_ms, .. } = request
-                && *deadline_ms > now.monotonic_ms
-            {
-                let status = process.replica.status();
-                let is_known = process.replica.tree().session(*session).is_some();
-                let leads = status.role == Role::Leading && status.leader == id.server_id();
-                // A follower does not report writes as session touches: a write extends its session when it arrives at
-                // the leader, which is sooner than the next report.
-                let is_touch = matches!(
-                    op,
-                    Op::Local(LocalOp::Read { .. }) | Op::Local(LocalOp::Touch) | Op::Local(LocalOp::Sync)
-                );
-                let is_reported = !leads && status.leader != ServerId::default() && is_touch;
-                if is_known {
-                    self.checker.sessions.touch(id, *session, leads, is_reported, now.monotonic_ms);
-                }
-            }
-            process.replica.step(input, now);
-        }
-    }
-
-    /// Flushes the replica and carries out the effects of the turn.
-    fn finish_turn(&mut self, id: Id) {
-        let now = self.now_of(id);
-        let process = self.servers[id.0].process.as_mut().expect("only running servers have turns");
-        process.replica.flush(now);
-        let mut effects = std::mem::take(process.replica.effects_mut());
-        let status = process.replica.status();
-        let has_work = process.replica.has_work() || !process.lagged.is_empty();
-        let is_behind = !process.arrivals.disk.is_empty() || !process.arrivals.peers.is_empty();
-        let is_behind = is_behind || (!process.arrivals.clients.is_empty() && !process.replica.is_busy());
-        process.hints = effects.hints;
-        match (std::mem::replace(&mut process.refuses_writes, status.disk_full), status.disk_full) {
-            (false, true) => self.clients.iter_mut().for_each(Client::expect_rejections),
-            (true, false) => self.disk_emptied_us = Some(self.now_us),
-            _ => {}
-        }
-        self.hash_into_trace(status.applied.0 ^ status.digest as u64);
-        self.record_leader(id, &status);
-        self.checker.on_turn(id, &status, &effects.disk, self.now_us);
-        for op in &effects.disk {
-            let leads = status.leader == id.server_id();
-            self.checker.sessions.on_submit(id, op, leads, now.monotonic_ms);
-        }
-        if let Some(halted) = effects.halted {
-            panic!("Divergence: {} halts with {halted:?}", id.server_id());
-        }
-        self.submit(id, &mut effects);
-        for output in effects.peers.drain(..) {
-            self.handle_peer_output(id, output);
-        }
-        for check in effects.addresses.drain(..) {
-            self.check_address(id, check);
-        }
-        self.deliver(id, &mut effects);
-        effects.clear();
-        if let Some(process) = &mut self.servers[id.0].process {
-            *process.replica.effects_mut() = effects;
-        }
-        if has_work || is_behind {
-            self.wake(id);
-        }
-    }
-
-    /// Checks whether a server can listen on a new address, and reports the result to its replica.
-    fn check_address(&mut self, id: Id, AddressCheck { number, server, address }: AddressCheck) {
-        let is_unavailable = address == UNAVAILABLE_ADDRESS;
-        self.count(if is_unavailable { "addresses refused" } else { "addresses accepted" });
-        let refusal = is_unavailable.then(|| "the address is in use".to_owned());
-        if let Some(process) = &mut self.servers[id.0].process {
-            process.arrivals.push_peer_event(Input::AddressChecked { number, server, refusal });
-            self.wake(id);
-        }
-    }
-
-    /// Records a change of the leader that a server follows.
-    fn record_leader(&mut self, id: Id, status: &Status) {
-        let leads = status.role == Role::Leading && status.leader == id.server_id();
-        let led_by = status.leader;
-        if leads {
-            self.checker.administration.on_lead(led_by);
-        }
-        if self.servers[id.0].led_by != led_by {
-            self.servers[id.0].led_by = led_by;
-            let now_ms = self.now_of(id).monotonic_ms;
-            self.checker.sessions.on_leader_change(id, leads, now_ms);
-            self.count(match (leads, led_by == ServerId::default()) {
-                (true, _) => "leaders established",
-                (false, true) => "leaders lost",
-                (false, false) => "leaders followed",
-            });
-            self.print(|| format!("{} is led by {led_by:?}", id.server_id()));
-        }
-    }
-
-    fn deliver(&mut self, id: Id, effects: &mut Effects) {
-        let incarnation = self.servers[id.0].incarnation;
-        let process = self.servers[id.0].process.as_mut().expect("only running servers have turns");
-        let mut lost = Vec::new();
-        let mut readers: Vec<OutboxId> = Vec::new();
-        for (outbox, delivery) in effects.outbox.drain(..) {
-            let Some(queue) = process.outboxes.get_mut(&outbox) else { continue };
-            if let Delivery::Close(error) = &delivery {
-                process.ended.insert(outbox);
-                if self.is_printed {
-                    println!("{:>10.3} {} closes {outbox:?}: {error}", self.now_us as f64 / 1000.0, id.server_id());
-                }
-            }
-            let from = Connection { server: id, incarnation, outbox };
-            self.anonymous_reader.receive(from, &delivery, self.now_us, &mut self.checker);
-            queue.push(delivery);
-            process.lagged.extend(queue.take_lagged().into_iter().map(|watch| (outbox, watch)));
-            if queue.is_lost() {
-                lost.push(outbox);
-            }
-            if readers.last() != Some(&outbox) {
-                readers.push(outbox);
-            }
-        }
-        for outbox in lost {
-            process.arrivals.clients.push_back(Input::Client(ClientInput::Closed { outbox }));
-        }
-        for outbox in readers {
-            self.schedule_read(id, outbox);
-        }
-    }
-
     // ---- The disk threads ------------------------------------------------------------------------------------------
 
-    fn submit(&mut self, id: Id, effects: &mut Effects) {
+    pub(crate) fn submit(&mut self, id: Id, effects: &mut Effects) {
         let process = self.servers[id.0].process.as_mut().expect("only running servers have turns");
         process.log_queue.append(&mut effects.disk);
         process.snapshot_queue.extend(effects.snapshot.drain(..));
@@ -512,7 +285,7 @@ impl World {
             }
         }
         if !inputs.is_empty() {
-            process.arrivals.disk.extend(inputs.into_iter().map(Input::Disk));
+            process.arrivals.disk.extend(inputs);
             self.wake(id);
         }
         if has_filled {
@@ -604,37 +377,13 @@ impl World {
             _ => None,
         };
         if let Some(input) = input {
-            process.arrivals.disk.push_back(Input::Disk(input));
+            process.arrivals.disk.push_back(input);
             self.wake(id);
         }
         if let Some(event) = event {
             self.count(event);
         }
         self.schedule_snapshot_work(id);
-    }
-
-    /// Carries out an effect that concerns other servers.
-    fn handle_peer_output(&mut self, id: Id, output: PeerOutput) {
-        match output {
-            PeerOutput::Notify { to, notification } => self.notify(id, Id::of(to), notification),
-            PeerOutput::Dial { to } => self.dial(id, Id::of(to)),
-            PeerOutput::Send { connection, message } => self.send(id, connection, message),
-            PeerOutput::Close { connection } => self.close(id, connection),
-            PeerOutput::SendSnapshot { connection, zxid, .. } => {
-                if let Some(process) = &mut self.servers[id.0].process {
-                    process.offered.insert(connection, zxid);
-                }
-            }
-            PeerOutput::ReceiveSnapshot { connection, from, base } => self.fetch(id, connection, Id::of(from), base),
-            PeerOutput::MembersChanged(_) => {
-                self.update_members(id);
-                self.check_links_of(id);
-            }
-        }
-    }
-
-    pub(crate) fn outbox(&mut self, id: Id, outbox: OutboxId) -> Option<&mut Outbox> {
-        self.servers[id.0].process.as_mut()?.outboxes.get_mut(&outbox)
     }
 }
 

@@ -33,6 +33,10 @@ pub(crate) enum Fault {
     Split,
     /// Messages from one server to another are blocked.
     OneWay,
+    /// A partition of any shape replaces the present ones.
+    Mesh,
+    /// Large messages from and to a server are blocked.
+    Hole,
     /// The end of all partitions.
     Heal,
     /// Messages from one server to another are delayed.
@@ -65,6 +69,8 @@ impl World {
             Fault::Isolate => network.isolate_every_ms,
             Fault::Split => network.split_every_ms,
             Fault::OneWay => network.one_way_every_ms,
+            Fault::Mesh => network.mesh_every_ms,
+            Fault::Hole => network.hole_every_ms,
             Fault::Heal => network.heal_every_ms,
             Fault::Clog => network.clog_every_ms,
             Fault::Fill => self.swarm.fill_every_ms,
@@ -92,6 +98,8 @@ impl World {
             Fault::CutClient,
             Fault::Depose,
             Fault::Damage,
+            Fault::Mesh,
+            Fault::Hole,
         ] {
             self.schedule_next(fault);
         }
@@ -105,7 +113,7 @@ impl World {
         }
     }
 
-    fn random_server(&mut self) -> Id {
+    pub(crate) fn random_server(&mut self) -> Id {
         Id(self.rngs.faults.below(self.servers.len() as u64) as usize)
     }
 
@@ -132,6 +140,14 @@ impl World {
             }
             Fault::Cut => self.cut_random_connection(),
             Fault::Isolate | Fault::Split | Fault::OneWay => self.partition(fault, id),
+            Fault::Mesh => {
+                self.count_fault(id, "mesh");
+                self.cut_mesh(id);
+            }
+            Fault::Hole => {
+                self.count_fault(id, "hole");
+                self.network.holes.insert(id);
+            }
             Fault::Heal => self.heal(),
             Fault::Clog => self.clog_random_link(id),
             Fault::Fill => {
@@ -277,9 +293,23 @@ impl World {
 
     fn isolate(&mut self, id: Id) {
         for other in self.ids().into_iter().filter(|other| *other != id) {
-            self.network.block(id, other);
-            self.network.block(other, id);
+            self.network.block_both_ways(id, other);
         }
+    }
+
+    /// Cuts a random share of the links. Often all links of `centre` remain, so that it may be the only server that
+    /// reaches a quorum.
+    pub(crate) fn cut_mesh(&mut self, centre: Id) {
+        self.network.heal();
+        let (cut_quarters, spares_centre) = (1 + self.rngs.faults.below(4), self.rngs.faults.coin());
+        for b in self.ids() {
+            for a in (0..b.0).map(Id) {
+                if self.rngs.faults.below(4) < cut_quarters && !(spares_centre && (a == centre || b == centre)) {
+                    self.network.block_both_ways(a, b);
+                }
+            }
+        }
+        self.check_all_links();
     }
 
     pub(crate) fn heal(&mut self) {

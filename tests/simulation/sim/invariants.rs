@@ -23,8 +23,9 @@
 //! | BoundedWork | `world`, at every event |
 //! | NoCorruption | `driver`, `faults`: no crash is reported as corruption, and no corruption as another error |
 //! | Liveness, Stability, QuotaTruth | `quiescence` |
+//! | Progress, NoElection | `progress` |
 //! | TenantUsage | `tenants`, before the last sessions end and at the end |
-//! | Divergence | `driver`: no server halts because its log or its state differs from the leader's |
+//! | Divergence | `turn`: no server halts because its log or its state differs from the leader's |
 //! | Deterministic | `sim`: two runs of a seed are equal |
 //! | NoPanic | assertions in the servers, which end the run |
 //!

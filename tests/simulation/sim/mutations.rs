@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, failure_summary, takeover};
+use super::{THREADS, failure_summary, progress, takeover};
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found.
@@ -21,7 +21,6 @@ const SEEDS_MAX: u64 = 20_000;
 /// Name and description of each error.
 const MUTATIONS: &[(&str, &str)] = &[
     ("answer-before-barrier", "a follower sends a reply before it has applied the state that the reply shows"),
-    ("asks-without-vote", "a server without a vote sends notifications to all servers in every new election round"),
     ("claim-not-reported", "a session is attached although the leader has not heard of the request"),
     ("decided-before-restored", "a write is decided by the state that a pending restore will replace"),
     ("done-executed-again", "a write that is repeated with its request id is executed again"),
@@ -79,6 +78,18 @@ const TAKEOVER_MUTATIONS: &[(&str, &str)] = &[
     ("returns-to-old-data", "the way back ends at a ZooKeeper that was started with its old data"),
 ];
 
+/// Errors that the checks of progress find.
+const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
+    ("arriving-bytes-ignored", "only whole messages count as contact"),
+    ("failed-leader-stands-first", "a leader that has lost its quorum wins the next election"),
+    ("follows-only-seen-quorum", "a server follows a leader only if it reaches that leader's quorum itself"),
+    ("limit-ignores-distance", "limits do not include the round trip"),
+    ("limit-never-grows", "a false alarm does not prolong the limit of silence"),
+    ("never-borrows", "a leader whose log is behind steps down, even if no other server reaches a quorum"),
+    ("rejoining-keeps-leader", "learners that connect again and again keep a leader whose records never arrive"),
+    ("stands-without-quorum", "a server that reaches no quorum keeps the votes of those that it reaches"),
+];
+
 /// Errors that no run has found yet. They are enabled only if `QUORATE_MUTATION` names them.
 const RARE: &[(&str, &str)] =
     &[("error-unconfirmed", "a leader returns an error without confirming that it still leads")];
@@ -125,6 +136,7 @@ fn each_is_found() {
         find(rare, failure),
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),
+        find(PROGRESS_MUTATIONS, progress::failure),
     ]
     .concat();
     drop(std::panic::take_hook());

@@ -29,6 +29,8 @@ pub(crate) struct Endpoint {
     pub(crate) record_bytes: usize,
     /// Arrival time of the last message. Later messages do not arrive earlier.
     pub(crate) last_arrival_us: u64,
+    /// When the other end has put the last message on the wire.
+    pub(crate) sent_until_us: u64,
     /// The other end is closed, or the connection is broken. This end receives `incoming`, and is then closed.
     pub(crate) is_ending: bool,
 }
@@ -45,10 +47,30 @@ pub(crate) struct Network {
     next_connection: u64,
     /// Messages from the first to the second server are blocked.
     blocked: BTreeSet<(Id, Id)>,
+    /// Large packets from and to these servers vanish, as behind a tunnel with a small MTU.
+    pub(crate) holes: BTreeSet<Id>,
     /// Messages from the first to the second server do not arrive before this time.
     clogged_until_us: BTreeMap<(Id, Id), u64>,
     /// Links that were reported to the first server as up, with the incarnation of the second server.
     pub(crate) links_up: BTreeMap<(Id, Id), u64>,
+}
+
+/// The largest message that passes a hole.
+const PACKET_BYTES: usize = 1_400;
+
+pub(crate) fn record_bytes(message: &Message) -> usize {
+    match message {
+        Message::Append { frames, .. } => frames.iter().map(|frame| frame.bytes().len()).sum(),
+        _ => 0,
+    }
+}
+
+/// About the size of a message on the wire.
+pub(crate) fn wire_bytes(message: &Message) -> usize {
+    match message {
+        Message::ToLeader { payload, .. } | Message::ToLearner { payload, .. } => 40 + payload.len(),
+        other => 40 + record_bytes(other),
+    }
 }
 
 /// The id of an end: the reverse of [`split_connection_id`].
@@ -75,17 +97,30 @@ impl Network {
         self.blocked.insert((from, to));
     }
 
+    pub(crate) fn block_both_ways(&mut self, a: Id, b: Id) {
+        self.blocked.extend([(a, b), (b, a)]);
+    }
+
+    /// Whether the next message on its way to this end can arrive. Later ones wait behind it.
+    pub(crate) fn passes_next(&mut self, connection: ConnectionId) -> bool {
+        let Some((this_end, other)) = self.ends(connection) else { return false };
+        let is_large = this_end.incoming.front().is_some_and(|next| wire_bytes(&next.message) > PACKET_BYTES);
+        let (from, to) = (other.server, this_end.server);
+        self.passes(from, to) && !(is_large && (self.holes.contains(&from) || self.holes.contains(&to)))
+    }
+
     /// Removes all blocks from and to a server.
     pub(crate) fn unblock(&mut self, id: Id) {
         self.blocked.retain(|(from, to)| *from != id && *to != id);
     }
 
     pub(crate) fn is_whole(&self) -> bool {
-        self.blocked.is_empty()
+        self.blocked.is_empty() && self.holes.is_empty()
     }
 
     pub(crate) fn heal(&mut self) {
         self.blocked.clear();
+        self.holes.clear();
         self.clogged_until_us.clear();
     }
 
@@ -110,6 +145,7 @@ impl Network {
             incoming: VecDeque::new(),
             record_bytes: 0,
             last_arrival_us: 0,
+            sent_until_us: 0,
             is_ending: false,
         };
         let ends = [end(dialing, connections[0]), end(accepting, connections[1])];

@@ -5,11 +5,13 @@ use quorate_server::peers::round_trip;
 use quorate_types::Features;
 use quorate_zab::{ConnectionId, Message, Notification, Origin};
 
-use super::network::{InFlightMessage, connection_id, split_connection_id};
+use super::network::{InFlightMessage, connection_id, record_bytes, split_connection_id, wire_bytes};
 use super::server::{Id, SnapshotSlot};
 use super::world::{Event, World};
 
 const DIAL_TIMEOUT_US: u64 = 500_000;
+
+const ARRIVING_US: u64 = quorate_zab::Input::ARRIVING_MS * 1000;
 
 /// Interval at which a blocked message is retried.
 const BLOCKED_RETRY_US: u64 = 20_000;
@@ -24,11 +26,31 @@ const CRASH_DETECTION_US: u64 = 20_000;
 /// the end.
 const HALF_OPEN_DETECTION_US: u64 = 4_000_000;
 
+/// A link that is cut counts as down after one to two of these intervals.
+const LINK_PING_US: u64 = 500_000;
+
+/// Round trips until a connection is open: for TCP, TLS and the hello.
+const DIAL_ROUND_TRIPS: u64 = 3;
+
 impl World {
     fn latency_us(&mut self, from: Id, to: Id) -> u64 {
         let (min_us, range_us) = if self.faults_stopped { (50, 500) } else { self.swarm.network.latency_us };
-        let latency_us = min_us + self.rngs.network.below(range_us);
+        let latency_us = min_us + self.rngs.network.below(range_us) + self.distance_us(from, to);
         latency_us.max(self.network.clogged_until_us(from, to).saturating_sub(self.now_us))
+    }
+
+    fn distance_us(&self, from: Id, to: Id) -> u64 {
+        if self.faults_stopped || from.0 % 3 == to.0 % 3 { 0 } else { self.swarm.network.distance_us }
+    }
+
+    /// The time that a connection needs to put `bytes` on the wire.
+    pub(crate) fn transmission_us(&self, bytes: usize) -> u64 {
+        let rate = if self.faults_stopped { 0 } else { self.swarm.network.bytes_per_second };
+        (bytes as u64 * 1_000_000).checked_div(rate).unwrap_or(0)
+    }
+
+    fn is_noticed_late(&self) -> bool {
+        self.swarm.network.is_noticed_late && !self.faults_stopped
     }
 
     /// Gives a server an input that is no message. [`World::arrive`] handles messages.
@@ -45,7 +67,9 @@ impl World {
     pub(crate) fn check_links_of(&mut self, id: Id) {
         for other in self.ids().into_iter().filter(|other| *other != id) {
             for (from, to) in [(id, other), (other, id)] {
+                let is_late = self.is_noticed_late() && !self.network.passes_both_ways(from, to);
                 let in_us = 1_000 + self.rngs.network.below(30_000);
+                let in_us = if is_late { in_us + self.rngs.network.below(LINK_PING_US) + LINK_PING_US } else { in_us };
                 self.schedule(in_us, None, Event::CheckLink { from, to });
             }
         }
@@ -75,6 +99,8 @@ impl World {
         }
         if is_up && was_up != Some(incarnation) {
             self.network.links_up.insert((from, to), incarnation);
+            let ms = 2 * self.distance_us(from, to) / 1000;
+            self.push_peer_input(from, quorate_zab::Input::RoundTrip { peer: to.server_id(), ms });
             self.push_peer_input(from, quorate_zab::Input::LinkUp(to.server_id()));
         }
     }
@@ -110,7 +136,7 @@ impl World {
     // ---- Connections -----------------------------------------------------------------------------------------------
 
     pub(crate) fn dial(&mut self, from: Id, to: Id) {
-        let in_us = self.latency_us(from, to);
+        let in_us = self.latency_us(from, to) + (2 * DIAL_ROUND_TRIPS - 1) * self.distance_us(from, to);
         self.schedule(in_us, Some(from), Event::Dial { from, to });
     }
 
@@ -155,7 +181,11 @@ impl World {
         let message = if self.swarm.network.encodes_messages { round_trip(&message, origin) } else { message };
         self.checker.history.on_send(id, to.server_id(), &message);
         let reported_touches = self.checker.sessions.reported_touches(id);
-        let latency_us = self.latency_us(id, to);
+        let is_established = |epoch| self.checker.history.last().epoch() >= epoch;
+        if matches!(message, Message::Handoff { epoch, .. } if !is_established(epoch)) {
+            self.count("handoffs for a loan");
+        }
+        let (latency_us, transmission_us) = (self.latency_us(id, to), self.transmission_us(wire_bytes(&message)));
         let bytes = record_bytes(&message);
         let window = self.swarm.window;
         let Some((_, other)) = self.network.ends(connection) else { return };
@@ -167,21 +197,41 @@ impl World {
         }
         other.record_bytes += bytes;
         other.incoming.push_back(InFlightMessage { message, reported_touches });
-        other.last_arrival_us = other.last_arrival_us.max(now_us + latency_us);
+        other.sent_until_us = other.sent_until_us.max(now_us) + transmission_us;
+        other.last_arrival_us = other.last_arrival_us.max(other.sent_until_us + latency_us);
         let (at_us, connection) = (other.last_arrival_us, other.connection);
         self.schedule_at(at_us, None, Event::Arrive(connection));
+        if transmission_us > ARRIVING_US {
+            let arriving = Event::Arriving { connection, until_us: at_us };
+            self.schedule_at(at_us - transmission_us + ARRIVING_US, None, arriving);
+        }
+    }
+
+    /// More bytes of a message arrive, which is complete at `until_us`.
+    pub(crate) fn arrive_in_part(&mut self, connection: ConnectionId, until_us: u64) {
+        let passes = self.network.passes_next(connection);
+        let Some((this_end, _)) = self.network.ends(connection) else { return };
+        if !this_end.is_open || this_end.incoming.is_empty() || self.now_us >= until_us {
+            return;
+        }
+        let to = this_end.server;
+        if passes {
+            self.count("parts of messages");
+            self.push_peer_input(to, quorate_zab::Input::Arriving(connection));
+        }
+        self.schedule(ARRIVING_US, None, Event::Arriving { connection, until_us });
     }
 
     /// The next message arrives at this end of a connection. After the last message, this end is closed if the other
     /// end is closed.
     pub(crate) fn arrive(&mut self, connection: ConnectionId) {
-        let Some((this_end, other)) = self.network.ends(connection) else { return };
+        let Some((this_end, _)) = self.network.ends(connection) else { return };
         if !this_end.is_open {
             return;
         }
-        let (from, to, is_ending) = (other.server, this_end.server, this_end.is_ending);
-        let passes = self.network.passes(from, to);
-        if !passes && !is_ending {
+        let (to, is_ending) = (this_end.server, this_end.is_ending);
+        let passes = self.network.passes_next(connection);
+        if !passes && (!is_ending || self.is_noticed_late()) {
             // The message waits until the partition ends.
             return self.schedule(BLOCKED_RETRY_US, None, Event::Arrive(connection));
         }
@@ -277,12 +327,5 @@ impl World {
         if matches!(&process.snapshot_slot, SnapshotSlot::Received(from) if *from == connection) {
             process.snapshot_slot = SnapshotSlot::Free;
         }
-    }
-}
-
-fn record_bytes(message: &Message) -> usize {
-    match message {
-        Message::Append { frames, .. } => frames.iter().map(|frame| frame.bytes().len()).sum(),
-        _ => 0,
     }
 }

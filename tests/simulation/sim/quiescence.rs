@@ -309,7 +309,7 @@ impl World {
     }
 
     /// The state of each server, for failure messages.
-    fn states(&self) -> Vec<String> {
+    pub(crate) fn states(&self) -> Vec<String> {
         let describe = |server: &super::server::Server| {
             let status = server.process.as_ref().map(|process| process.replica.status());
             let (id, disk) = (server.id.server_id(), server.disk_usage());
@@ -323,13 +323,13 @@ impl World {
         running.map(|(id, process)| (id, process.replica.status())).collect()
     }
 
-    fn leader(&self) -> Option<Id> {
+    pub(crate) fn leader(&self) -> Option<Id> {
         let is_leader = |(id, status): &&(Id, Status)| status.role == Role::Leading && status.leader == id.server_id();
         self.statuses().iter().filter(is_leader).max_by_key(|(_, status)| status.epoch).map(|(id, _)| *id)
     }
 
     /// Whether all running servers follow the same leader and have the same state.
-    fn has_converged(&mut self) -> bool {
+    pub(crate) fn has_converged(&mut self) -> bool {
         let members = self.checker.history.final_members();
         let lines = member_lines(&members).lines;
         let shows_members = |tree: &Tree| {
@@ -363,7 +363,7 @@ impl World {
         let before = self.checker.writes.acknowledged;
         let clients = self.clients.len();
         for index in 0..clients {
-            self.probe(index);
+            self.probe(index, None);
         }
         self.advance_until(PROBES_MS, |world| world.checker.writes.acknowledged >= before + clients as u64)
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order};
+use quorate_replica::{Delivery, Order};
 use quorate_storage::sim::Rng;
 use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
 use quorate_types::{Caller, Code, LocalOp, Op, OutboxId, Reply, Request, Response, Restore, Tag, Update, Zxid};
@@ -240,7 +240,7 @@ impl World {
         let Some(process) = &mut self.servers[server.0].process else { return };
         let applied = process.replica.tree().applied();
         self.restorer.pending = Some(PendingStep { tag, op, since_us: self.now_us, applied, operation_ids });
-        process.arrivals.clients.push_back(Input::Client(ClientInput::Request { outbox, tag, request }));
+        process.api.send(outbox, tag, request);
         self.wake(server);
     }
 
@@ -275,9 +275,7 @@ impl World {
     pub(crate) fn read_restorer_deliveries(&mut self) {
         self.restorer.is_read_due = false;
         let Some(Connection { server, outbox, .. }) = self.restorer.connection else { return };
-        let Some(queue) = self.outbox(server, outbox) else { return };
-        let mut batch = Vec::new();
-        queue.pop(&mut batch, usize::MAX);
+        let Some(batch) = self.receive(server, outbox, usize::MAX) else { return };
         for delivery in batch {
             self.print(|| format!("restorer <- {delivery:?}"));
             match delivery {

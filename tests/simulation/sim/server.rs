@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_replica::{Delivery, DiskOp, Input, Outbox, Replica, SnapshotOp, SpaceLevel};
+use quorate_replica::{DiskInput, DiskOp, Input, Replica, SnapshotOp, SpaceLevel};
 use quorate_server::runtime::durable::{LogWork, SnapshotWork};
+use quorate_server::runtime::scheduler::Scheduler;
 use quorate_storage::{Completeness, Disk, DiskFile, SimDisk};
-use quorate_types::{LogHints, Now, OutboxId, ServerId, WatchId, Zxid};
+use quorate_types::{LogHints, Now, OutboxId, ServerId, Zxid};
 use quorate_zab::ConnectionId;
 
+use super::api::Api;
 use super::confirmations::Confirmations;
 
 /// Index of a server in `World::servers`. Its [`ServerId`] is greater by one.
@@ -86,6 +88,11 @@ impl Clock {
         1_700_000_000_000 + (now_us / 1000) as i64
     }
 
+    /// The first time at which this clock shows `monotonic_ms`.
+    pub(crate) fn reaches_us(&self, monotonic_ms: u64) -> u64 {
+        (monotonic_ms.saturating_sub(self.offset_ms) * 1_000_000).div_ceil(self.rate) * 1000
+    }
+
     pub(crate) fn now(&self, now_us: u64) -> Now {
         let passed_ms = now_us / 1000 * self.rate / 1_000_000;
         Now {
@@ -99,9 +106,15 @@ impl Clock {
 pub(crate) struct Process {
     pub(crate) replica: Replica,
     pub(crate) arrivals: Inbox,
+    pub(crate) scheduler: Scheduler,
+    pub(crate) api: Api,
+    /// The outbox of unary calls.
+    pub(crate) calls: OutboxId,
     pub(crate) is_turn_due: bool,
-    /// The replica has received all client inputs that arrived before this monotonic time.
-    pub(crate) received_until_ms: u64,
+    /// When the next tick is due.
+    pub(crate) timer_us: u64,
+    /// The end of the last turn.
+    pub(crate) busy_until_us: u64,
     pub(crate) log: LogWork<SimDisk>,
     pub(crate) log_queue: Vec<DiskOp>,
     /// The batch that the log thread is writing.
@@ -122,11 +135,8 @@ pub(crate) struct Process {
     pub(crate) snapshots: SnapshotWork<SimDisk>,
     pub(crate) snapshot_queue: VecDeque<SnapshotOp>,
     pub(crate) is_snapshot_due: bool,
-    pub(crate) outboxes: BTreeMap<OutboxId, Outbox>,
     /// Outboxes that the replica has closed. Their clients may not have read the last delivery yet.
     pub(crate) ended: BTreeSet<OutboxId>,
-    /// Watches that outboxes have canceled, because clients read the events too slowly.
-    pub(crate) lagged: Vec<(OutboxId, WatchId)>,
     pub(crate) snapshot_slot: SnapshotSlot,
     /// Snapshots that this leader offers to learners. The keys are its connections to the learners.
     pub(crate) offered: BTreeMap<ConnectionId, Zxid>,
@@ -135,22 +145,12 @@ pub(crate) struct Process {
     pub(crate) next_outbox: u64,
 }
 
-impl Process {
-    /// Whether the replica has closed an outbox, in this turn or an earlier one.
-    pub(crate) fn has_ended(&self, outbox: OutboxId) -> bool {
-        let ends =
-            |(ended, delivery): &(OutboxId, Delivery)| *ended == outbox && matches!(delivery, Delivery::Close(_));
-        self.ended.contains(&outbox) || self.replica.effects().outbox.iter().any(ends)
-    }
-}
-
 /// Inputs that have arrived, and that the replica has not received yet.
 #[derive(Default)]
 pub(crate) struct Inbox {
-    pub(crate) disk: VecDeque<Input>,
+    pub(crate) disk: VecDeque<DiskInput>,
     /// Each input; for a message, with its `InFlightMessage::reported_touches`.
     pub(crate) peers: VecDeque<(Input, usize)>,
-    pub(crate) clients: VecDeque<Input>,
 }
 
 impl Inbox {

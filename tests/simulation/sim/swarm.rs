@@ -38,6 +38,8 @@ pub(crate) struct Swarm {
     pub(crate) has_small_disks: bool,
     /// Probability that a turn steps only some of the waiting inputs.
     pub(crate) partial_turns: Ppm,
+    /// The time that a turn takes for each of its inputs and effects.
+    pub(crate) work_us: u64,
     pub(crate) administration: AdministrationSwarm,
     pub(crate) client_links: ClientLinkSwarm,
     /// Interval at which a leader is isolated, and sometimes paused, until the other servers may have a new leader.
@@ -87,6 +89,14 @@ pub(crate) struct ClientSwarm {
 pub(crate) struct NetworkSwarm {
     /// Minimum latency of a message, and the range of the random latency that is added.
     pub(crate) latency_us: (u64, u64),
+    /// Further latency between servers at different sites. Server `n` is at site `n % 3`.
+    pub(crate) distance_us: u64,
+    /// The rate of each connection, in each direction; 0 for no limit.
+    pub(crate) bytes_per_second: u64,
+    /// Servers notice a partition only as late as they do in production: by the pings of their links.
+    pub(crate) is_noticed_late: bool,
+    pub(crate) mesh_every_ms: u64,
+    pub(crate) hole_every_ms: u64,
     pub(crate) cut_every_ms: u64,
     pub(crate) isolate_every_ms: u64,
     pub(crate) split_every_ms: u64,
@@ -192,6 +202,7 @@ impl Swarm {
             has_small_disks: false,
             fill_every_ms: if rng.below(4) == 0 { pick(rng, &[2_000, 10_000]) } else { 0 },
             partial_turns: optional(rng, &[100_000, 500_000]) as Ppm,
+            work_us: 0,
             administration: AdministrationSwarm::draw(later),
             client_links: ClientLinkSwarm::draw(later),
             depose_every_ms: optional(later, &[1_500, 4_000]),
@@ -244,6 +255,19 @@ impl Swarm {
         self
     }
 
+    /// In some seeds, makes links long or thin, partitions partial, and turns slow. `rng` is a generator of its own.
+    pub(crate) fn with_wide_network(mut self, rng: &mut Rng) -> Swarm {
+        if rng.below(8) == 0 {
+            self.network.distance_us = optional(rng, &[75_000, 200_000]);
+            self.network.bytes_per_second = optional(rng, &[20_000, 250_000]);
+        }
+        self.network.is_noticed_late = rng.coin();
+        self.network.mesh_every_ms = optional(rng, &[1_000, 4_000]);
+        self.network.hole_every_ms = if rng.below(8) == 0 { 3_000 } else { 0 };
+        self.work_us = optional(rng, &[10, 300]);
+        self
+    }
+
     /// Without any fault, and with fast disks: only the clients differ between seeds.
     pub(crate) fn without_faults(self) -> Swarm {
         Swarm {
@@ -253,6 +277,10 @@ impl Swarm {
             window: Limits::default(),
             network: NetworkSwarm {
                 latency_us: (50, 200),
+                distance_us: 0,
+                bytes_per_second: 0,
+                mesh_every_ms: 0,
+                hole_every_ms: 0,
                 cut_every_ms: 0,
                 isolate_every_ms: 0,
                 split_every_ms: 0,
@@ -262,6 +290,7 @@ impl Swarm {
             },
             crashes: CrashSwarm { crash_every_ms: 0, all_every_ms: 0, wipe_every_ms: 0, ..self.crashes },
             clocks: ClockSwarm { drift: 0, pause_every_ms: 0, jump_every_ms: 0, ..self.clocks },
+            work_us: 0,
             disk_us: 100,
             snapshot_us: 100,
             disk: Faults::default(),
@@ -345,6 +374,11 @@ impl NetworkSwarm {
     fn draw(rng: &mut Rng) -> NetworkSwarm {
         NetworkSwarm {
             latency_us: (pick(rng, &[50, 500]), pick(rng, &[200, 3_000, 25_000])),
+            distance_us: 0,
+            bytes_per_second: 0,
+            is_noticed_late: false,
+            mesh_every_ms: 0,
+            hole_every_ms: 0,
             cut_every_ms: optional(rng, &[200, 1_500, 6_000]),
             isolate_every_ms: optional(rng, &[1_500, 6_000]),
             split_every_ms: optional(rng, &[1_500, 6_000]),

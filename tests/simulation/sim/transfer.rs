@@ -1,6 +1,6 @@
 //! `Transfer`: sends a snapshot from the disk of a leader to the disk of a learner, chunk by chunk.
 
-use quorate_replica::{DiskOp, Input};
+use quorate_replica::Input;
 use quorate_server::runtime::durable::SnapshotReceiver;
 use quorate_storage::{SimDisk, SnapshotReader};
 use quorate_types::LogPosition;
@@ -13,6 +13,9 @@ type File = <SimDisk as quorate_storage::Disk>::File;
 
 /// Interval between two attempts to start or continue a transfer that has to wait.
 const WAIT_US: u64 = 10_000;
+
+/// Maximum time for a chunk on a thin link. Most simulated states are much smaller than a chunk can be.
+const CHUNK_US_MAX: u64 = 300_000;
 
 pub(crate) struct Transfer {
     /// The learner's end of the connection.
@@ -62,7 +65,10 @@ impl World {
         match progress {
             Some(Progress::Unfinished) => {
                 let in_us = match transfer.streams {
-                    Some(_) => 50 + self.rngs.disk.below(self.swarm.snapshot_us),
+                    Some(_) => {
+                        let chunk_us = self.transmission_us(quorate_replica::limits::SNAPSHOT_SLICE_BYTES);
+                        50 + self.rngs.disk.below(self.swarm.snapshot_us) + chunk_us.min(CHUNK_US_MAX)
+                    }
                     None => WAIT_US,
                 };
                 self.schedule(in_us, None, Event::Transfer(Box::new(transfer)));
@@ -116,20 +122,6 @@ impl World {
         process.arrivals.push_peer_event(Input::SnapshotReceived { connection, base, tree });
         self.wake(transfer.learner);
         Some(Progress::Finished)
-    }
-
-    /// The replica has got the snapshot from `connection`: it installs the snapshot, or has ignored it.
-    pub(crate) fn update_snapshot_slot(&mut self, id: Id, connection: ConnectionId) {
-        let Some(process) = &mut self.servers[id.0].process else { return };
-        if !matches!(process.snapshot_slot, SnapshotSlot::Received(from) if from == connection) {
-            return;
-        }
-        if matches!(process.replica.effects().disk.last(), Some(DiskOp::Install { .. })) {
-            process.snapshot_slot = SnapshotSlot::Installing;
-            self.count("snapshots installed");
-        } else {
-            process.snapshot_slot = SnapshotSlot::Free;
-        }
     }
 
     fn fail_transfer(&mut self, transfer: Transfer) {

@@ -46,11 +46,12 @@ pub(crate) struct RunSummary {
 pub(crate) enum Event {
     Start(Id),
     Turn(Id),
-    Tick(Id),
+    Timer(Id),
     LogWork(Id),
     IdleLogWork(Id),
     SnapshotWork(Id),
     Arrive(ConnectionId),
+    Arriving { connection: ConnectionId, until_us: u64 },
     Notified { from: Id, to: Id, notification: Box<Notification> },
     Dial { from: Id, to: Id },
     DialFailed { from: Id, to: Id },
@@ -147,6 +148,7 @@ impl World {
         let swarm = Swarm::draw(&mut rng, &mut later, &mut latest);
         let swarm = swarm.with_scarce_space(&mut Rng::new(seed.rotate_left(24)));
         let swarm = swarm.with_tenants(&mut Rng::new(seed.rotate_left(4))).with_operators(seed);
+        let swarm = swarm.with_wide_network(&mut Rng::new(seed.rotate_left(16) ^ 0x44));
         let swarm = change(swarm.with_slow_syncs(&mut Rng::new(seed.rotate_left(40))));
         let mut new_rng = || Rng::new(rng.next_u64());
         let rngs = Rngs { network: new_rng(), disk: new_rng(), process: new_rng(), faults: new_rng() };
@@ -322,7 +324,7 @@ impl World {
     fn dispatch(&mut self, incarnation: Option<u64>, event: Event) {
         let owner = match &event {
             Event::Turn(id)
-            | Event::Tick(id)
+            | Event::Timer(id)
             | Event::LogWork(id)
             | Event::IdleLogWork(id)
             | Event::SnapshotWork(id) => Some(*id),
@@ -341,11 +343,12 @@ impl World {
         match event {
             Event::Start(id) => self.start(id),
             Event::Turn(id) => self.turn(id),
-            Event::Tick(id) => self.tick(id),
+            Event::Timer(id) => self.on_timer(id),
             Event::LogWork(id) => self.run_log_work(id),
             Event::IdleLogWork(id) => self.run_idle_log_work(id),
             Event::SnapshotWork(id) => self.run_snapshot_work(id),
             Event::Arrive(connection) => self.arrive(connection),
+            Event::Arriving { connection, until_us } => self.arrive_in_part(connection, until_us),
             Event::Notified { from, to, notification } => {
                 self.receive_notification(from, to, incarnation, *notification)
             }

@@ -41,6 +41,8 @@ pub(crate) struct Faults {
     reconfigure: u64,
     /// Cuts off voters of an old configuration before they learn that the new configuration is committed.
     pub(crate) cut_off_old: u64,
+    /// Cuts all links except those of one server, for a long time.
+    pub(crate) star: u64,
 }
 
 impl Faults {
@@ -61,6 +63,7 @@ impl Faults {
             reconfigure: up_to(400),
             // Drawn by `walk`, from a separate generator.
             cut_off_old: 0,
+            star: 0,
             // Without these, a walk would make no progress.
             restart: rng.range(30, 300),
             heal: rng.range(20, 200),
@@ -81,7 +84,7 @@ impl Faults {
             cut: happens(self.cut),
             isolate: happens(self.isolate),
             one_way: happens(self.one_way),
-            heal: happens(self.heal),
+            heal: happens(if self.star > 0 { self.star } else { self.heal }),
             pause: happens(self.pause),
             slow: happens(self.slow),
         };
@@ -93,6 +96,9 @@ impl Faults {
         }
         self.disturb(world, id, &faults);
         self.send_requests(world, id);
+        if self.star > 0 && world.rng.chance(self.star) {
+            cut_all_but_star(world, id);
+        }
         if self.cut_off_old > 0 && world.rng.chance(self.cut_off_old) {
             cut_off_old_voters(world);
         }
@@ -158,6 +164,16 @@ impl Faults {
             reconfigure(world, id);
         }
     }
+}
+
+/// Leaves only the links of `centre`.
+pub(crate) fn cut_all_but_star(world: &mut World, centre: ServerId) {
+    world.network.heal();
+    let others: Vec<ServerId> = world.ids().into_iter().filter(|id| *id != centre).collect();
+    for from in &others {
+        others.iter().filter(|to| *to != from).for_each(|to| world.network.block(*from, *to));
+    }
+    check_all_links(world);
 }
 
 /// The faults that happen in one step: see [`Faults`].

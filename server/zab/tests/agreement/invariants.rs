@@ -168,6 +168,9 @@ pub(crate) fn check_message(world: &mut World, id: ServerId, connection: Connect
             let expected = Promise { epoch: *epoch, leader: Some(id) };
             assert_eq!(disk.promise, expected, "PromiseTruth: {id:?} asks for an epoch that it has not promised");
         }
+        Message::Handoff { epoch, .. } if !world.oracle.leaders.contains_key(epoch) => {
+            world.oracle.count_event("handoff for a loan");
+        }
         Message::Append { frames, .. } => check_bounded_memory(world, id, connection, frames.len()),
         _ => {}
     }

@@ -30,6 +30,7 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("read-without-round", "a leader answers a read index without a round of pings"),
     ("readmit-early", "an amnesiac server counts again once it has caught up"),
     ("snap-below-common", "a snapshot replaces later records that both logs have in common"),
+    ("votes-unpaced", "servers answer each change of a vote with one of their own, without any pause"),
 ];
 
 /// Returns the invariant that the walk of a seed violates.

@@ -75,6 +75,7 @@ pub(crate) fn walk(seed: u64) -> World {
     config.declared_new.retain(|_| all_declared || some_declared && setup_rng.chance(500));
     let mut drawn = Faults::draw(&mut rng);
     drawn.cut_off_old = if setup_rng.chance(300) { 700 } else { 0 };
+    drawn.star = if setup_rng.chance(300) { 15 } else { 0 };
     let mut world = World::new(rng.next(), config);
     for id in world.ids() {
         // Some clocks are too fast or too slow.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{ClientInput, Delivery, Input, Order};
+use quorate_replica::{Delivery, Order};
 use quorate_types::{Caller, Code, Error, Op, Request, Response, Tag};
 
 use crate::sim::clients::Connection;
@@ -22,13 +22,10 @@ pub(super) struct Call {
 impl Call {
     pub(super) fn new(world: &mut World, id: Id, caller: Caller, ops: impl IntoIterator<Item = Op>) -> Call {
         let (connection, caller) = (world.open_outbox(id, Order::Fifo, OutboxLimits::default()), Arc::new(caller));
-        let arrivals = &mut world.server(id).process.as_mut().expect("the server runs").arrivals.clients;
-        let before = arrivals.len();
-        arrivals.extend((0..).zip(ops).map(|(tag, op)| {
-            let request = Request::new(op, Arc::clone(&caller));
-            Input::Client(ClientInput::Request { outbox: connection.outbox, tag: Tag(tag), request })
-        }));
-        Call { connection, unanswered: arrivals.len() - before, deadline_us: world.now_us + TIMEOUT_US }
+        let api = &mut world.server(id).process.as_mut().expect("the server runs").api;
+        let send = |(tag, op)| api.send(connection.outbox, Tag(tag), Request::new(op, Arc::clone(&caller)));
+        let unanswered = (0..).zip(ops).map(send).fold(0, |count, ()| count + 1);
+        Call { connection, unanswered, deadline_us: world.now_us + TIMEOUT_US }
     }
 
     /// The first error, or the last reply; `None` until there is one.
@@ -36,9 +33,8 @@ impl Call {
         let Connection { server, incarnation, outbox } = self.connection;
         let (is_same_process, lost) =
             (world.server(server).incarnation == incarnation, Error::new(Code::Unavailable, "lost"));
-        let Some(queue) = world.outbox(server, outbox).filter(|_| is_same_process) else { return Some(Err(lost)) };
-        let mut deliveries = Vec::new();
-        queue.pop(&mut deliveries, usize::MAX);
+        let deliveries = world.receive(server, outbox, usize::MAX).filter(|_| is_same_process);
+        let Some(deliveries) = deliveries else { return Some(Err(lost)) };
         let outcome = deliveries.into_iter().find_map(|delivery| {
             self.unanswered = self.unanswered.saturating_sub(1);
             match delivery {

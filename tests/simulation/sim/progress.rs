@@ -1,0 +1,189 @@
+//! Progress, NoElection: healthy servers that can reach each other keep serving. Each seed has one lasting condition of the
+//! network and no other fault, so that the bounds can be those of the manual.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use quorate_simulation::report;
+use quorate_storage::sim::Rng;
+
+use super::server::Id;
+use super::swarm::Swarm;
+use super::world::World;
+use super::{failure_summary, number_from_env};
+
+/// Number of seeds, which `QUORATE_TEST_SCALE` multiplies.
+const SEEDS: u64 = 200;
+
+/// Time within which writes resume on a local network.
+const RESUME_MS: u64 = 3_000;
+
+/// Time for which a leader then has to stay.
+const STABLE_US: u64 = 5_000_000;
+
+/// Interval at which a client tries each server again.
+const PROBE_MS: u64 = 200;
+
+impl World {
+    /// An ensemble with a leader, and one client for each server.
+    fn serving(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
+        let mut world = World::with(seed, |swarm| {
+            let mut swarm = swarm.without_faults();
+            (swarm.voters, swarm.has_tenants, swarm.chaos_ms, swarm.network.is_noticed_late) =
+                (voters, false, 60_000, true);
+            (swarm.clients.count, swarm.clients.think_us, swarm.clients.timeout_ms) = (voters, 300_000, 30_000);
+            change(&mut swarm);
+            swarm
+        });
+        if number_from_env("QUORATE_PROGRESS_SEED").is_some() {
+            world = world.with_printed_trace();
+        }
+        let has_formed = |world: &mut World| world.servers.iter().all(|server| server.led_by.0 != 0);
+        assert!(world.advance_until(10_000, has_formed), "Progress: no ensemble forms: {:#?}", world.states());
+        world.advance_by(1_000_000);
+        world
+    }
+
+    /// Checks that a client which tries all servers gets a new write acknowledged within `ms`.
+    fn expect_write(&mut self, ms: u64) {
+        self.clients_paused = true;
+        (0..self.clients.len()).for_each(|index| self.disconnect_client(index));
+        let before = self.checker.writes.acknowledged;
+        let is_written = (0..ms / PROBE_MS).any(|_| {
+            for id in self.running_ids() {
+                if self.clients[id.0].outstanding() == 0 || self.servers[id.0].led_by.0 == 0 {
+                    self.probe(id.0, Some(id));
+                }
+            }
+            self.advance_until(PROBE_MS, |world| world.checker.writes.acknowledged > before)
+        });
+        assert!(is_written, "Progress: no write within {ms} ms: {:#?}", self.states());
+        self.clients_paused = false;
+    }
+
+    fn expect_no_election(&mut self, during: impl FnOnce(&mut World)) {
+        let before = (self.count_of("leaders established"), self.leader());
+        during(self);
+        let after = (self.count_of("leaders established"), self.leader());
+        assert_eq!(before, after, "NoElection: the leader has changed: {:#?}", self.states());
+    }
+
+    fn reaches_quorum(&self, id: Id) -> bool {
+        let reached = self.running_ids().into_iter().filter(|other| self.network.passes_both_ways(id, *other));
+        self.is_running(id) && 2 * reached.count() > self.servers.len()
+    }
+}
+
+/// A partition of any shape, in which some servers are down, and some have logs that are behind.
+fn partial_partition(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, [3, 5, 5, 7][rng.below(4) as usize], |_| ());
+    let (centre, other) = (world.random_server(), world.random_server());
+    let stopped: Vec<Id> = [centre, other].into_iter().filter(|_| rng.coin()).collect();
+    stopped.iter().for_each(|id| world.crash(*id));
+    world.advance_by(1_000_000);
+    world.cut_mesh(centre);
+    stopped.iter().filter(|id| **id == centre || rng.coin()).for_each(|id| world.start(*id));
+    if world.ids().into_iter().any(|id| world.reaches_quorum(id)) {
+        world.expect_write(RESUME_MS);
+        world.expect_no_election(|world| world.advance_by(STABLE_US));
+        let leader = world.leader().expect("the leader has stayed");
+        for id in world.running_ids().into_iter().filter(|id| world.network.passes_both_ways(*id, leader)) {
+            assert_eq!(world.servers[id.0].led_by, leader.server_id(), "Progress: {id:?} does not follow its leader");
+        }
+    }
+    world
+}
+
+/// Large packets vanish at the leader, while its votes arrive.
+fn hole_at_leader(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |swarm| swarm.clients.value_bytes = 5_000);
+    let leader = world.leader().expect("the ensemble has formed");
+    world.network.holes.insert(leader);
+    let is_stuck = |world: &mut World| {
+        let mut ends = world.network.connections.values().flat_map(|connection| &connection.ends);
+        ends.any(|end| end.record_bytes > 2_000)
+    };
+    if world.advance_until(10_000, is_stuck) {
+        world.expect_write(RESUME_MS);
+        assert_ne!(world.leader(), Some(leader), "Progress: a leader whose records vanish is not passed over");
+        world.expect_no_election(|world| world.advance_by(STABLE_US));
+    }
+    world
+}
+
+/// Links on which one write takes several times the limit of silence, and a follower that has to catch up on them.
+fn slow_links(seed: u64, rng: &mut Rng) -> World {
+    let distance_us = [0, 75_000, 200_000, 400_000][rng.below(4) as usize];
+    let mut world = World::serving(seed, 3, |swarm| swarm.network.distance_us = distance_us);
+    world.swarm.network.bytes_per_second = [5_000, 50_000][rng.below(2) as usize];
+    (world.swarm.clients.value_bytes, world.swarm.clients.outstanding) = (15_000, 1);
+    let leader = world.leader().expect("the ensemble has formed");
+    let follower = Id((leader.0 + 1) % 3);
+    world.expect_no_election(|world| {
+        let lost = world.count_of("leaders lost");
+        world.advance_by(10_000_000);
+        assert_eq!(world.count_of("leaders lost"), lost, "NoElection: a follower has left its leader");
+        world.crash(follower);
+        world.advance_by(5_000_000);
+        world.start(follower);
+        world.clients_paused = true;
+        let (wanted, mut applied) = (world.checker.history.last(), None);
+        let has_caught_up = world.advance_until(600_000, |world| {
+            applied = world.servers[follower.0].process.as_ref().map(|process| process.replica.tree().applied());
+            applied >= Some(wanted)
+        });
+        assert!(has_caught_up, "Progress: a follower has only {applied:?} of {wanted:?}");
+    });
+    world
+}
+
+/// The whole network stands still again and again. Only the first times cause an election.
+fn standstills(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, 3, |_| ());
+    let still_us = 600_000 + rng.below(900_000);
+    let stand_still = |world: &mut World, times| {
+        for _ in 0..times {
+            for (from, to) in world.ids().into_iter().flat_map(|from| (0..3).map(move |to| (from, Id(to)))) {
+                world.network.clog(from, to, world.now_us + still_us);
+            }
+            world.advance_by(still_us + 3_000_000);
+        }
+    };
+    stand_still(&mut world, 3);
+    world.expect_no_election(|world| stand_still(world, 4));
+    world.expect_write(PROBE_MS);
+    world
+}
+
+fn run(seed: u64) -> World {
+    let condition = match seed % 10 {
+        0 => hole_at_leader,
+        1 => slow_links,
+        2 => standstills,
+        _ => partial_partition,
+    };
+    let mut world = condition(seed, &mut Rng::new(!seed.rotate_left(8)));
+    world.check_recovery();
+    world
+}
+
+/// The failure of a seed, if it fails.
+#[cfg(quorate_mutations)]
+pub(super) fn failure(seed: u64) -> Option<String> {
+    catch_unwind(AssertUnwindSafe(|| run(seed))).err().map(|panic| failure_summary(&*panic))
+}
+
+#[test]
+fn servers_that_reach_each_other_keep_serving() {
+    let seeds = number_from_env("QUORATE_PROGRESS_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
+    let seeds = number_from_env("QUORATE_PROGRESS_SEED").map_or(0..seeds, |seed| seed..seed + 1);
+    let (mut failed, mut loans) = (Vec::new(), 0);
+    for seed in seeds.clone() {
+        match catch_unwind(AssertUnwindSafe(|| run(seed))) {
+            Ok(world) => loans += world.count_of("handoffs for a loan").min(1),
+            Err(panic) => failed.push(format!("QUORATE_PROGRESS_SEED={seed}: {}", failure_summary(&*panic))),
+        }
+    }
+    assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
+    report::note(&format!("progress: seeds {seeds:?}, {loans} of them with a loan of a log"));
+    assert!(seeds.count() < SEEDS as usize || loans > 0, "no seed has needed a loan");
+}
