@@ -236,6 +236,7 @@ impl Server {
         let was_alone = replica.configured_members().is_some_and(|members| members.servers.len() == 1);
         let snapshot_dir = snapshots.dir().clone();
         let disk = Disk::start(log, snapshots, &inbox).map_err(StartError::Thread)?;
+        let (last_addresses, record_addresses) = recorded_addresses::last_addresses(config.data_dir.clone());
         let peers = config.ensemble.as_ref().zip(peer).map(|(ensemble, socket)| {
             let socket = socket.or_else(|error| peer_address::bind_member_address(&replica, ensemble.server, error))?;
             // The settings may lack members that `reconfig` has added.
@@ -248,6 +249,7 @@ impl Server {
             let peers_config = peers::Config {
                 tls: ensemble.tls.clone(),
                 recorded_addresses,
+                last_addresses,
                 connections_max: descriptors.peers,
                 features: match config.enforce_quotas {
                     true => Features::ALL | Features::QUOTA_ENFORCEMENT,
@@ -292,6 +294,7 @@ impl Server {
             let members = ensemble.members.iter().map(|(_, member)| member.address.peer.clone()).collect();
             let report = peer_address::report_loopback(listening, members, inbox.clone());
             tasks.spawn(stop_accepting.clone().run_until_cancelled_owned(report));
+            tasks.spawn(stop_accepting.clone().run_until_cancelled_owned(record_addresses));
         }
         let audit = inbox.shared().audit.clone();
         let on_auth_file = move || audit.iter().for_each(AuditLog::record_auth_file);
