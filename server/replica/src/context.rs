@@ -8,10 +8,10 @@ use alloc::format;
 use quorate_tree::{Pending, Prepared, Tree};
 use quorate_types::{Code, Error, LeaderOp, Now, OutboxId, Proposal, Request, Response, Tag, Zxid};
 
-use crate::Map;
 use crate::agreement::{Agreement, Serving};
 use crate::config::Config;
 use crate::effect::Effects;
+use crate::forwarded::Forwarded;
 use crate::membership::no_leader::no_leader;
 use crate::messages::{ToLearner, encode_request};
 use crate::pipeline::Pipeline;
@@ -39,8 +39,7 @@ pub(crate) struct Context {
     pub(crate) read_index: ConfirmedReadIndex,
     /// The last turn in which a read index was requested.
     pub(crate) last_asking_turn: u64,
-    /// Requests sent to the leader that it has not answered: writes, and requests for the ownership of a session.
-    pub(crate) forwarded: Map<(OutboxId, Tag), ()>,
+    pub(crate) forwarded: Forwarded,
     /// Outboxes that [`crate::Replica`] closes next, with the reason.
     pub(crate) closing: alloc::vec::Vec<(OutboxId, Error)>,
     pub(crate) effects: Effects,
@@ -58,7 +57,7 @@ impl Context {
             unanswered: Unanswered::default(),
             read_index: ConfirmedReadIndex::default(),
             last_asking_turn: 0,
-            forwarded: Map::with_hasher(foldhash::fast::FixedState::with_seed(seed)),
+            forwarded: Forwarded::new(seed),
             closing: alloc::vec::Vec::new(),
             effects: Effects::default(),
             config,

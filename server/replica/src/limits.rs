@@ -13,6 +13,10 @@ pub const STALL_MS: u64 = 4 * TICK_MS;
 /// large and allocated in advance, so a full disk is noticed while these records still fit.
 pub const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
+/// Maximum bytes of writes that a learner has sent to its leader without an answer. Above it, clients have to wait. The
+/// learner's acknowledgements queue behind these writes: at 2 Mbit/s for 17 s, and a leader waits 30 s for them.
+pub const FORWARDED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
 /// Maximum number of records that are not applied yet. It bounds the pending changes that the leader reads to decide a
 /// write.
 pub const IN_FLIGHT_RECORDS_MAX: usize = 20_000;

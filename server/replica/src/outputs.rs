@@ -229,7 +229,7 @@ impl Replica {
         }
         // The snapshot may contain the txns of forwarded writes, which this server then never applies. The leader need
         // not have been lost: a new epoch synchronizes its learners on their old connections.
-        let mut forwarded: Vec<(OutboxId, Tag)> = self.cx.forwarded.drain().map(|(request, ())| request).collect();
+        let mut forwarded: Vec<(OutboxId, Tag)> = self.cx.forwarded.take();
         forwarded.sort_unstable();
         for (outbox, tag) in forwarded {
             let detail =
@@ -307,7 +307,7 @@ impl Replica {
         let refused = self.cx.unanswered.on_leader_lost(|outbox| pipeline.contains(outbox));
         let held: BTreeSet<(OutboxId, Tag)> =
             self.cx.unanswered.held_writes().map(|(outbox, tag, _)| (outbox, tag)).collect();
-        let mut unanswered: Vec<(OutboxId, Tag)> = self.cx.forwarded.drain().map(|(request, ())| request).collect();
+        let mut unanswered: Vec<(OutboxId, Tag)> = self.cx.forwarded.take();
         unanswered.extend(self.cx.pipeline.unordered_writes());
         unanswered.sort_unstable();
         unanswered.dedup();

@@ -446,6 +446,7 @@ impl Replica {
         let records = last.0.saturating_sub(delivered.0);
         self.in_flight.bytes() >= (factor * limits::IN_FLIGHT_BYTES_MAX) as u64
             || (last.epoch() == delivered.epoch() && records >= (factor * limits::IN_FLIGHT_RECORDS_MAX) as u64)
+            || self.cx.forwarded.bytes() >= factor * limits::FORWARDED_BYTES_MAX
             || self.cx.pipeline.waiting_bytes() + self.cx.unanswered.answer_bytes()
                 >= factor * limits::WAITING_BYTES_MAX
     }

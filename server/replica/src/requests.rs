@@ -176,12 +176,13 @@ impl Replica {
         if let Err(error) = writes::check_message(&message, &self.cx) {
             return self.cx.answer(outbox, tag, Err(error));
         }
+        let bytes = message.len();
         match self.cx.agreement.forward(message) {
             Ok(()) => {
                 // The leader extends the session's deadline. This server also extends its own copy, which shows
                 // later whether the session has expired or was closed.
                 self.sessions.touch_if_valid(&request, use_of_write(&request.op), &self.cx);
-                self.cx.forwarded.insert((outbox, tag), ());
+                self.cx.forwarded.insert((outbox, tag), bytes);
             }
             Err(_) => self.decide(requester, request),
         }

@@ -290,7 +290,7 @@ impl Sessions {
         let (query, request) = request.split();
         let request = request.with(LeaderOp::Sessions(query));
         if follows_leader_with_lists(cx) && cx.ask_leader(outbox, tag, &request) {
-            cx.forwarded.insert((outbox, tag), ());
+            cx.forwarded.insert((outbox, tag), 0);
         } else {
             self.list(Requester::Local(outbox, tag), query, &request.caller, cx);
         }
@@ -344,7 +344,7 @@ impl Sessions {
         let session = request.session.map_or(SessionId::NONE, |(id, _)| id);
         match cx.agreement.serving() {
             Serving::Following(_) => {
-                cx.forwarded.insert((outbox, tag), ());
+                cx.forwarded.insert((outbox, tag), 0);
                 // The client counts the timeout of its session from this request, as from a keep-alive.
                 cx.agreement.send_to_leader(&ToLeader::Touched(alloc::vec![session]));
                 cx.agreement.send_to_leader(&ToLeader::Claim { outbox, tag, session });

@@ -83,7 +83,7 @@ impl TakeoverControl {
         if !cx.agreement.zab.features_of(leader).contains(Features::TAKEOVER) {
             cx.answer(outbox, tag, Err(unsupported()));
         } else if cx.ask_leader(outbox, tag, &request.with(LeaderOp::Takeover(op))) {
-            cx.forwarded.insert((outbox, tag), ());
+            cx.forwarded.insert((outbox, tag), 0);
         } else {
             cx.answer(outbox, tag, Err(cx.no_leader()));
         }

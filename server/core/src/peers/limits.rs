@@ -21,8 +21,8 @@ pub const HELLO_BYTES_MAX: usize = 1_024;
 /// Maximum size of a notification. 255 members with the longest addresses would not fit, but no ensemble has those.
 pub const NOTIFICATION_BYTES_MAX: usize = 256 * 1024;
 
-/// Maximum unsent bytes of a session, beyond which the peer is disconnected. [`WINDOW_BYTES`] is far less, so only a
-/// peer that does not read exceeds the limit.
+/// Maximum unsent bytes of a session, beyond which the peer is disconnected. [`WINDOW_BYTES`] and the writes that a
+/// learner may forward are far less, so only a peer that does not read exceeds the limit.
 pub const SEND_BYTES_MAX: usize = 48 * 1024 * 1024;
 
 /// Maximum total size of messages that are sent together. A larger message is sent alone, so that it does not delay
@@ -82,4 +82,5 @@ const _: () = {
     assert!(DATA_BYTES_MAX as usize > APPEND_BYTES_MAX);
     assert!(SESSION_WINDOW_BYTES as usize >= WINDOW_BYTES + FRAME_BYTES_MAX);
     assert!(SEND_BYTES_MAX >= 2 * (WINDOW_BYTES + FRAME_BYTES_MAX));
+    assert!(SEND_BYTES_MAX >= 2 * (quorate_replica::limits::FORWARDED_BYTES_MAX + FRAME_BYTES_MAX));
 };

@@ -37,6 +37,27 @@ fn write_sent_to_a_lost_leader_is_ambiguous() {
 }
 
 #[test]
+fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    for is_lost in [false, true] {
+        let mut sent_bytes = 0;
+        while !world.servers[&follower].replica.is_busy() {
+            assert!(sent_bytes <= limits::FORWARDED_BYTES_MAX, "forwarded writes are not limited");
+            let (path, acl) = (Path::new("/large").unwrap(), quorate_types::Acl::OPEN.entries());
+            let (data, mode) = (Some(Bytes::from(vec![0; 1_000_000])), CreateMode::Persistent);
+            world.send(follower, Update::Write(WriteOp::Create { path, data, acl, mode, parents: false }));
+            sent_bytes += 1_000_000;
+        }
+        if is_lost {
+            world.disconnect(follower);
+        }
+        world.advance(5_000);
+        assert!(!world.servers[&follower].replica.is_busy());
+    }
+}
+
+#[test]
 fn replies_to_writes_are_expected_while_there_is_a_leader() {
     let mut world = World::new(&[]);
     let follower = world.follower();
