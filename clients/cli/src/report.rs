@@ -20,8 +20,10 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn explain(client: &Client, failure: Failure) -> Failure {
     match failure {
         Failure::Client(error) if matches!(error.reason(), Reason::Timeout | Reason::DeadlineExceeded) => {
-            match client.status().timeout(STATUS_TIMEOUT).await {
-                Ok(status) if !status.serving => Failure::NoQuorum { missing: status.missing_servers(), error },
+            match client.status().timeout(STATUS_TIMEOUT).send_with_details().await {
+                Ok((status, details)) if !status.serving => {
+                    Failure::NoQuorum { missing: status.missing_servers_with(&details), error }
+                }
                 // The caller lacks the scope that the status request needs. The health check needs none.
                 Err(refused) if refused.reason() == Reason::NoAuth && is_unready(client).await => {
                     Failure::NoQuorum { missing: None, error }

@@ -4,7 +4,7 @@ use axum::response::Response;
 use http::StatusCode;
 use quorate_client::Status;
 use quorate_client::ops::StatusDetails;
-use quorate_json::{Hex, MemberDocument};
+use quorate_json::{CutLinkDocument, Hex, MemberDocument};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -64,6 +64,11 @@ pub(crate) struct ClusterDocument<'a> {
     /// Founding members that a new ensemble still waits for: the ensemble begins when all of them are reachable and
     /// have empty disks. Empty if the ensemble has begun, as far as the server knows.
     awaited_ids: &'a [u32],
+    /// Who cannot reach whom, as far as the server and the servers that it reaches report it. Missing if there is no
+    /// such report.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    cut_links: Vec<CutLinkDocument>,
     /// Whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. Missing if
     /// the server knows no leader, or follows a server of the first release.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -137,6 +142,7 @@ impl<'a> ClusterDocument<'a> {
             streams: status.streams,
             members: status.members.iter().map(MemberDocument::from).collect(),
             awaited_ids: &status.awaited_ids,
+            cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
             enforces_quotas: details.enforces_quotas,
         }
     }

@@ -339,6 +339,7 @@ impl ClusterService for FakeServer {
             storage: Some(v1::StorageSummary { logged_zxid: NEWEST_ZXID, ..Default::default() }),
             members: members(),
             enforces_quotas: self.0.serving.then_some(true),
+            cut_links: vec![v1::CutLink { from_id: 1, to_id: 3 }],
             ..Default::default()
         }))
     }

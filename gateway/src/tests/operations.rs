@@ -30,6 +30,7 @@ async fn cluster_status_is_returned() {
     assert_eq!(cluster["state"]["digest"], "ab".repeat(16));
     assert_eq!(cluster["storage"]["snapshot_zxid"], Value::Null);
     assert_eq!(cluster["enforces_quotas"], true);
+    assert_eq!(cluster["cut_links"], json!([{ "from_id": 1, "to_id": 3 }]));
     let unready = get(&gateway(&FakeServer::unready()), "/v1/cluster").await.json();
     assert_eq!((&unready["leader_id"], unready.get("enforces_quotas")), (&Value::Null, None));
 }

@@ -47,6 +47,24 @@ async fn missing_servers_are_named_before_and_after_the_quorum_is_lost() {
 }
 
 #[tokio::test]
+async fn running_servers_that_cannot_reach_each_other_need_no_start_and_no_recovery() {
+    let (ensemble, leader, [one, other]) = start(EnsembleOptions::default()).await;
+    let cli = Cli::of(ensemble.server(one));
+    ensemble.network().split(&[one], &[other]);
+    cli.wait_for_first_line(&[" runs, but server ", "cannot reach it", "check the network between them"]);
+    let link = serde_json::json!({ "from_id": one, "to_id": other });
+    let is_listed = async || cli.json(&["status"])["cut_links"].as_array().unwrap().contains(&link).then_some(());
+    ensemble.wait_for("the cut link to be listed", is_listed).await;
+    ensemble.network().split(&[one], &[leader]);
+    cli.wait_for_first_line(&["there is no quorum", "check whether the missing servers run"]);
+    let status = cli.run(&["status"]).stdout;
+    assert!(status.contains(&format!("server {one} cannot reach it")), "{status}");
+    assert!(!status.contains("recover") && !status.contains("start"), "{status}");
+    ensemble.network().heal();
+    cli.wait_until_well();
+}
+
+#[tokio::test]
 async fn lagging_follower_leads_to_its_disk() {
     let (ensemble, leader, [slow, _]) = start(EnsembleOptions::default()).await;
     let (cli, there) = (Cli::of(ensemble.server(leader)), Cli::of(ensemble.server(slow)));

@@ -8,7 +8,7 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use quorate_client::ops::StatusDetails;
 use quorate_client::{Client, Status as ServerStatus};
-use quorate_json::MemberDocument;
+use quorate_json::{CutLinkDocument, MemberDocument};
 use serde::Serialize;
 
 use super::members;
@@ -62,6 +62,7 @@ struct StatusDocument<'a> {
     disk_available_bytes: Option<u64>,
     disk_capacity_bytes: Option<u64>,
     awaited_ids: &'a [u32],
+    cut_links: Vec<CutLinkDocument>,
     /// Which voters are missing and what to do; absent if the server accepts writes, or if none is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     missing: Option<String>,
@@ -102,7 +103,8 @@ impl<'a> StatusDocument<'a> {
             disk_available_bytes: available,
             disk_capacity_bytes: capacity,
             awaited_ids: &status.awaited_ids,
-            missing: status.missing_servers().filter(|_| !status.serving),
+            cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
+            missing: status.missing_servers_with(details).filter(|_| !status.serving),
             members: members::describe(&status.members),
             problems: problems::find(status, details, clock_ahead_ms),
         }

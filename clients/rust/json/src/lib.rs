@@ -21,7 +21,8 @@ pub use self::change::ChangeDocument;
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;
 pub use self::members::{
-    AddressesDocument, ConfigurationDocument, ConfiguredMemberDocument, LeaderDocument, MemberDocument, MembersDocument,
+    AddressesDocument, ConfigurationDocument, ConfiguredMemberDocument, CutLinkDocument, LeaderDocument,
+    MemberDocument, MembersDocument,
 };
 pub use self::mode::Mode;
 pub use self::search::MatchDocument;

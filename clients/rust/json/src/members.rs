@@ -32,6 +32,24 @@ pub struct MembersDocument<'a> {
     pub members: Vec<MemberDocument<'a>>,
 }
 
+/// A server, and another one that it cannot reach.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = CutLink)]
+pub struct CutLinkDocument {
+    /// The server that tries to connect.
+    #[schema(example = 1, minimum = 1, maximum = 255)]
+    pub from_id: u32,
+    /// The server that it cannot reach.
+    #[schema(example = 2, minimum = 1, maximum = 255)]
+    pub to_id: u32,
+}
+
+impl From<&(u32, u32)> for CutLinkDocument {
+    fn from(&(from_id, to_id): &(u32, u32)) -> CutLinkDocument {
+        CutLinkDocument { from_id, to_id }
+    }
+}
+
 /// One server of the ensemble. Fields that the reporting server (`told_by_id`) does not know are null.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Member)]

@@ -118,6 +118,7 @@ impl ClusterCall<GetStatus> {
             commit: response.commit.clone(),
             low_disks: low_disks(&response.members),
             connection_failures: response.connection_failures.clone(),
+            cut_links: response.cut_links.iter().map(|link| (link.from_id, link.to_id)).collect(),
         };
         Ok((response.into(), details))
     }
@@ -163,6 +164,23 @@ pub struct StatusDetails {
     pub low_disks: Vec<u32>,
     /// Why no connections to servers can be made.
     pub connection_failures: Vec<v1::ConnectionFailure>,
+    /// The id of each server with the id of a server that it cannot reach.
+    pub cut_links: Vec<(u32, u32)>,
+}
+
+impl StatusDetails {
+    /// Why no connection to a server can be made.
+    #[must_use]
+    pub fn failure(&self, server_id: u32) -> Option<&v1::ConnectionFailure> {
+        self.connection_failures.iter().find(|failure| failure.server_id == server_id)
+    }
+
+    /// Whether a server's host has answered that the server does not run. `None` if no connection has failed.
+    #[must_use]
+    pub fn is_stopped(&self, server_id: u32) -> Option<bool> {
+        // Servers of earlier releases have only the reason.
+        self.failure(server_id).map(|failure| !(failure.running || failure.unanswered || failure.reason == "timed out"))
+    }
 }
 
 impl ClusterCall<Reconfigure> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_proto::v1;
 
+use super::StatusDetails;
 use super::lost_data::describe_lost_data;
 use crate::{Header, Member, MemberState, Membership, Role};
 
@@ -54,35 +55,55 @@ pub struct Status {
 }
 
 impl Status {
-    /// If the server has no leader, names the voters that are not running or started without data, and says what to do.
+    /// If the server has no leader, names the voters that it cannot reach or that started without data, and what to do.
     /// `None` if the server has a leader, or if there are no such voters.
     #[must_use]
     pub fn missing_servers(&self) -> Option<String> {
+        self.missing_servers_with(&StatusDetails::default())
+    }
+
+    /// As [`Status::missing_servers`], and tells stopped servers from those that may run behind a fault of the network.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn missing_servers_with(&self, details: &StatusDetails) -> Option<String> {
+        let may_run = |id: &u32| details.is_stopped(*id) == Some(false);
         if !self.awaited_ids.is_empty() {
+            let remedy = match self.awaited_ids.iter().any(may_run) {
+                true => "Check whether the missing servers run, and the network to them",
+                false => {
+                    "Start the missing servers; or, if they are lost for good, restart a majority of the voters once \
+                     with --initialize"
+                }
+            };
+            let awaited = self.format_servers(&self.awaited_ids);
             return Some(format!(
-                "the ensemble has not started: it waits for {}, because a missing server may have data. Start the \
-                 missing servers; or, if they are lost for good, restart a majority of the voters once with \
-                 --initialize",
-                self.format_servers(&self.awaited_ids)
+                "the ensemble has not started: it waits for {awaited}, because a missing server may have data. {remedy}"
             ));
         }
         if self.header.role != Role::Looking {
             return None;
         }
-        if let Some(lost) = describe_lost_data(&self.members) {
-            return Some(lost);
+        let voters = || self.members.iter().filter(|member| member.membership == Some(Membership::Participant));
+        let unreachable = voters().filter(|member| member.state == MemberState::Unreachable);
+        let missing: Vec<u32> = unreachable.map(|member| member.server_id).collect();
+        let lost = describe_lost_data(&self.members).filter(|_| !missing.iter().any(may_run));
+        if lost.is_some() || missing.is_empty() {
+            return lost;
         }
-        let is_missing = |member: &&Member| {
-            member.state == MemberState::Unreachable && member.membership == Some(Membership::Participant)
+        let stopped: Vec<u32> = missing.iter().copied().filter(|id| details.is_stopped(*id) == Some(true)).collect();
+        let is_fatal = |lacking: &[u32]| voters().count() - lacking.len() <= voters().count() / 2;
+        let remedy = match stopped.len() {
+            0 => "check whether the missing servers run, and the network to them".to_owned(),
+            _ if stopped != missing => {
+                format!("start {}, and check the network to the others", self.format_servers(&stopped))
+            }
+            _ if is_fatal(&stopped) => {
+                "start the missing servers; if they are lost for good, see `quorate recover --help`".to_owned()
+            }
+            _ => "start the missing servers, and check the network between the others".to_owned(),
         };
-        let missing: Vec<u32> = self.members.iter().filter(is_missing).map(|member| member.server_id).collect();
-        (!missing.is_empty()).then(|| {
-            format!(
-                "there is no quorum, and no connection to {}: start the missing servers; if they are lost for good, see \
-                 `quorate recover --help`",
-                self.format_servers(&missing)
-            )
-        })
+        let lacks = if is_fatal(&missing) { "quorum" } else { "leader" };
+        Some(format!("there is no {lacks}, and no connection to {}: {remedy}", self.format_servers(&missing)))
     }
 
     fn format_servers(&self, servers: &[u32]) -> String {
@@ -148,7 +169,25 @@ mod tests {
         status.header.role = Role::Looking;
         let missing = status.missing_servers().unwrap();
         assert!(missing.contains("no connection to server 2 (host2:7182), server 3 (host3:7182)"), "{missing}");
+        let advice = |status: &Status, unanswered: [bool; 2]| {
+            let failure =
+                |(server_id, unanswered)| v1::ConnectionFailure { server_id, unanswered, ..Default::default() };
+            let connection_failures = (2..).zip(unanswered).map(failure).collect();
+            status.missing_servers_with(&StatusDetails { connection_failures, ..StatusDetails::default() }).unwrap()
+        };
+        assert!(advice(&status, [false, false]).ends_with("see `quorate recover --help`"));
+        assert!(
+            advice(&status, [true, true]).ends_with(": check whether the missing servers run, and the network to them")
+        );
+        assert!(
+            advice(&status, [true, false])
+                .ends_with(": start server 3 (host3:7182), and check the network to the others")
+        );
+        status.members[1].state = MemberState::Looking;
+        let text = advice(&status, [false, false]);
+        assert!(text.starts_with("there is no leader") && !text.contains("recover"), "{text}");
         status.awaited_ids = vec![3];
+        assert!(!advice(&status, [true, true]).contains("--initialize"));
         let missing = status.missing_servers().unwrap();
         assert!(missing.contains("waits for server 3 (host3:7182)") && missing.contains("--initialize"), "{missing}");
         status.awaited_ids.clear();

@@ -42,9 +42,10 @@ pub(super) fn find(status: &Status, details: &StatusDetails, clock_ahead_ms: i64
         ));
     }
     if lacks_servers {
-        problems.push(status.missing_servers().unwrap_or_else(|| why_not_serving(status)));
+        problems.push(status.missing_servers_with(details).unwrap_or_else(|| why_not_serving(status)));
     }
     problems.extend(status.members.iter().filter_map(|member| of_member(member, status, details)));
+    problems.extend(status.members.iter().filter_map(|member| of_cut_links(member, status, details)));
     if let (used, limit @ 1..) = details.memory_bytes
         && used > limit / 10 * 9
     {
@@ -104,14 +105,19 @@ fn of_member(member: &Member, status: &Status, details: &StatusDetails) -> Optio
     let is_other = id != status.header.server_id;
     let there = "run `quorate status` there";
     if member.state == MemberState::Unreachable {
-        let failure = match details.connection_failures.iter().find(|failure| failure.server_id == id) {
+        let failure = match details.failure(id) {
             Some(failure) if failure.running => return None,
             Some(failure) => format!(" ({})", failure.reason),
             None => String::new(),
         };
         let is_last_spare = status.serving && member.membership == Some(Membership::Participant) && !has_spare(status);
         let risk = if is_last_spare { ", and one more failure stops all writes" } else { "" };
-        Some(format!("server {id} is not connected{failure}{risk}: start it; if it runs, {there}"))
+        let remedy = match (details.is_stopped(id), who_cannot_reach(id, details)) {
+            (Some(true), _) => "start it".to_owned(),
+            (_, Some(others)) => format!("{others} cannot reach it. Check its host, and the network"),
+            (_, None) => "check its host, and the network".to_owned(),
+        };
+        Some(format!("server {id} is not connected{failure}{risk}: {remedy}; if it runs, {there}"))
     } else if is_other && details.low_disks.contains(&id) {
         Some(format!("server {id} is low on disk space: {there}"))
     } else if is_other && status.serving && (member.synchronizing || member.amnesiac) {
@@ -122,6 +128,22 @@ fn of_member(member: &Member, status: &Status, details: &StatusDetails) -> Optio
         let remedy = if is_other { there } else { "check its disk, and the network to the leader" };
         Some(format!("server {id} lags by {txns} and {lag}: {remedy}"))
     }
+}
+
+/// For a member that runs, but that not all others reach.
+fn of_cut_links(member: &Member, status: &Status, details: &StatusDetails) -> Option<String> {
+    let id = member.server_id;
+    let others = who_cannot_reach(id, details).filter(|_| member.state != MemberState::Unreachable)?;
+    let failure = details.failure(id).filter(|_| id != status.header.server_id);
+    let failure = failure.map(|failure| format!(" ({})", failure.reason)).unwrap_or_default();
+    Some(format!("server {id} runs, but {others} cannot reach it{failure}: check the network between them"))
+}
+
+/// Returns "server 1", or "servers 1, 2".
+fn who_cannot_reach(id: u32, details: &StatusDetails) -> Option<String> {
+    let ids: Vec<String> =
+        details.cut_links.iter().filter(|(_, to)| *to == id).map(|(from, _)| from.to_string()).collect();
+    (!ids.is_empty()).then(|| format!("server{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", ")))
 }
 
 /// Whether a quorum remains if another voter fails.
