@@ -2,14 +2,17 @@
 //!
 //! The outputs of `zab` are queued here, and the replica handles them one at a time. To handle an output, the replica
 //! may make proposals and send messages. Their outputs are added to the end of the queue.
+//!
+//! Committed txns may wait for the budget of a later turn, while messages and disk operations pass them. They never
+//! wait beyond a change of the role, the epoch or the members.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Code, Epoch, Error, Member, ServerId, Txn, Zxid};
-use quorate_zab::{ConnectionId, Digest, Input, NotProposed, NotReconfigured, Output, Phase, Zab};
+use quorate_types::{Code, Epoch, Error, Frame, FrameKind, LogPosition, Member, ServerId, Txn, Zxid};
+use quorate_zab::{ConnectionId, Digest, Input, NotProposed, NotReconfigured, Output, Phase, SnapshotBase, Zab};
 
 use crate::limits;
 use crate::messages::{ToLeader, ToLearner};
@@ -37,14 +40,29 @@ pub(crate) struct Agreement {
     new_outputs: Vec<Output>,
     /// The outputs that the replica has not handled yet.
     outputs: VecDeque<Output>,
+    /// Committed txns that wait for a budget, oldest first. They precede `outputs`.
+    unapplied: VecDeque<Frame>,
+    unapplied_bytes: usize,
+    /// The last record that the replica has got.
+    applied: LogPosition,
     /// Buffer in which txns are encoded.
     txn_buffer: Vec<u8>,
 }
 
 impl Agreement {
     pub(crate) fn new(me: ServerId, zab: Zab) -> Agreement {
-        let (new_outputs, outputs, txn_buffer) = (Vec::new(), VecDeque::new(), Vec::new());
-        Agreement { zab, me, serving: Serving::No, is_standalone: false, new_outputs, outputs, txn_buffer }
+        Agreement {
+            applied: zab.history().snapshot_base().position,
+            zab,
+            me,
+            serving: Serving::No,
+            is_standalone: false,
+            new_outputs: Vec::new(),
+            outputs: VecDeque::new(),
+            unapplied: VecDeque::new(),
+            unapplied_bytes: 0,
+            txn_buffer: Vec::new(),
+        }
     }
 
     // ---- Role ------------------------------------------------------------------------------------------------------
@@ -128,8 +146,52 @@ impl Agreement {
         self.run(Zab::flush);
     }
 
-    pub(crate) fn next_output(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+    /// Returns the next output. Unless `may_apply`, committed txns wait if they can.
+    pub(crate) fn next_output(&mut self, may_apply: bool) -> Option<Output> {
+        let output = loop {
+            if !self.unapplied.is_empty() && (may_apply || self.must_apply()) {
+                let frame = self.unapplied.pop_front()?;
+                self.unapplied_bytes -= frame.bytes().len();
+                break Output::Deliver(frame);
+            }
+            match self.outputs.pop_front()? {
+                // Without a leader, clients wait for all of these txns anyway.
+                Output::Deliver(frame) if !may_apply && is_txn(&frame) && self.serving != Serving::No => {
+                    self.unapplied_bytes += frame.bytes().len();
+                    self.unapplied.push_back(frame);
+                }
+                output => break output,
+            }
+        };
+        match &output {
+            Output::Deliver(frame) => self.applied = LogPosition { zxid: frame.zxid(), chain: frame.chain() },
+            Output::Restored(position) => self.applied = *position,
+            _ => {}
+        }
+        Some(output)
+    }
+
+    /// Whether the oldest txn that waits has to be applied even without a budget.
+    fn must_apply(&self) -> bool {
+        // Nothing but longer turns keeps a leader from committing faster than this server applies.
+        let is_full = self.unapplied.len() > 2 * limits::IN_FLIGHT_RECORDS_MAX
+            || self.unapplied_bytes > 2 * limits::IN_FLIGHT_BYTES_MAX;
+        is_full || self.outputs.front().is_some_and(needs_earlier_txns)
+    }
+
+    /// Bytes of the committed txns that wait for a budget.
+    pub(crate) fn unapplied_bytes(&self) -> usize {
+        self.unapplied_bytes
+    }
+
+    /// The base of a snapshot of the replica's state.
+    pub(crate) fn snapshot_base(&self) -> SnapshotBase {
+        let mut base = self.zab.history().snapshot_base();
+        // The txns that wait have the epoch and the members of the last applied record.
+        if let Some((_, counter)) = base.epochs.last_mut().filter(|_| !self.unapplied.is_empty()) {
+            (base.position, *counter) = (self.applied, self.applied.zxid.counter());
+        }
+        base
     }
 
     fn run<T>(&mut self, call: impl FnOnce(&mut Zab, &mut Vec<Output>) -> T) -> T {
@@ -180,6 +242,33 @@ impl Agreement {
     pub(crate) fn send_to_learner(&mut self, connection: ConnectionId, message: &ToLearner) {
         let payload = message.encode();
         self.run(|zab, new_outputs| zab.send_to_learner(connection, payload, new_outputs));
+    }
+}
+
+fn is_txn(frame: &Frame) -> bool {
+    frame.kind() == FrameKind::Txn
+}
+
+/// Whether the replica can handle an output only after it has applied all txns that were delivered before.
+fn needs_earlier_txns(output: &Output) -> bool {
+    match output {
+        Output::Deliver(frame) => !is_txn(frame),
+        Output::InstallSnapshot { .. }
+        | Output::Restored(_)
+        | Output::Established(_)
+        | Output::Following { .. }
+        | Output::Looking
+        | Output::Halt(_) => true,
+        Output::Append { .. }
+        | Output::Promise { .. }
+        | Output::Truncate { .. }
+        | Output::Readmit { .. }
+        | Output::ReadLog { .. }
+        | Output::ReadIndex { .. }
+        | Output::FromLearner { .. }
+        | Output::FromLeader(_)
+        | Output::Digest(_)
+        | Output::Peer(_) => false,
     }
 }
 

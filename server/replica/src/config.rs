@@ -34,6 +34,9 @@ pub struct Config {
     /// Maximum staleness of the state from which this server answers reads, except for those with the consistency
     /// `LOCAL`, in milliseconds.
     pub staleness_ms: u64,
+    /// The work for writes in one turn, in the unit of [`limits::WORK_BUDGET_BYTES`]. Deciding the writes of this
+    /// server's clients, deciding those of learners, and applying txns each have a budget of this size. Above 0.
+    pub write_budget_bytes: usize,
     /// Whether this server, as the leader, rejects writes that exceed the hard limits of a quota.
     pub enforce_quotas: bool,
     /// The limits that this server, as the leader, applies to writes once all members support them.
@@ -72,6 +75,7 @@ impl Config {
             timing: Timing::default(),
             agreement_limits: Limits::default(),
             staleness_ms: limits::STALENESS_MS,
+            write_budget_bytes: limits::WORK_BUDGET_BYTES,
             enforce_quotas: true,
             write_limits: WriteLimits::FIRST_RELEASE,
             expiry_interval_ms: None,

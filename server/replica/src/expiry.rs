@@ -6,19 +6,14 @@
 //! wall clock does not decide what expires: it is only the time in the txn that deletes the znode.
 //!
 //! At each interval the leader looks for expired znodes, and deletes them in the following turns, tenant by tenant.
-//! Each turn has a budget, and the txns in flight have a limit. Clients may create znodes faster than that allows, so
-//! each created znode pays for the deletion of two in the same turn, outside of the budget and the limit.
-
-use alloc::collections::VecDeque;
+//! A [`DeletionBudget`] sets the pace.
 
 use quorate_tree::{CONTAINER_GRACE_MS, ExpirySweep};
-use quorate_types::Zxid;
 
 use crate::context::Context;
+use crate::deletion_budget::DeletionBudget;
 use crate::effect::SnapshotOp;
-use crate::limits::{
-    EXPIRY_IN_FLIGHT_BYTES, EXPIRY_INTERVAL_MS, EXPIRY_TURN_BYTES, EXPIRY_TXN_BYTES, IN_FLIGHT_BYTES_MAX, SAVE_AGES_MS,
-};
+use crate::limits::{EXPIRY_INTERVAL_MS, EXPIRY_TXN_BYTES, SAVE_AGES_MS};
 
 /// Minimum charge of a batch, for the work that does not depend on its size.
 const BATCH_BYTES_MIN: usize = 512;
@@ -26,8 +21,7 @@ const BATCH_BYTES_MIN: usize = 512;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Expiry {
     sweep: ExpirySweep,
-    /// The zxids and the bytes of the txns that count towards [`EXPIRY_IN_FLIGHT_BYTES`], oldest first.
-    in_flight: VecDeque<(Zxid, usize)>,
+    budget: DeletionBudget,
     next_check_ms: u64,
     next_save_ms: u64,
     /// Monotonic time of the last [`Expiry::advance_clock`].
@@ -55,24 +49,22 @@ impl Expiry {
     /// Proposes to delete some of the znodes that were found. Call it once in each turn; `may_delete` is whether this
     /// server leads and can write. Returns whether the next turn can delete more without waiting for anything.
     pub(crate) fn delete_expired(&mut self, may_delete: bool, cx: &mut Context) -> bool {
-        let mut paid_bytes = cx.tree.take_expiring_bytes().saturating_mul(2).min(IN_FLIGHT_BYTES_MAX);
+        let created_bytes = cx.tree.take_expiring_bytes();
         if !may_delete {
             // A leader may send another state, with another clock.
             self.sweep = ExpirySweep::default();
-            self.in_flight.clear();
+            self.budget = DeletionBudget::default();
         }
         if self.sweep.is_complete() {
             return false;
         }
-        self.in_flight.retain(|(zxid, _)| *zxid > cx.tree.applied());
-        let mut in_flight_bytes: usize = self.in_flight.iter().map(|(_, bytes)| bytes).sum();
-        let (mut turn_bytes, wall_ms) = (0, cx.now.wall_ms);
+        self.budget.begin_turn(created_bytes, cx);
+        let wall_ms = cx.now.wall_ms;
         while !self.sweep.is_complete() {
-            let is_paid = paid_bytes > 0;
-            if !is_paid && (in_flight_bytes >= EXPIRY_IN_FLIGHT_BYTES || turn_bytes >= EXPIRY_TURN_BYTES) {
-                return in_flight_bytes < EXPIRY_IN_FLIGHT_BYTES;
+            if !self.budget.has_room() {
+                return self.budget.has_room_in_next_turn();
             }
-            let bytes_max = if is_paid { paid_bytes.min(EXPIRY_TXN_BYTES) } else { EXPIRY_TXN_BYTES };
+            let bytes_max = self.budget.paid_bytes().map_or(EXPIRY_TXN_BYTES, |paid| paid.min(EXPIRY_TXN_BYTES));
             let (mut bytes, last) = (0, cx.agreement.zab.history().last());
             let can_propose = cx.propose_internal(|pending, tree, zxid| {
                 let batch = self.sweep.next_batch(tree, bytes_max)?;
@@ -82,16 +74,7 @@ impl Expiry {
             if !can_propose {
                 return false;
             }
-            if is_paid {
-                paid_bytes = paid_bytes.saturating_sub(bytes);
-                continue;
-            }
-            turn_bytes += bytes;
-            let proposed = cx.agreement.zab.history().last();
-            if proposed > last {
-                self.in_flight.push_back((proposed, bytes));
-                in_flight_bytes += bytes;
-            }
+            self.budget.charge(bytes, last, cx);
         }
         false
     }

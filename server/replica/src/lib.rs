@@ -14,7 +14,8 @@
 //! | `outputs` | passes the outputs of agreement to the components |
 //! | `context` | what all components share: `agreement`, `pipeline`, `unanswered` and more |
 //! | `unanswered` | requests that wait for a leader or a later state, and answers that are not valid yet |
-//! | `writes`, `reads/` | the txns and limits of writes, reads of the tree, and counts of descendants |
+//! | `writes`, `reads/` | the txns and limits of writes, reads of the tree, long lists and counts of descendants |
+//! | `learner_requests` | forwarded requests that wait for the budget of a turn |
 //! | `staleness` | how old the state may be, and which reads it can serve |
 //! | `sessions/` | session timeouts, and the one outbox that owns a session |
 //! | `keep_alives` | makes sure that the leader has heard of a keep-alive before it is answered |
@@ -22,7 +23,7 @@
 //! | `snapshots`, `in_flight`, `disk_space`, `memory` | the state on disk, and limits of disk space and memory |
 //! | `restores` | the replacement of the state by a backup |
 //! | `takeover` | the phases of taking over a ZooKeeper ensemble, and what clients may do in each |
-//! | `expiry` | deletion of empty containers and expired TTL znodes |
+//! | `expiry`, `deletion_budget` | deletion of empty containers and expired TTL znodes, and the pace of expiry |
 //! | `tenants` | which servers have to support tenants, and the deletion of a tenant's data |
 //! | `timeline` | rejects zxids from before the restore of a backup, or from another ensemble |
 //! | [`history`], `watch/` | the window of past changes, and the watches |
@@ -30,7 +31,7 @@
 //! | [`outbox`] | the bounded queue between a replica and one client |
 //! | [`recovery`] | builds a replica from a snapshot and a log |
 //! | `status`, `inspection`, `errors` | figures and lists for operators, and errors that several components return |
-//! | [`config`], [`limits`], `work_budget` | settings, limits, and the maximum work for answers in one turn |
+//! | [`config`], [`limits`], `work_budget` | settings, limits, and the maximum work of one turn |
 //!
 //! Invariants:
 //! - Only the thread that calls `step` changes the state.
@@ -38,6 +39,7 @@
 //!   behind replies, until it has caught up.
 //! - An effect that depends on the disk is emitted only after the disk has reported.
 //! - Every queue has a maximum in [`limits`].
+//! - Work whose size clients decide is done in slices, one in each turn. Only a single txn is never divided.
 #![no_std]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -48,6 +50,7 @@ extern crate std;
 mod agreement;
 pub mod config;
 mod context;
+mod deletion_budget;
 mod disk_space;
 pub mod effect;
 mod errors;
@@ -59,6 +62,7 @@ pub mod input;
 mod inspection;
 mod installation;
 mod keep_alives;
+mod learner_requests;
 pub mod limits;
 mod membership;
 mod memory;
@@ -93,5 +97,6 @@ pub use replica::Replica;
 pub use watch::ids::WatchIds;
 pub use writes::UnknownTxn;
 
-/// A hash map with the seed [`Config::hash_seed`]. Its iteration order must not affect any result.
+/// A hash map with the seed [`Config::hash_seed`]. Its iteration order must not affect any result. It
+/// rehashes all entries when it grows: see [`quorate_tree::GradualMap`] for more than one entry per connection.
 pub(crate) type Map<K, V> = hashbrown::HashMap<K, V, foldhash::fast::FixedState>;

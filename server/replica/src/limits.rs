@@ -96,9 +96,6 @@ pub const SLICE_BYTES: usize = 256 * 1024;
 /// slices, and clients rarely wait for a snapshot.
 pub const SNAPSHOT_SLICE_BYTES: usize = 64 * 1024;
 
-/// Old znode versions that each tick frees, besides those that every txn frees: some hundred microseconds of work.
-pub const SWEPT_VERSIONS_PER_TICK: usize = 1_024;
-
 /// Maximum time between two steps of a restore, in milliseconds. Then the leader aborts the restore, because its client
 /// has probably stopped.
 pub const RESTORE_IDLE_MS: u64 = 30_000;
@@ -108,6 +105,9 @@ pub const SNAPSHOT_WAITERS_MAX: usize = 64;
 
 /// Maximum number of znodes or changes that one slice reads.
 pub const SLICE_ITEMS: usize = 4_096;
+
+/// Number of names that one slice of a list of children collects: some milliseconds of work.
+pub const SLICE_NAMES: usize = 32 * 1024;
 
 /// Default number of records between two snapshots.
 pub const SNAPSHOT_RECORDS: u64 = 500_000;
@@ -150,6 +150,7 @@ pub const EXPIRY_INTERVAL_MS: u64 = 1_000;
 pub const EXPIRY_TXN_BYTES: usize = 32 * 1024;
 
 /// Bytes of such txns that one turn proposes: some milliseconds of work, so that mass expiry leaves time for clients.
+/// The txns that end expired sessions have this limit and the next one, too.
 pub const EXPIRY_TURN_BYTES: usize = 4 * EXPIRY_TXN_BYTES;
 
 /// Bytes of such txns that are not applied yet, after which no more are proposed. The writes of clients wait for them.
@@ -171,7 +172,7 @@ pub const PROGRESS_MS: u32 = 10_000;
 
 /// Maximum work for the answers to new requests in one turn, measured in bytes of replies (see `work_budget`): some
 /// milliseconds. Answers that had to wait have a second budget of this size. The budgets also bound the memory that a
-/// turn fills before the outboxes are read.
+/// turn fills before the outboxes are read. It is also the default of [`crate::Config::write_budget_bytes`].
 pub const WORK_BUDGET_BYTES: usize = 4 * 1024 * 1024;
 
 /// Maximum number of requests to count a large subtree that wait for their turn.

@@ -18,10 +18,13 @@ use crate::context::ConfirmedReadIndex;
 use crate::effect::{AddressCheck, DiskOp, Halted, SnapshotOp};
 use crate::errors::{outcome_unknown, session_moved};
 use crate::installation::Installation;
+use crate::learner_requests::{LearnerRequest, LearnerRequests};
 use crate::membership::Membership;
 use crate::messages::{ToLeader, ToLearner};
 use crate::replica::Replica;
+use crate::sessions::SessionUse;
 use crate::unanswered::{Awaits, Requester, Waiting};
+use crate::work_budget::updates_of;
 use crate::writes::decode;
 use crate::{takeover, writes};
 
@@ -92,6 +95,7 @@ impl Replica {
         }
         let zxid = frame.zxid();
         assert!(self.installation.is_none(), "{zxid:?} is delivered while a snapshot is installed");
+        self.apply_budget.charge_bytes(frame.bytes().len());
         match frame.kind() {
             FrameKind::Txn => match decode(zxid, frame.payload()) {
                 Ok(txn) => self.apply(zxid, &txn),
@@ -115,9 +119,13 @@ impl Replica {
     }
 
     fn apply(&mut self, zxid: Zxid, txn: &Txn) {
+        if txn.route.server == self.cx.config.server {
+            self.finish_long_lists(txn.route.outbox);
+        }
         let sessions: Option<Vec<SessionId>> =
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());
         let changes = self.cx.tree.apply(zxid, txn);
+        self.apply_budget.charge_updates(updates_of(txn).max(changes.len()));
         let is_awaited = self.cx.pending.remove_applied(zxid);
         let first_event = self.cx.effects.outbox.len();
         match sessions {
@@ -132,6 +140,7 @@ impl Replica {
             }
             None => self.watches.on_applied(&self.cx.tree, zxid, changes, &mut self.cx.effects),
         }
+        self.apply_budget.charge_events(self.cx.effects.outbox.len() - first_event);
         if txn.route.server == self.cx.config.server {
             let events = &self.cx.effects.outbox[first_event..];
             self.cx.pipeline.on_write_applied(txn.route.outbox, txn.route.tag, events);
@@ -289,6 +298,7 @@ impl Replica {
     fn on_leader_lost(&mut self) {
         self.cx.agreement.set_leaderless();
         self.cx.pending.clear();
+        self.learner_requests = LearnerRequests::default();
         self.sessions.clear_leader_state();
         self.disk_space.clear_learners();
         self.staleness.on_leader_lost(self.cx.now_ms());
@@ -336,6 +346,10 @@ impl Replica {
         for mut waiting in self.cx.unanswered.take(Awaits::ReadIndex(turn)) {
             if let Waiting::Local(local) = &mut waiting {
                 local.request.min_zxid = local.request.min_zxid.max(zxid);
+                if self.cx.pipeline.budget.is_spent() {
+                    self.cx.wait(Awaits::Applied(local.request.min_zxid), waiting);
+                    continue;
+                }
             }
             self.resume(waiting);
         }
@@ -370,30 +384,14 @@ impl Replica {
     }
 
     fn on_learner_message(&mut self, connection: ConnectionId, server: ServerId, payload: Bytes) {
+        let bytes = payload.len();
         // A learner of a later release may send unknown messages.
         let Ok(message) = ToLeader::decode(payload) else { return };
         match message {
             ToLeader::Request { outbox, tag, remaining_ms, owns_session, mut request } => {
                 request.deadline_ms = self.cx.now_ms().saturating_add(remaining_ms);
-                let requester = Requester::Remote { connection, server, outbox, tag };
-                let has_moved = |(session, _)| self.sessions.is_owned_elsewhere(session, server, outbox);
-                if owns_session && request.session.is_some_and(has_moved) {
-                    return self.cx.answer_requester(requester, self.cx.tree.applied(), Err(session_moved()));
-                }
-                let (op, request) = request.split();
-                match op {
-                    Forwarded::Propose(op) => self.decide(requester, request.with(op)),
-                    Forwarded::Leader(LeaderOp::Members) => {
-                        Membership::list(requester, self.disk_space.low_disks(&self.cx), &mut self.cx)
-                    }
-                    Forwarded::Leader(LeaderOp::TransferLeadership { target }) => {
-                        self.membership.transfer(requester, target, &mut self.cx);
-                    }
-                    Forwarded::Leader(LeaderOp::Sessions(query)) => {
-                        self.sessions.list(requester, query, &request.caller, &mut self.cx);
-                    }
-                    Forwarded::Leader(LeaderOp::Takeover(op)) => self.handle_takeover(requester, *op, &request.caller),
-                }
+                let request = LearnerRequest { connection, server, outbox, tag, owns_session, request, bytes };
+                self.on_learner_request(request);
             }
             ToLeader::Touched(sessions) => self.sessions.on_touched(connection, server, sessions, &mut self.cx),
             ToLeader::Clients(reports) => self.sessions.on_clients_reported(reports, &self.cx),
@@ -412,6 +410,48 @@ impl Replica {
             }
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),
             ToLeader::DiskLow(is_low) => self.disk_space.set_learner_low(server, is_low),
+        }
+    }
+
+    fn on_learner_request(&mut self, forwarded: LearnerRequest) {
+        if self.learner_requests.is_empty()
+            && !self.learner_requests.budget.has_spent(self.cx.config.write_budget_bytes)
+        {
+            return self.handle_learner_request(forwarded);
+        }
+        self.sessions.touch_if_valid(&forwarded.request, SessionUse::Write, &self.cx);
+        self.learner_requests.add(forwarded);
+        self.resume_learner_requests();
+    }
+
+    /// Handles the requests of learners that wait, until their budget is spent.
+    pub(crate) fn resume_learner_requests(&mut self) {
+        while let Some(forwarded) = self.learner_requests.next(self.cx.config.write_budget_bytes) {
+            self.handle_learner_request(forwarded);
+        }
+    }
+
+    fn handle_learner_request(&mut self, forwarded: LearnerRequest) {
+        let LearnerRequest { connection, server, outbox, tag, owns_session, request, bytes } = forwarded;
+        self.learner_requests.budget.charge_bytes(bytes);
+        let requester = Requester::Remote { connection, server, outbox, tag };
+        let has_moved = |(session, _)| self.sessions.is_owned_elsewhere(session, server, outbox);
+        if owns_session && request.session.is_some_and(has_moved) {
+            return self.cx.answer_requester(requester, self.cx.tree.applied(), Err(session_moved()));
+        }
+        let (op, request) = request.split();
+        match op {
+            Forwarded::Propose(op) => self.decide(requester, request.with(op)),
+            Forwarded::Leader(LeaderOp::Members) => {
+                Membership::list(requester, self.disk_space.low_disks(&self.cx), &mut self.cx)
+            }
+            Forwarded::Leader(LeaderOp::TransferLeadership { target }) => {
+                self.membership.transfer(requester, target, &mut self.cx);
+            }
+            Forwarded::Leader(LeaderOp::Sessions(query)) => {
+                self.sessions.list(requester, query, &request.caller, &mut self.cx);
+            }
+            Forwarded::Leader(LeaderOp::Takeover(op)) => self.handle_takeover(requester, *op, &request.caller),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads of the tree.
 
 pub(crate) mod counts;
+pub(crate) mod long_lists;
 
 use alloc::string::String;
 
@@ -26,6 +27,7 @@ pub(crate) fn read(tree: &Tree, op: &ReadOp, caller: &Caller, session: SessionId
         // `Counts` handles single counts. A count in a multi-read visits at most as many znodes as a page has.
         ReadOp::CountDescendants { .. } => CHILDREN_PAGE_MAX as usize,
         ReadOp::ChildNames { path } => match &response {
+            Ok(Reply::ChildNames { names, .. }) => names.len(),
             // Other errors than `TooLarge` are found before any name is read.
             Err(error) if error.code() != Code::TooLarge => 0,
             _ => tree.stat(path.as_str()).map_or(0, |stat| stat.num_children as usize),

@@ -21,10 +21,12 @@ use crate::in_flight::InFlightWrites;
 use crate::input::{ClientInput, DiskInput, Input, LoadedState, SpaceLevel};
 use crate::installation::Installation;
 use crate::keep_alives::KeepAlives;
+use crate::learner_requests::LearnerRequests;
 use crate::membership::Membership;
 use crate::membership::config_znode::{self, ConfigZnode, MemberLines};
 use crate::memory::MemoryUsage;
 use crate::reads::counts::Counts;
+use crate::reads::long_lists::LongLists;
 use crate::restores::Restores;
 use crate::sessions::Sessions;
 use crate::snapshots::Snapshots;
@@ -49,6 +51,8 @@ use crate::{limits, writes};
 pub struct Replica {
     pub(crate) cx: Context,
     pub(crate) counts: Counts,
+    pub(crate) long_lists: LongLists,
+    pub(crate) learner_requests: LearnerRequests,
     pub(crate) staleness: Staleness,
     pub(crate) sessions: Sessions,
     pub(crate) keep_alives: KeepAlives,
@@ -70,6 +74,10 @@ pub struct Replica {
     /// The work for new requests since the last flush. Answers that had to wait have the budget of the pipeline, so
     /// they cannot keep new requests from being served.
     request_budget: WorkBudget,
+    /// The work for deciding the writes of this server's clients since the last flush.
+    pub(crate) decide_budget: WorkBudget,
+    /// The work for committed txns and their events since the last flush.
+    pub(crate) apply_budget: WorkBudget,
     /// See [`Replica::has_work`].
     has_work: bool,
 }
@@ -86,6 +94,8 @@ impl Replica {
         Replica {
             cx: Context::new(config.clone(), Agreement::new(config.server, zab), tree),
             counts: Counts::default(),
+            long_lists: LongLists::default(),
+            learner_requests: LearnerRequests::default(),
             staleness: Staleness::new(staleness_ms),
             sessions: Sessions::new(seed),
             keep_alives: KeepAlives::default(),
@@ -104,6 +114,8 @@ impl Replica {
             digests: ExpectedDigests::default(),
             installation: None,
             request_budget: WorkBudget::default(),
+            decide_budget: WorkBudget::default(),
+            apply_budget: WorkBudget::default(),
             has_work: false,
         }
     }
@@ -164,8 +176,9 @@ impl Replica {
             replica.in_flight.end_flush();
         });
         self.cx.pipeline.budget = WorkBudget::default();
-        self.request_budget = WorkBudget::default();
-        self.has_work = has_watch_work || has_deletions || self.has_backlog();
+        (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
+        let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
+        self.has_work = has_watch_work || has_deletions || has_garbage || self.has_backlog();
         if let Some(installation) = &mut self.installation {
             self.has_work |= installation.flush(&mut self.cx);
         }
@@ -202,7 +215,7 @@ impl Replica {
                 self.close_with_error(outbox, error);
             } else if let Some((outbox, tag, request, arrival)) = self.cx.pipeline.next_local() {
                 self.handle_local(outbox, tag, request, arrival);
-            } else if let Some(output) = self.cx.agreement.next_output() {
+            } else if let Some(output) = self.cx.agreement.next_output(self.may_apply()) {
                 self.handle_output(output);
             } else {
                 return;
@@ -210,24 +223,45 @@ impl Replica {
         }
     }
 
-    /// Answers local requests that were postponed when the budget of an earlier turn was spent. They have a budget of
-    /// their own, which does not depend on the new requests of this turn.
+    fn may_apply(&self) -> bool {
+        !self.apply_budget.has_spent(self.cx.config.write_budget_bytes)
+    }
+
+    /// Continues with the requests and txns that were postponed when a budget of an earlier turn was spent. Local
+    /// requests have a budget of their own, which does not depend on the new requests of this turn.
     fn work_on_backlog(&mut self) {
         self.cx.pipeline.budget = WorkBudget::default();
+        self.resume_learner_requests();
         if self.installation.is_none() {
             self.counts.work(&mut self.cx);
         }
         self.resume_applied();
         self.settle();
+        // Last, because a long list spends the budget, which the other answers would have to wait for.
+        if let Some(local) = self.long_lists.next(&mut self.cx) {
+            self.try_answer(local);
+        }
     }
 
-    /// Proposes to delete some expired znodes, and data of deleted tenants. Returns whether the next turn can go on.
+    /// Answers the long lists of an ordered outbox at once, because they must not show its write that is applied next.
+    pub(crate) fn finish_long_lists(&mut self, outbox: OutboxId) {
+        while let Some(local) = self.long_lists.take_of(outbox) {
+            self.try_answer(local);
+            while let Some((outbox, tag, request, arrival)) = self.cx.pipeline.next_local() {
+                self.handle_local(outbox, tag, request, arrival);
+            }
+        }
+    }
+
+    /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn
+    /// can go on.
     fn delete_unused(&mut self) -> bool {
         let may_delete = self.may_delete();
         if may_delete {
             self.tenant_cleanup.delete_data(&mut self.cx);
         }
-        self.expiry.delete_expired(may_delete, &mut self.cx)
+        let decides = self.cx.agreement.is_established_leader() && takeover::decides(&self.cx);
+        self.sessions.end_expired(decides, &mut self.cx) | self.expiry.delete_expired(may_delete, &mut self.cx)
     }
 
     fn may_delete(&self) -> bool {
@@ -241,6 +275,7 @@ impl Replica {
         if self.has_work && !self.cx.tree.tenants().is_empty() {
             self.cx.pipeline.interleave_tenants();
             self.counts.interleave_tenants();
+            self.long_lists.interleave_tenants();
             self.watches.interleave_tenants(self.cx.tree.tenants());
         }
     }
@@ -248,6 +283,9 @@ impl Replica {
     fn has_backlog(&self) -> bool {
         self.cx.pipeline.has_ready()
             || self.counts.has_work() && self.installation.is_none()
+            || self.long_lists.has_work()
+            || !self.learner_requests.is_empty()
+            || self.cx.agreement.unapplied_bytes() > 0
             || self.cx.unanswered.has_applied(self.cx.tree.applied())
     }
 
@@ -270,7 +308,6 @@ impl Replica {
         if self.cx.agreement.is_established_leader() {
             self.run_leader_tasks(now_ms.saturating_sub(received_until_ms));
         }
-        self.cx.tree.sweep(limits::SWEPT_VERSIONS_PER_TICK);
         self.memory.measure(&self.cx.tree);
         if self.installation.is_none() {
             self.snapshots.tick(&self.disk_space, &mut self.cx);
@@ -290,7 +327,7 @@ impl Replica {
         writes::update_limits(&mut self.cx);
         self.takeover.advance(&mut self.cx);
         if takeover::decides(&self.cx) {
-            self.sessions.expire(backlog_ms, &mut self.cx);
+            self.sessions.find_expired(backlog_ms);
         }
         if self.may_delete() {
             self.expiry.find_expired(&self.cx);
@@ -407,7 +444,7 @@ impl Replica {
     /// Whether the budget for new requests is spent, so that clients have to wait for the next flush.
     #[must_use]
     pub fn is_flush_due(&self) -> bool {
-        self.request_budget.is_spent()
+        self.request_budget.is_spent() || self.decide_budget.has_spent(self.cx.config.write_budget_bytes)
     }
 
     /// Whether the callers without a tenant have to wait, because the limit of writes in flight or of waiting bytes is
@@ -441,11 +478,12 @@ impl Replica {
 
     /// Whether the writes in flight or the waiting bytes have reached `factor` times their limit.
     fn has_reached_limits(&self, factor: usize) -> bool {
-        let (last, delivered) = (self.cx.agreement.zab.history().last(), self.cx.agreement.zab.history().delivered());
+        let (last, applied) = (self.cx.agreement.zab.history().last(), self.cx.tree.applied());
         // The difference of two zxids is a number of records only within one epoch.
-        let records = last.0.saturating_sub(delivered.0);
-        self.in_flight.bytes() >= (factor * limits::IN_FLIGHT_BYTES_MAX) as u64
-            || (last.epoch() == delivered.epoch() && records >= (factor * limits::IN_FLIGHT_RECORDS_MAX) as u64)
+        let records = last.0.saturating_sub(applied.0);
+        let bytes = self.in_flight.bytes().max(self.cx.agreement.unapplied_bytes() as u64);
+        bytes >= (factor * limits::IN_FLIGHT_BYTES_MAX) as u64
+            || (last.epoch() == applied.epoch() && records >= (factor * limits::IN_FLIGHT_RECORDS_MAX) as u64)
             || self.cx.forwarded.bytes() >= factor * limits::FORWARDED_BYTES_MAX
             || self.cx.pipeline.waiting_bytes() + self.cx.unanswered.answer_bytes()
                 >= factor * limits::WAITING_BYTES_MAX

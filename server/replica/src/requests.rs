@@ -259,7 +259,13 @@ impl Replica {
                 return self.membership.reconfigure(requester, change, *if_version, &mut self.cx);
             }
         };
-        match writes::prepare(zxid, requester, update, request, &mut self.cx) {
+        let prepared = writes::prepare(zxid, requester, update, request, &mut self.cx);
+        let budget = match requester {
+            Requester::Local(..) => &mut self.decide_budget,
+            Requester::Remote { .. } => &mut self.learner_requests.budget,
+        };
+        budget.charge(writes::work_of(update, &prepared, &self.cx));
+        match prepared {
             Prepared::Txn(txn) => {
                 match (update, request.session) {
                     (Update::CloseSession, Some((session, _))) => self.sessions.mark_closing(session),
@@ -389,7 +395,7 @@ impl Replica {
         self.try_answer(LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: false });
     }
 
-    fn try_answer(&mut self, local: LocalRequest) {
+    pub(crate) fn try_answer(&mut self, local: LocalRequest) {
         let (outbox, tag) = (local.outbox, local.tag);
         match self.answer_or_wait(local) {
             Ok(None) => {}
@@ -453,6 +459,7 @@ impl Replica {
         }
         takeover::check_local(request, &self.cx)?;
         session_check?;
+        let Some(local) = self.long_lists.add_if_long(local, &self.cx) else { return Ok(None) };
         Ok(self.execute(local.outbox, local.tag, local.request))
     }
 
@@ -517,6 +524,7 @@ impl Replica {
                 None => Err(crate::errors::session_required()),
             },
             LocalOp::Watch(op) => {
+                cx.pipeline.budget.charge_watch_op(&op);
                 let response =
                     self.watches.operate(&mut cx.tree, outbox, &request.caller, &op, cx.now, &mut cx.effects);
                 // The answer to an operation on a streaming watch is an item of the watch. This reply only lets the
@@ -544,7 +552,11 @@ impl Replica {
                 Err(error) => Err(error),
             },
             LocalOp::Status => Ok(Reply::Status(Box::new(self.status()))),
-            LocalOp::Inspect(inspection) => inspect(inspection, &self.sessions, &self.watches, cx),
+            LocalOp::Inspect(inspection) => {
+                let response = inspect(inspection, &self.sessions, &self.watches, cx);
+                cx.pipeline.budget.charge_response(&response);
+                response
+            }
             LocalOp::Tenants(query) => {
                 let response = cx.tree.read_tenants(&query, &request.caller);
                 cx.pipeline.budget.charge_response(&response);

@@ -14,8 +14,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use foldhash::fast::FixedState;
-use quorate_tree::{Session, Tree};
+use quorate_tree::{GradualMap, Prepared, Session, Tree};
 use quorate_types::{
     Caller, Code, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId,
     SessionQuery, SessionSecret, Tag, Update, Zxid,
@@ -24,14 +23,20 @@ use quorate_zab::ConnectionId;
 
 use self::directory::{ClientReport, Directory, follows_leader_with_lists};
 use self::table::{CloseReason, Grant, SessionOwner, SessionTable};
-use crate::Map;
 use crate::agreement::Serving;
 use crate::context::Context;
+use crate::deletion_budget::DeletionBudget;
 use crate::effect::{Delivery, SessionEnd};
 use crate::errors::{session_expired, session_moved, session_required};
 use crate::messages::{ToLeader, ToLearner};
 use crate::unanswered::{Arrival, Awaits, LocalRequest, Requester, Waiting};
 use crate::{limits, takeover};
+
+/// Approximate length of the txn that ends a session without ephemerals, with a charge for the txn itself.
+const END_BYTES: usize = 256;
+
+/// Approximate length of the deletion of an ephemeral in that txn.
+const EPHEMERAL_BYTES: usize = 128;
 
 /// The owner of a session, and the owner's server, as the leader knows them.
 #[derive(Clone, Copy, Debug)]
@@ -62,11 +67,14 @@ pub(crate) struct Sessions {
     /// Sessions with a request that came after the proposal of their expiry, each with a zxid that includes the proposal.
     expiring: BTreeMap<SessionId, Zxid>,
     /// On a leader: the owners at all servers.
-    owners: Map<SessionId, OwnerLocation>,
+    owners: GradualMap<SessionId, OwnerLocation>,
     /// On a leader: sessions whose binding to a tenant is proposed, and not applied yet.
     binding: BTreeSet<SessionId>,
     /// Number of the last [`Grant`] of this server.
     last_grant: u64,
+    expiry_budget: DeletionBudget,
+    /// Approximate length of the txns that would end all sessions, at the last flush.
+    all_ends_bytes: usize,
 }
 
 impl Sessions {
@@ -76,9 +84,11 @@ impl Sessions {
             directory: Directory::new(hash_seed),
             touched: BTreeSet::new(),
             expiring: BTreeMap::new(),
-            owners: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            owners: GradualMap::new(hash_seed),
             binding: BTreeSet::new(),
             last_grant: 0,
+            expiry_budget: DeletionBudget::default(),
+            all_ends_bytes: 0,
         }
     }
 
@@ -124,18 +134,43 @@ impl Sessions {
         self.table.remaining_ms(id)
     }
 
-    /// Proposes the end of every expired session. Client requests of the last `backlog_ms` may still wait in the
-    /// driver. Therefore a session expires only `backlog_ms` after its timeout.
-    pub(crate) fn expire(&mut self, backlog_ms: u64, cx: &mut Context) {
-        for id in self.table.expire(backlog_ms) {
-            let wall_ms = cx.now.wall_ms;
-            let is_proposed = cx.propose_internal(|pending, tree, zxid| {
-                pending.prepare_internal(tree, &Update::CloseSession, id, zxid, wall_ms)
-            });
-            if !is_proposed {
-                self.table.postpone(id);
-            }
+    /// On a leader: lets sessions expire. Client requests of the last `backlog_ms` may still wait in the driver.
+    /// Therefore a session expires only `backlog_ms` after its timeout.
+    pub(crate) fn find_expired(&mut self, backlog_ms: u64) {
+        self.table.find_expired(backlog_ms);
+    }
+
+    /// Proposes the end of some expired sessions. Call it once in each turn; `may_end` is whether this server decides
+    /// that. Returns whether the next turn can end more without waiting for anything.
+    pub(crate) fn end_expired(&mut self, may_end: bool, cx: &mut Context) -> bool {
+        let all_bytes = cx.tree.session_count() * END_BYTES + cx.tree.ephemeral_count() * EPHEMERAL_BYTES;
+        let created_bytes = all_bytes.saturating_sub(core::mem::replace(&mut self.all_ends_bytes, all_bytes));
+        if !may_end {
+            self.expiry_budget = DeletionBudget::default();
+            return false;
         }
+        self.expiry_budget.begin_turn(created_bytes, cx);
+        let (mut alive_max, wall_ms) = (limits::SLICE_ITEMS, cx.now.wall_ms);
+        while self.table.has_due() {
+            if alive_max == 0 || !self.expiry_budget.has_room() {
+                return self.expiry_budget.has_room_in_next_turn();
+            }
+            let (mut bytes, last) = (0, cx.agreement.zab.history().last());
+            let can_propose = cx.propose_internal(|pending, tree, zxid| {
+                let id = self.table.next_expired(&mut alive_max)?;
+                let prepared = pending.prepare_internal(tree, &Update::CloseSession, id, zxid, wall_ms);
+                // The txn omits a long list of ephemerals.
+                let ephemerals = tree.session(id).map_or(0, |session| session.ephemerals as usize);
+                let txn_bytes = if let Prepared::Txn(txn) = &prepared { txn.encoded_len() } else { 0 };
+                bytes = txn_bytes.max(END_BYTES + ephemerals * EPHEMERAL_BYTES);
+                Some(prepared)
+            });
+            if !can_propose {
+                return false;
+            }
+            self.expiry_budget.charge(bytes, last, cx);
+        }
+        false
     }
 
     /// Notifies the attached outboxes of a session that has ended.

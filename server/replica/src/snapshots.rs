@@ -168,9 +168,8 @@ impl Snapshots {
         self.records_before = in_flight.submitted_records;
         self.bytes_before = in_flight.submitted_bytes;
         // The snapshot contains what is applied, and only committed records are applied.
-        let history = cx.agreement.zab.history();
-        assert_eq!(history.delivered(), cx.tree.applied(), "delivered but not applied");
-        let base = history.snapshot_base();
+        let base = cx.agreement.snapshot_base();
+        assert_eq!(base.position.zxid, cx.tree.applied(), "the base of a snapshot is not that of the state");
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
         cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
         let (zxid, digest, znodes) = (cx.tree.applied(), cx.tree.digest(), cx.tree.znode_count() as u64);

@@ -29,7 +29,7 @@
 //! - Before any ACL, the tenant of the caller decides: see [`quorate_tree::Tree::check_tenant`].
 //! - The order of deliveries never depends on the order of a hash map.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -89,6 +89,8 @@ pub(crate) struct WatchConfig {
     pub(crate) slice_bytes: usize,
     /// Znodes or changes that one slice reads.
     pub(crate) slice_items: usize,
+    /// Watches of closed outboxes that one slice removes: more than the requests of a turn create.
+    pub(crate) removed_max: usize,
     /// Default interval of progress markers, in milliseconds.
     pub(crate) progress_ms: u32,
 }
@@ -107,6 +109,7 @@ impl Default for WatchConfig {
             pinned_bytes_max: limits::PINNED_BYTES_MAX,
             slice_bytes: limits::SLICE_BYTES,
             slice_items: limits::SLICE_ITEMS,
+            removed_max: limits::SLICE_ITEMS + limits::SLICE_ITEMS / 2,
             progress_ms: limits::PROGRESS_MS,
         }
     }
@@ -120,6 +123,8 @@ pub(crate) struct Watches {
     live: LiveWatches,
     zookeeper: ZooKeeperWatches,
     streams: Map<OutboxId, Streams>,
+    /// The streams of closed outboxes whose watches are not removed yet.
+    closed: BTreeMap<OutboxId, Streams>,
     /// Outboxes with work for the next slices, each once.
     runnable: VecDeque<OutboxId>,
     /// Outboxes whose first job has a view that stays open between slices.
@@ -146,6 +151,7 @@ impl Watches {
             live: LiveWatches::new(seed),
             zookeeper: ZooKeeperWatches::new(seed, config.zookeeper_max),
             streams: Map::with_hasher(foldhash::fast::FixedState::with_seed(seed)),
+            closed: BTreeMap::new(),
             runnable: VecDeque::new(),
             viewing: BTreeSet::new(),
             waiting_for_view: VecDeque::new(),
@@ -163,7 +169,9 @@ impl Watches {
         assert_eq!(tree.applied(), zxid, "events are emitted as soon as a txn is applied");
         if !changes.is_empty() {
             self.zookeeper.on_applied(tree.tenants(), &changes, out);
+            let first = out.outbox.len();
             self.live.emit(tree.tenants(), Changes::Applied(&changes), &mut self.fanout, out);
+            self.discard_for_closed(first, out);
         }
         self.history.push(zxid, changes);
     }
@@ -261,7 +269,7 @@ impl Watches {
         self.remove(outbox, watch);
     }
 
-    /// Removes the watches and streams of a closed outbox.
+    /// Ends the watches and streams of a closed outbox. [`Watches::work`] removes them in slices.
     pub(crate) fn on_closed(&mut self, tree: &mut Tree, outbox: OutboxId) {
         self.zookeeper.on_closed(outbox);
         self.close_streams(outbox);
@@ -271,8 +279,15 @@ impl Watches {
     /// Sends progress markers to watches without recent events.
     pub(crate) fn tick(&mut self, tree: &Tree, now: Now, out: &mut Effects) {
         self.live.set_time(now.monotonic_ms);
-        self.live.mark_progress(tree.applied(), out);
+        self.mark_progress(tree, out);
         self.fanout.tick();
+    }
+
+    /// Sends one slice of the progress markers that are due.
+    fn mark_progress(&mut self, tree: &Tree, out: &mut Effects) {
+        let first = out.outbox.len();
+        self.live.mark_progress(tree.applied(), limits::SLICE_ITEMS, out);
+        self.discard_for_closed(first, out);
     }
 
     /// Outboxes that have requested streaming watches or trees.
@@ -299,7 +314,7 @@ impl Watches {
     /// For each connection with ZooKeeper watches, in no particular order: the outbox, and the watched paths, sorted.
     pub(crate) fn watched(&self) -> impl Iterator<Item = (OutboxId, Vec<String>)> {
         self.zookeeper.tables().watched().map(|(outbox, paths)| {
-            let mut paths: Vec<String> = paths.iter().map(|path| String::from(&**path)).collect();
+            let mut paths: Vec<String> = paths.keys().map(|path| String::from(&**path)).collect();
             paths.sort_unstable();
             (outbox, paths)
         })

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use quorate_tree::{PrepareRequest, Prepared, Tree};
 use quorate_types::codec::DecodeError;
 use quorate_types::limits::{
-    DATA_BYTES_MAX, HIGHEST_MULTI_OPS, HIGHEST_TXN_BYTES, MULTI_OPS_MAX, PATH_BYTES_MAX, TXN_BYTES_MAX, WriteLimits,
+    DATA_BYTES_MAX, DELETE_TREE_MAX, HIGHEST_MULTI_OPS, HIGHEST_TXN_BYTES, MULTI_OPS_MAX, PATH_BYTES_MAX,
+    TXN_BYTES_MAX, WriteLimits,
 };
 use quorate_types::{
     Code, Error, Features, Member, Proposal, Request, Restore, ServerId, SessionId, Txn, Update, WriteOp, Zxid,
@@ -17,6 +18,7 @@ use quorate_types::{
 
 use crate::context::Context;
 use crate::unanswered::Requester;
+use crate::work_budget::{WorkBudget, updates_of};
 
 /// Decides a write from the state after all pending txns.
 pub(crate) fn prepare(
@@ -43,6 +45,23 @@ pub(crate) fn prepare(
             new_session,
         },
     )
+}
+
+/// The work that [`prepare`] has done for a write. A refused write may have taken as long as its txn would have.
+pub(crate) fn work_of(op: &Update, prepared: &Prepared, cx: &Context) -> WorkBudget {
+    let mut work = WorkBudget::default();
+    work.charge_updates(match (prepared, op) {
+        (Prepared::Txn(txn), _) => updates_of(txn),
+        (_, Update::Multi(ops)) => ops.len(),
+        (Prepared::Answer(Err(error)), Update::DeleteTree { max, .. }) if error.code() != Code::NoNode => {
+            (*max).min(DELETE_TREE_MAX) as usize
+        }
+        _ => 1,
+    });
+    if matches!(op, Update::DeleteTree { .. }) {
+        work.charge_changes(cx.pending.changed_znodes());
+    }
+    work
 }
 
 /// The id of the session that a txn opens. It is unique, because each txn has its own zxid, and each leader its own

@@ -4,9 +4,11 @@ use alloc::vec::Vec;
 use core::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
-use hashbrown::HashTable;
 use quorate_types::{Acl, AclEntry, codec};
 use xxhash_rust::xxh3::xxh3_128;
+
+use crate::gradual_table::GradualTable;
+use crate::slab::GradualSlab;
 
 /// Index in the table. Ids are local to one server and reused, so they are never part of the replicated state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,15 +24,14 @@ struct Slot {
     acl: Acl,
     /// Hash of the encoded ACL, for digests.
     content_hash: u128,
-    /// Number of references; 0 for a free slot.
+    /// Number of references.
     references: u32,
 }
 
 #[derive(Debug)]
 pub(crate) struct AclTable {
-    slots: Vec<Slot>,
-    free: Vec<AclId>,
-    by_content: HashTable<AclId>,
+    slots: GradualSlab<u32, Slot>,
+    by_content: GradualTable<AclId>,
     hasher: FixedState,
     /// See [`AclTable::memory`].
     memory: usize,
@@ -38,21 +39,17 @@ pub(crate) struct AclTable {
 
 impl AclTable {
     pub(crate) fn new(hash_seed: u64) -> AclTable {
-        AclTable {
-            slots: alloc::vec![Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1 }],
-            free: Vec::new(),
-            by_content: HashTable::new(),
-            hasher: FixedState::with_seed(hash_seed),
-            memory: 0,
-        }
+        let mut slots = GradualSlab::default();
+        slots.insert(Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1 });
+        AclTable { slots, by_content: GradualTable::default(), hasher: FixedState::with_seed(hash_seed), memory: 0 }
     }
 
     pub(crate) fn acl(&self, id: AclId) -> &Acl {
-        &self.slots[id.0 as usize].acl
+        &self.slots[id.0].acl
     }
 
     pub(crate) fn content_hash(&self, id: AclId) -> u128 {
-        self.slots[id.0 as usize].content_hash
+        self.slots[id.0].content_hash
     }
 
     /// The id of a stored ACL that is not the open one.
@@ -67,30 +64,21 @@ impl AclTable {
         }
         let (hasher, slots) = (&self.hasher, &mut self.slots);
         let hash = hasher.hash_one(acl);
-        if let Some(id) = self.by_content.find(hash, |id| slots[id.0 as usize].acl == *acl) {
-            slots[id.0 as usize].references += 1;
+        if let Some(id) = self.by_content.find(hash, |id| slots[id.0].acl == *acl) {
+            slots[id.0].references += 1;
             return *id;
         }
         self.memory += memory_of(acl);
         let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1 };
-        let id = match self.free.pop() {
-            Some(id) => {
-                slots[id.0 as usize] = slot;
-                id
-            }
-            None => {
-                slots.push(slot);
-                AclId(slots.len() as u32 - 1)
-            }
-        };
-        self.by_content.insert_unique(hash, id, |id| hasher.hash_one(&slots[id.0 as usize].acl));
+        let id = AclId(slots.insert(slot));
+        self.by_content.insert(hash, id, |id| hasher.hash_one(&slots[id.0].acl));
         id
     }
 
     /// Adds a reference to a stored ACL.
     pub(crate) fn add_reference(&mut self, id: AclId) {
         if id != AclId::OPEN {
-            self.slots[id.0 as usize].references += 1;
+            self.slots[id.0].references += 1;
         }
     }
 
@@ -99,23 +87,19 @@ impl AclTable {
         if id == AclId::OPEN {
             return;
         }
-        let slot = &mut self.slots[id.0 as usize];
-        assert!(slot.references > 0, "ACL {} is released more often than acquired", id.0);
+        let slot = &mut self.slots[id.0];
         slot.references -= 1;
         if slot.references == 0 {
-            let acl = core::mem::take(&mut slot.acl);
-            let Ok(entry) = self.by_content.find_entry(self.hasher.hash_one(&acl), |other| *other == id) else {
-                panic!("ACL {} is not in the index by content", id.0)
-            };
-            entry.remove();
+            let acl = self.slots.remove(id.0).acl;
+            let removed = self.by_content.remove(self.hasher.hash_one(&acl), |other| *other == id);
+            assert!(removed.is_some(), "ACL {} is not in the index by content", id.0);
             self.memory -= memory_of(&acl);
-            self.free.push(id);
         }
     }
 
     /// Number of distinct ACLs, including the open one.
     pub(crate) fn len(&self) -> usize {
-        self.slots.len() - self.free.len()
+        self.slots.len()
     }
 
     /// Estimated memory of all ACLs.
@@ -125,7 +109,7 @@ impl AclTable {
 
     /// The memory of an ACL, divided by the number of its references.
     pub(crate) fn share_of_memory(&self, id: AclId) -> u32 {
-        let slot = &self.slots[id.0 as usize];
+        let slot = &self.slots[id.0];
         memory_of(&slot.acl) as u32 / slot.references
     }
 }

@@ -1,8 +1,11 @@
 //! `Children`: the ids of a znode's children, sorted by name, in chunks that views can share.
 
+mod listed_names;
+
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+pub(crate) use self::listed_names::ListedNames;
 use crate::name_keys::{self, Keys};
 use crate::znode::ZnodeId;
 

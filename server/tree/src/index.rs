@@ -2,42 +2,31 @@
 
 use core::hash::{BuildHasher, Hasher};
 
-use alloc::boxed::Box;
 use foldhash::fast::FixedState;
-use hashbrown::HashTable;
-use hashbrown::hash_table::Entry;
 
+use crate::gradual_table::GradualTable;
 use crate::slab::Slab;
 use crate::znode::{Znode, ZnodeId};
-
-/// The entries are distributed over this many tables, so that growth rehashes one small table at a time. With a million
-/// znodes, rehashing a small table takes well under a millisecond. Rehashing a single table of all entries would stop
-/// the server for a tenth of a second.
-const SHARDS: usize = 64;
 
 /// The ids of all znodes except the root. Keys are not stored but read from the slab.
 #[derive(Debug)]
 pub(crate) struct Index {
-    shards: Box<[HashTable<ZnodeId>]>,
+    ids: GradualTable<ZnodeId>,
     hasher: FixedState,
 }
 
 impl Index {
     pub(crate) fn new(hash_seed: u64) -> Index {
-        Index { shards: (0..SHARDS).map(|_| HashTable::new()).collect(), hasher: FixedState::with_seed(hash_seed) }
+        Index { ids: GradualTable::default(), hasher: FixedState::with_seed(hash_seed) }
     }
 
     /// Reserves capacity, so that loading `count` znodes rarely rehashes.
     pub(crate) fn reserve(&mut self, slab: &Slab, count: usize) {
-        let hasher = &self.hasher;
-        // An eighth more, because shards fill unevenly.
-        let per_shard = count / SHARDS + count / SHARDS / 8;
-        self.shards.iter_mut().for_each(|shard| shard.reserve(per_shard, |id| znode_hash(hasher, slab, *id)));
+        self.ids.reserve(count, |id| znode_hash(&self.hasher, slab, *id));
     }
 
     pub(crate) fn find(&self, slab: &Slab, parent: ZnodeId, name: &[u8]) -> Option<ZnodeId> {
-        let hash = key_hash(&self.hasher, parent, name);
-        self.shards[shard_index(hash)].find(hash, |id| has_key(slab, *id, parent, name)).copied()
+        self.ids.find(key_hash(&self.hasher, parent, name), |id| has_key(slab, *id, parent, name)).copied()
     }
 
     /// Adds a znode that is in the slab.
@@ -45,28 +34,22 @@ impl Index {
     /// # Panics
     /// If its parent already has a child of that name.
     pub(crate) fn insert(&mut self, slab: &Slab, id: ZnodeId) {
-        let hasher = &self.hasher;
         let Znode { parent, .. } = slab[id];
         let name = slab[id].name();
-        let hash = key_hash(hasher, parent, name);
-        let has_same_key = |other: &ZnodeId| has_key(slab, *other, parent, name);
-        match self.shards[shard_index(hash)].entry(hash, has_same_key, |id| znode_hash(hasher, slab, *id)) {
-            Entry::Vacant(vacant) => drop(vacant.insert(id)),
-            Entry::Occupied(_) => panic!("{parent:?} has two children with the name {}", name.escape_ascii()),
-        }
+        let hash = key_hash(&self.hasher, parent, name);
+        let is_new = self.ids.find(hash, |other| has_key(slab, *other, parent, name)).is_none();
+        assert!(is_new, "{parent:?} has two children with the name {}", name.escape_ascii());
+        self.ids.insert(hash, id, |id| znode_hash(&self.hasher, slab, *id));
     }
 
     /// Removes a znode that is still in the slab.
     pub(crate) fn remove(&mut self, slab: &Slab, id: ZnodeId) {
-        let hash = znode_hash(&self.hasher, slab, id);
-        let Ok(entry) = self.shards[shard_index(hash)].find_entry(hash, |other| *other == id) else {
-            panic!("{id:?} is in the slab but not in the index")
-        };
-        entry.remove();
+        let removed = self.ids.remove(znode_hash(&self.hasher, slab, id), |other| *other == id);
+        assert!(removed.is_some(), "{id:?} is in the slab but not in the index");
     }
 
     pub(crate) fn allocated_bytes(&self) -> usize {
-        self.shards.iter().map(|shard| shard.allocation_size()).sum()
+        self.ids.allocated_bytes()
     }
 }
 
@@ -85,11 +68,6 @@ fn has_key(slab: &Slab, id: ZnodeId, parent: ZnodeId, name: &[u8]) -> bool {
 fn znode_hash(hasher: &FixedState, slab: &Slab, id: ZnodeId) -> u64 {
     let znode = &slab[id];
     key_hash(hasher, znode.parent, znode.name())
-}
-
-/// Uses bits of the hash that [`HashTable`] uses neither for the bucket (the low bits) nor for the tag (the top seven).
-fn shard_index(hash: u64) -> usize {
-    (hash >> 40) as usize % SHARDS
 }
 
 #[cfg(test)]
@@ -132,14 +110,5 @@ mod tests {
         insert(&mut slab, &mut index, ZnodeId(1), "n0");
         insert(&mut slab, &mut index, ZnodeId(2), "n0");
         insert(&mut slab, &mut index, ZnodeId(1), "n0");
-    }
-
-    #[test]
-    fn shards_fill_evenly() {
-        let (mut slab, mut index) = (Slab::default(), Index::new(1));
-        for i in 0..64_000 {
-            insert(&mut slab, &mut index, ZnodeId(1), &format!("key-{i:08}"));
-        }
-        assert!(index.shards.iter().all(|shard| (800..1200).contains(&shard.len())));
     }
 }

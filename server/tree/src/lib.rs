@@ -20,6 +20,8 @@ extern crate std;
 
 // Znodes in memory.
 mod children;
+mod gradual_map;
+mod gradual_table;
 mod index;
 mod name_keys;
 mod slab;
@@ -63,6 +65,7 @@ pub(crate) mod tests;
 pub use ages::TxnAges;
 pub use count::DescendantCount;
 pub use expiry_sweep::{ExpiredBatch, ExpiredZnode, ExpirySweep};
+pub use gradual_map::GradualMap;
 pub use import::{Import, ImportError, ImportedZnode};
 pub use lifetimes::CONTAINER_GRACE_MS;
 pub use pending::{CLOCK_SKEW_MAX_MS, Pending, PrepareRequest, Prepared};
@@ -71,6 +74,7 @@ pub use reply::reply;
 pub use reserved::{CONFIG, is_own_znode};
 pub use scope_check::{check_scope, required_scope};
 pub use sessions::Session;
+pub use slab::GradualSlab;
 pub use snapshot::{CHUNK_BYTES_MAX, SnapshotDecoder, SnapshotEncoder, SnapshotError, strip_timeline};
 pub use tenants::{TenantRecord, Tenants};
 pub use tree::{Memory, Tree};

@@ -1,14 +1,12 @@
 //! `Deadlines`: the deadlines of containers and TTL znodes, after which the leader may delete them.
 
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
 use core::ops::Bound;
 
-use foldhash::fast::FixedState;
-use hashbrown::HashMap;
 use quorate_types::{NodeKind, Zxid};
 
 use crate::ages::TxnAges;
+use crate::gradual_map::GradualMap;
 use crate::slab::Slab;
 use crate::znode::{Znode, ZnodeId};
 
@@ -39,7 +37,7 @@ pub(crate) struct Queue {
 pub(crate) struct Deadlines {
     pub(crate) ages: TxnAges,
     by_time: BTreeSet<(Queue, u64, ZnodeId)>,
-    by_znode: HashMap<ZnodeId, Lifetime, FixedState>,
+    by_znode: GradualMap<ZnodeId, Lifetime>,
     /// See [`crate::Tree::take_expiring_bytes`].
     pub(crate) created_bytes: usize,
 }
@@ -58,7 +56,7 @@ struct Lifetime {
 
 impl Deadlines {
     pub(crate) fn new(hash_seed: u64) -> Deadlines {
-        let by_znode = HashMap::with_hasher(FixedState::with_seed(hash_seed));
+        let by_znode = GradualMap::new(hash_seed);
         Deadlines { ages: TxnAges::default(), by_time: BTreeSet::new(), by_znode, created_bytes: 0 }
     }
 
@@ -107,9 +105,8 @@ impl Deadlines {
     pub(crate) fn resume(&mut self, ages: TxnAges, slab: &Slab) {
         self.ages = ages;
         self.by_time.clear();
-        let owners: Vec<_> = self.by_znode.drain().map(|(id, lifetime)| (id, lifetime.queue.owner)).collect();
-        for (id, owner) in owners {
-            self.assign(id, &slab[id], || owner);
+        for (id, lifetime) in self.by_znode.take(usize::MAX) {
+            self.assign(id, &slab[id], || lifetime.queue.owner);
         }
     }
 

@@ -289,6 +289,12 @@ impl Pending {
         self.in_flight.is_empty()
     }
 
+    /// Number of znodes that the pending txns change. A recursive delete looks at all of them.
+    #[must_use]
+    pub fn changed_znodes(&self) -> usize {
+        self.overlay.len()
+    }
+
     /// Whether no trace of earlier txns is left.
     #[cfg(test)]
     pub(crate) fn is_clean(&self) -> bool {

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::limits::{CHILD_NAMES_BYTES_MAX, CHILDREN_PAGE_MAX, PAGE_BYTES_MAX};
 use quorate_types::reply::Child;
-use quorate_types::{Caller, Code, Error, Names, Path, Perms, ReadOp, Reply, Response, SessionId, Stat};
+use quorate_types::{Caller, Code, Error, Path, Perms, ReadOp, Reply, Response, SessionId, Stat};
 
 use crate::scope_check::usable_permissions;
 use crate::znode::ZnodeId;
@@ -124,18 +124,6 @@ impl Tree {
             children.push(child);
         }
         Reply::Children { children, stat, more }
-    }
-
-    /// `None` if the names together exceed [`CHILD_NAMES_BYTES_MAX`].
-    fn child_names(&self, id: ZnodeId) -> Option<Names> {
-        let children = self.slab[id].children().into_iter().flat_map(|children| children.iter());
-        let mut bytes = 0;
-        let fits = |name: &&str| {
-            bytes += name.len() + 1;
-            bytes <= CHILD_NAMES_BYTES_MAX
-        };
-        let names = children.map(|child| self.slab[child].name_str()).take_while(fits).collect();
-        (bytes <= CHILD_NAMES_BYTES_MAX).then_some(names)
     }
 
     /// The name needs only `READ` on the parent, which was checked. Stat and data need `READ` on the child.

@@ -180,13 +180,12 @@ impl Tree {
                 tree.keep_registry(self, context);
             }
         }
-        tree.replaced_znodes = core::mem::take(&mut self.replaced_znodes);
-        tree.replaced_znodes.add_unused(core::mem::take(&mut self.slab));
         // The zxids of the restored znodes belong to another history, so all lifetimes begin now.
         let mut ages = core::mem::take(&mut self.deadlines.ages);
         ages.clear();
         tree.deadlines.resume(ages, &tree.slab);
-        *self = tree;
+        let replaced = core::mem::replace(self, tree);
+        self.free_gradually(replaced);
     }
 }
 

@@ -1,94 +1,148 @@
-//! `Slab`: stores all znodes by id, in chunks that never move.
+//! `GradualSlab`: stores values by id, in chunks that never move. A [`Slab`] stores all znodes.
 
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
 use crate::znode::{Znode, ZnodeId};
 
-/// Number of znodes in a chunk, which has 80 KiB. Growth allocates another chunk and copies nothing.
+/// Number of values in a chunk; 80 KiB for znodes. Growth allocates another chunk and copies nothing.
 const CHUNK: usize = 1024;
 
+pub(crate) type Slab = GradualSlab<ZnodeId, Znode>;
+
 /// Freed ids are reused, the most recently freed one first.
-#[derive(Debug, Default)]
-pub(crate) struct Slab {
-    /// Every chunk but the last has [`CHUNK`] slots.
-    chunks: Vec<Vec<Option<Znode>>>,
-    free: Vec<ZnodeId>,
+#[derive(Debug)]
+pub struct GradualSlab<Id, T> {
+    /// Every chunk but the last has [`CHUNK`] slots. None is empty.
+    chunks: Vec<Vec<Slot<Id, T>>>,
+    last_freed: Option<Id>,
+    len: usize,
 }
 
-impl Slab {
-    pub(crate) fn insert(&mut self, znode: Znode) -> ZnodeId {
-        if let Some(id) = self.free.pop() {
-            let slot = &mut self.chunks[id.0 as usize / CHUNK][id.0 as usize % CHUNK];
-            assert!(slot.is_none(), "slot {} is on the free list and holds a znode", id.0);
-            *slot = Some(znode);
+#[derive(Debug)]
+enum Slot<Id, T> {
+    Used(T),
+    /// With the id that was freed before.
+    Free(Option<Id>),
+}
+
+impl<Id, T> Default for GradualSlab<Id, T> {
+    fn default() -> GradualSlab<Id, T> {
+        GradualSlab { chunks: Vec::new(), last_freed: None, len: 0 }
+    }
+}
+
+impl<Id: Copy + From<u32> + Into<u32>, T> GradualSlab<Id, T> {
+    pub fn insert(&mut self, value: T) -> Id {
+        self.len += 1;
+        if let Some(id) = self.last_freed {
+            let Slot::Free(before) = core::mem::replace(self.slot_mut(id), Slot::Used(value)) else {
+                panic!("slot {} is on the free list and holds a value", id.into())
+            };
+            self.last_freed = before;
             return id;
         }
         if self.chunks.last().is_none_or(|chunk| chunk.len() == CHUNK) {
-            self.chunks.push(Vec::with_capacity(CHUNK));
+            // Many slabs stay small, so the first chunk grows on demand.
+            self.chunks.push(Vec::with_capacity(if self.chunks.is_empty() { 1 } else { CHUNK }));
         }
         let full_chunks = self.chunks.len() - 1;
         let chunk = &mut self.chunks[full_chunks];
-        let id = u32::try_from(full_chunks * CHUNK + chunk.len()).expect("2^32 znodes do not fit into memory");
-        chunk.push(Some(znode));
-        ZnodeId(id)
+        let id = u32::try_from(full_chunks * CHUNK + chunk.len()).expect("2^32 values do not fit into memory");
+        chunk.push(Slot::Used(value));
+        id.into()
     }
 
-    pub(crate) fn remove(&mut self, id: ZnodeId) -> Znode {
-        let slot = &mut self.chunks[id.0 as usize / CHUNK][id.0 as usize % CHUNK];
-        let znode = slot.take().expect("only existing znodes are removed");
-        self.free.push(id);
-        znode
+    /// # Panics
+    /// If the id is not in use.
+    pub fn remove(&mut self, id: Id) -> T {
+        let free = Slot::Free(self.last_freed.replace(id));
+        self.len -= 1;
+        core::mem::replace(self.slot_mut(id), free).into_value().expect("only existing values are removed")
     }
 
-    /// Adds the chunks of another slab. Neither slab is used after that, except by [`Slab::free_chunk`].
-    pub(crate) fn add_unused(&mut self, mut other: Slab) {
+    /// Adds the chunks of another slab. Neither slab is used after that, except by [`GradualSlab::drain_last`].
+    pub(crate) fn add_unused(&mut self, mut other: GradualSlab<Id, T>) {
         self.chunks.append(&mut other.chunks);
+        self.len += other.len;
     }
 
-    /// Frees one chunk, with its znodes, of a slab that is no longer used. Returns whether any chunks are left.
+    /// Removes the last `slots` slots of a slab that gets no further values, and yields their values.
+    pub(crate) fn drain_last(&mut self, slots: usize) -> impl Iterator<Item = T> {
+        let pop = || {
+            let value = self.chunks.last_mut()?.pop()?.into_value();
+            self.chunks.pop_if(|chunk| chunk.is_empty());
+            self.len -= usize::from(value.is_some());
+            Some(value)
+        };
+        core::iter::from_fn(pop).take(slots).flatten()
+    }
+
+    /// Frees one chunk, with its values, of a slab that is no longer used. Returns whether any chunks are left.
     pub(crate) fn free_chunk(&mut self) -> bool {
-        self.chunks.pop();
-        if self.chunks.is_empty() {
-            self.free = Vec::new();
-        }
+        self.drain_last(self.chunks.last().map_or(0, Vec::len)).for_each(drop);
         !self.chunks.is_empty()
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Znode> {
-        self.chunks.iter_mut().flatten().flatten()
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.chunks.iter_mut().flatten().filter_map(Slot::value_mut)
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.slot_count() - self.free.len()
+    /// In the order of their ids.
+    pub fn into_values(self) -> impl Iterator<Item = T> {
+        self.chunks.into_iter().flatten().filter_map(Slot::into_value)
     }
 
-    /// Bytes of the chunks and the free list, without the memory that znodes point to.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Bytes of the chunks, without the memory that values point to.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        self.chunks.len() * CHUNK * size_of::<Option<Znode>>() + self.free.capacity() * size_of::<ZnodeId>()
+        self.chunks.len() * CHUNK * size_of::<Slot<Id, T>>()
     }
 
-    /// The part of [`Slab::allocated_bytes`] that new znodes can use.
+    /// The part of [`GradualSlab::allocated_bytes`] that removed values have left for new ones.
     pub(crate) fn free_bytes(&self) -> usize {
-        self.free.len() * size_of::<Option<Znode>>()
+        let slots = self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK + last.len());
+        (slots - self.len) * size_of::<Slot<Id, T>>()
     }
 
-    fn slot_count(&self) -> usize {
-        self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK + last.len())
-    }
-}
-
-impl Index<ZnodeId> for Slab {
-    type Output = Znode;
-
-    fn index(&self, id: ZnodeId) -> &Znode {
-        self.chunks[id.0 as usize / CHUNK][id.0 as usize % CHUNK].as_ref().expect("ids in use refer to existing znodes")
+    fn slot_mut(&mut self, id: Id) -> &mut Slot<Id, T> {
+        let at = id.into() as usize;
+        &mut self.chunks[at / CHUNK][at % CHUNK]
     }
 }
 
-impl IndexMut<ZnodeId> for Slab {
-    fn index_mut(&mut self, id: ZnodeId) -> &mut Znode {
-        self.chunks[id.0 as usize / CHUNK][id.0 as usize % CHUNK].as_mut().expect("ids in use refer to existing znodes")
+impl<Id, T> Slot<Id, T> {
+    fn value_mut(&mut self) -> Option<&mut T> {
+        if let Slot::Used(value) = self { Some(value) } else { None }
+    }
+
+    fn into_value(self) -> Option<T> {
+        if let Slot::Used(value) = self { Some(value) } else { None }
+    }
+}
+
+impl<Id: Copy + From<u32> + Into<u32>, T> Index<Id> for GradualSlab<Id, T> {
+    type Output = T;
+
+    fn index(&self, id: Id) -> &T {
+        let at = id.into() as usize;
+        let Slot::Used(value) = &self.chunks[at / CHUNK][at % CHUNK] else { panic!("ids in use refer to values") };
+        value
+    }
+}
+
+impl<Id: Copy + From<u32> + Into<u32>, T> IndexMut<Id> for GradualSlab<Id, T> {
+    fn index_mut(&mut self, id: Id) -> &mut T {
+        self.slot_mut(id).value_mut().expect("ids in use refer to values")
     }
 }
 
@@ -102,6 +156,11 @@ mod tests {
     fn znode(name: &str) -> Znode {
         let (parent, acl, kind) = (ZnodeId::ROOT, AclId::OPEN, NodeKind::Persistent);
         Znode::new(&NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 })
+    }
+
+    #[test]
+    fn slot_of_a_znode_has_80_bytes() {
+        assert_eq!(size_of::<Slot<ZnodeId, Znode>>(), 80);
     }
 
     #[test]

@@ -15,6 +15,7 @@ use smallvec::SmallVec;
 
 use crate::acl_table::{AclId, AclTable};
 use crate::ages::TxnAges;
+use crate::children::ListedNames;
 use crate::digest::{self, Digest, PathHash};
 use crate::index::Index;
 use crate::lifetimes::Deadlines;
@@ -61,9 +62,10 @@ pub struct Tree {
     pub(crate) tenants: Arc<Tenants>,
     pub(crate) tenant_usages: TenantUsages,
     pub(crate) restoring: Option<Box<ActiveRestore>>,
-    /// Znodes that are no longer used after a restore: those of the replaced state, and those that were read from the
-    /// backup, but did not become the state. Freed one chunk at a time.
+    /// Znodes that are no longer used: those of a replaced state, and those of a backup that did not
+    /// become the state. Freed one chunk at a time.
     pub(crate) replaced_znodes: Slab,
+    pub(crate) listed_names: ListedNames,
     pub(crate) hash_seed: u64,
 }
 
@@ -138,6 +140,7 @@ impl Tree {
             tenant_usages: TenantUsages::default(),
             restoring: None,
             replaced_znodes: Slab::default(),
+            listed_names: ListedNames::default(),
             hash_seed,
         }
     }
@@ -176,6 +179,15 @@ impl Tree {
         self.applied = zxid;
         self.views.sweep(SWEEP_PER_TXN);
         self.replaced_znodes.free_chunk();
+    }
+
+    /// Takes a state that is no longer used, because freeing a million znodes at once would take too long.
+    /// [`Tree::sweep`] and later txns free them.
+    pub(crate) fn free_gradually(&mut self, mut unused: Tree) {
+        unused.end_restore();
+        self.replaced_znodes.add_unused(unused.replaced_znodes);
+        self.replaced_znodes.add_unused(unused.slab);
+        self.views.add_unused(unused.views);
     }
 
     pub(crate) fn link(&mut self, parent: ZnodeId, child: ZnodeId) {

@@ -5,19 +5,26 @@
 //! records whether the version was saved. To read a znode, a view searches its own layer for a saved version, and then
 //! the later layers. If no layer has a saved version, the znode has not changed since the view was opened, and is read
 //! from the present state.
+//!
+//! Nothing here takes time for all versions at once. The layer of a closed view stays in its place while its versions
+//! move to an older view that needs them, and versions that no view needs are freed a few at a time.
 
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
-use hashbrown::HashTable;
 use quorate_types::{Acl, Zxid};
 
+use crate::gradual_table::GradualTable;
+use crate::slab::GradualSlab;
 use crate::znode::{Znode, ZnodeId};
 
 /// Once a view has this number, the numbers begin again as soon as no view is open. The greater numbers are left for
 /// the case that views are open all the time.
 const RENUMBERED_FROM: u32 = 1 << 31;
+
+/// Maximum number of versions that move to an older view at once when a view is closed. Most views have fewer.
+const MOVED_AT_CLOSE_MAX: usize = 1_024;
 
 /// Among open views, later ones have greater ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,27 +55,28 @@ struct Layer {
     /// The number in the [`ViewId`].
     view: u32,
     zxid: Zxid,
-    /// Indices in `saved`, by znode.
-    index: HashTable<u32>,
-    saved: Vec<OldVersion>,
+    is_open: bool,
+    /// Ids in `saved`, by znode.
+    index: GradualTable<u32>,
+    saved: GradualSlab<u32, OldVersion>,
     bytes: usize,
 }
 
 #[derive(Debug)]
 pub(crate) struct Views {
-    /// Oldest first.
+    /// Oldest first. The first one is open.
     layers: Vec<Layer>,
     /// Number of the last opened view, which may be closed; 0 if there was none since the numbers began.
     last_view: u32,
     /// Versions that no view needs, freed a few at a time.
-    garbage: Vec<OldVersion>,
+    garbage: GradualSlab<u32, OldVersion>,
     hasher: FixedState,
 }
 
 impl Views {
     pub(crate) fn new(hash_seed: u64) -> Views {
         let hasher = FixedState::with_seed(hash_seed);
-        Views { layers: Vec::new(), last_view: 0, garbage: Vec::new(), hasher }
+        Views { layers: Vec::new(), last_view: 0, garbage: GradualSlab::default(), hasher }
     }
 
     /// Whether the numbers have to begin again: see [`Views::renumber`].
@@ -84,29 +92,37 @@ impl Views {
     pub(crate) fn open(&mut self, zxid: Zxid) -> ViewId {
         assert!(self.last_view < u32::MAX, "view ids are exhausted");
         self.last_view += 1;
-        let (view, index) = (self.last_view, HashTable::new());
-        self.layers.push(Layer { view, zxid, index, saved: Vec::new(), bytes: 0 });
+        let (view, index, saved) = (self.last_view, GradualTable::default(), GradualSlab::default());
+        self.layers.push(Layer { view, zxid, is_open: true, index, saved, bytes: 0 });
         ViewId(view)
     }
 
     /// Closes a view. Versions that an older view still needs move to that view; the others become garbage.
     pub(crate) fn close(&mut self, view: ViewId) {
         let at = self.position(view);
-        let closed = self.layers.remove(at);
-        let Some(older) = at.checked_sub(1).map(|older| &mut self.layers[older]) else {
-            if self.garbage.is_empty() {
-                self.garbage = closed.saved;
-            } else {
-                self.garbage.extend(closed.saved);
-            }
-            return;
-        };
-        for saved in closed.saved {
+        self.layers[at].is_open = false;
+        if at > 0 {
+            return self.move_versions(at, MOVED_AT_CLOSE_MAX);
+        }
+        let closed = self.layers.iter().take_while(|layer| !layer.is_open).count();
+        self.layers.drain(..closed).for_each(|layer| self.garbage.add_unused(layer.saved));
+    }
+
+    /// Takes at most `max` versions from the closed layer at `at`. Those that the next older view needs move to that
+    /// view, and the others are freed. Removes the layer once it is empty.
+    fn move_versions(&mut self, at: usize, max: usize) {
+        let (earlier, [closed, ..]) = self.layers.split_at_mut(at) else { unreachable!("there is a layer at {at}") };
+        let older = earlier.iter_mut().rfind(|layer| layer.is_open).expect("the first layer is open");
+        // No version was ever removed from the middle of a layer, so its ids have no gaps.
+        for (id, saved) in (0..closed.saved.len() as u32).rev().zip(closed.saved.drain_last(max)) {
+            closed.index.remove(self.hasher.hash_one(saved.id), |other| *other == id);
+            closed.bytes -= saved.bytes();
             if saved.last_view < older.view {
                 older.insert(&self.hasher, saved);
-            } else {
-                self.garbage.push(saved);
             }
+        }
+        if closed.saved.is_empty() {
+            self.layers.remove(at);
         }
     }
 
@@ -117,7 +133,7 @@ impl Views {
 
     /// Saves the version of a znode that is about to change, if a view needs this version and it is not saved yet.
     pub(crate) fn save_version(&mut self, id: ZnodeId, znode: &mut Znode, acl: impl FnOnce() -> (Acl, u32)) {
-        let Some(newest) = self.layers.last_mut() else { return };
+        let Some(newest) = self.layers.iter_mut().rfind(|layer| layer.is_open) else { return };
         if znode.last_view >= newest.view {
             return;
         }
@@ -146,7 +162,7 @@ impl Views {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.layers.len()
+        self.layers.iter().filter(|layer| layer.is_open).count()
     }
 
     #[cfg(test)]
@@ -155,22 +171,29 @@ impl Views {
     }
 
     pub(crate) fn total_bytes(&self) -> usize {
-        let garbage = self.garbage.capacity() * size_of::<OldVersion>();
+        let garbage = self.garbage.len() * size_of::<OldVersion>();
         garbage + self.layers.iter().map(|layer| layer.bytes).sum::<usize>()
     }
 
-    /// Frees at most `max` versions that no view needs. Returns whether any are left.
+    /// Frees at most `max` versions that no view needs, and moves as many from a closed view to an older one. Returns
+    /// whether any are left.
     pub(crate) fn sweep(&mut self, max: usize) -> bool {
-        self.garbage.truncate(self.garbage.len().saturating_sub(max));
-        if self.garbage.is_empty() && self.garbage.capacity() > 0 {
-            self.garbage = Vec::new();
+        self.garbage.drain_last(max).for_each(drop);
+        if let Some(at) = self.layers.iter().position(|layer| !layer.is_open) {
+            self.move_versions(at, max);
         }
-        !self.garbage.is_empty()
+        !self.garbage.is_empty() || self.layers.iter().any(|layer| !layer.is_open)
+    }
+
+    /// Takes all versions of a state that is no longer used, to free them a few at a time.
+    pub(crate) fn add_unused(&mut self, unused: Views) {
+        self.garbage.add_unused(unused.garbage);
+        unused.layers.into_iter().for_each(|layer| self.garbage.add_unused(layer.saved));
     }
 
     fn position(&self, view: ViewId) -> usize {
-        let found = self.layers.binary_search_by_key(&view.0, |layer| layer.view);
-        found.unwrap_or_else(|_| panic!("{view:?} is not open"))
+        let found = self.layers.binary_search_by_key(&view.0, |layer| layer.view).ok();
+        found.filter(|at| self.layers[*at].is_open).unwrap_or_else(|| panic!("{view:?} is not open"))
     }
 }
 
@@ -179,16 +202,15 @@ impl Layer {
         let all = &mut self.saved;
         self.bytes += saved.bytes();
         let hash = hasher.hash_one(saved.id);
-        let at = u32::try_from(all.len()).expect("znode ids have 32 bits, and a layer saves each znode at most once");
-        all.push(saved);
-        self.index.insert_unique(hash, at, |at| hasher.hash_one(all[*at as usize].id));
+        let at = all.insert(saved);
+        self.index.insert(hash, at, |at| hasher.hash_one(all[*at].id));
     }
 
     fn find(&self, hasher: &FixedState, id: ZnodeId) -> Option<&OldVersion> {
         if self.saved.is_empty() {
             return None;
         }
-        let at = self.index.find(hasher.hash_one(id), |at| self.saved[*at as usize].id == id)?;
-        Some(&self.saved[*at as usize])
+        let at = self.index.find(hasher.hash_one(id), |at| self.saved[*at].id == id)?;
+        Some(&self.saved[*at])
     }
 }

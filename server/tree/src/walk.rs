@@ -110,7 +110,7 @@ impl Tree {
         self.views.len()
     }
 
-    /// Frees at most `max` old znode versions of closed views, and one chunk of the znodes that a restore replaced.
+    /// Frees at most `max` old znode versions of closed views, and one chunk of the znodes of a replaced state.
     /// Returns whether anything is left to free. Applying a txn also frees some; without writes, only this call does.
     pub fn sweep(&mut self, max: usize) -> bool {
         let (has_versions, has_replaced) = (self.views.sweep(max), self.replaced_znodes.free_chunk());

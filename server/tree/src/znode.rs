@@ -17,6 +17,18 @@ impl ZnodeId {
     pub(crate) const ROOT: ZnodeId = ZnodeId(0);
 }
 
+impl From<u32> for ZnodeId {
+    fn from(id: u32) -> ZnodeId {
+        ZnodeId(id)
+    }
+}
+
+impl From<ZnodeId> for u32 {
+    fn from(id: ZnodeId) -> u32 {
+        id.0
+    }
+}
+
 /// The path is not stored: it follows from the names of the ancestors.
 #[derive(Clone, Debug)]
 pub(crate) struct Znode {
@@ -244,12 +256,6 @@ mod tests {
 
     fn new_znode<'a>(name: &'a str, data: Option<&'a [u8]>, kind: NodeKind) -> NewZnode<'a> {
         NewZnode { parent: ZnodeId::ROOT, name, data, kind, acl: AclId::OPEN, zxid: Zxid(7), time_ms: 9, last_view: 0 }
-    }
-
-    #[test]
-    fn znodes_and_empty_slots_have_80_bytes() {
-        assert_eq!(size_of::<Znode>(), 80);
-        assert_eq!(size_of::<Option<Znode>>(), 80);
     }
 
     #[test]

@@ -1,12 +1,14 @@
 //! Tests of a single replica, which leads alone. Each test decides when the disk reports operations as durable.
 
 mod expiry;
+mod long_lists;
 mod quotas;
 mod restores;
 mod snapshots;
 mod tenants;
 mod timelines;
 mod work_budget;
+mod write_budget;
 
 use std::sync::Arc;
 use std::vec::Vec;
@@ -92,8 +94,9 @@ impl Server {
         self.step(Input::Disk(DiskInput::Synced { incarnation, token: last }));
     }
 
+    /// The disk reports everything, and the server takes as many turns as it needs to apply that.
     fn sync_all(&mut self) {
-        while !self.submitted.is_empty() {
+        while !self.submitted.is_empty() || self.replica.cx.agreement.unapplied_bytes() > 0 {
             self.sync(self.submitted.len());
         }
     }

@@ -9,16 +9,14 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use foldhash::fast::FixedState;
 use quorate_tree::acl::masked_identity;
-use quorate_tree::{Session, Tree};
+use quorate_tree::{GradualMap, Session, Tree};
 use quorate_types::limits::{LISTED_EPHEMERALS_MAX, PAGE_BYTES_MAX, SESSIONS_PAGE_MAX};
 use quorate_types::{
     Caller, Features, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery, TenantId,
 };
 
 use super::table::SessionTable;
-use crate::Map;
 use crate::context::Context;
 use crate::messages::ToLeader;
 
@@ -46,10 +44,10 @@ struct KnownClient {
 #[derive(Debug)]
 pub(super) struct Directory {
     /// Time of the txn that opened each session, if this server has applied the txn since it loaded its state.
-    opened_ms: Map<SessionId, i64>,
+    opened_ms: GradualMap<SessionId, i64>,
     /// When this server has loaded its state, by the wall clock.
     loaded_ms: i64,
-    clients: Map<SessionId, KnownClient>,
+    clients: GradualMap<SessionId, KnownClient>,
     /// Sessions whose client is connected to this server, and unknown to the leader.
     unreported: BTreeSet<SessionId>,
 }
@@ -57,9 +55,9 @@ pub(super) struct Directory {
 impl Directory {
     pub(super) fn new(hash_seed: u64) -> Directory {
         Directory {
-            opened_ms: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            opened_ms: GradualMap::new(hash_seed),
             loaded_ms: 0,
-            clients: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            clients: GradualMap::new(hash_seed),
             unreported: BTreeSet::new(),
         }
     }
@@ -67,8 +65,8 @@ impl Directory {
     /// The state was read from the disk, or replaced by a snapshot.
     pub(super) fn on_state_loaded(&mut self, cx: &Context) {
         self.loaded_ms = cx.now.wall_ms;
-        self.opened_ms.retain(|id, _| cx.tree.session(*id).is_some());
-        self.clients.retain(|id, _| cx.tree.session(*id).is_some());
+        self.opened_ms.retain(|id| cx.tree.session(*id).is_some());
+        self.clients.retain(|id| cx.tree.session(*id).is_some());
         self.unreported.retain(|id| cx.tree.session(*id).is_some());
     }
 

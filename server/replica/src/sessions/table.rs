@@ -9,11 +9,10 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use foldhash::fast::FixedState;
+use quorate_tree::GradualMap;
 use quorate_types::{Epoch, OutboxId, SessionId};
 use smallvec::SmallVec;
 
-use crate::Map;
 use crate::limits::STALL_MS;
 
 /// Size of the buckets in which deadlines are checked, in milliseconds. A session expires at the end of the bucket that
@@ -43,11 +42,13 @@ pub(crate) enum CloseReason {
 
 #[derive(Clone, Debug)]
 pub(crate) struct SessionTable {
-    sessions: Map<SessionId, SessionEntry>,
+    sessions: GradualMap<SessionId, SessionEntry>,
     /// The sessions with a [`SessionEntry::bucket`], by that bucket.
     by_bucket: BTreeSet<(u64, SessionId)>,
     /// Monotonic time without the time during which this server was suspended.
     clock_ms: u64,
+    /// Sessions whose deadline is at most this have expired.
+    expired_ms: u64,
     /// The monotonic time of the last [`SessionTable::advance`].
     last_advance_ms: Option<u64>,
 }
@@ -55,9 +56,10 @@ pub(crate) struct SessionTable {
 impl SessionTable {
     pub(crate) fn new(hash_seed: u64) -> SessionTable {
         SessionTable {
-            sessions: Map::with_hasher(FixedState::with_seed(hash_seed)),
+            sessions: GradualMap::new(hash_seed),
             by_bucket: BTreeSet::new(),
             clock_ms: 0,
+            expired_ms: 0,
             last_advance_ms: None,
         }
     }
@@ -72,7 +74,7 @@ impl SessionTable {
     /// Starts the timeout of a new session, or of any session when this server begins to lead.
     pub(crate) fn start_timeout(&mut self, id: SessionId, timeout_ms: u32) {
         let deadline_ms = self.clock_ms + u64::from(timeout_ms);
-        let session = self.sessions.entry(id).or_default();
+        let session = self.sessions.get_or_default(id);
         // The end of the session may have been proposed, and the proposal lost with its leader. Then the timeout starts
         // again, and the session may have left its bucket.
         session.close_reason = None;
@@ -80,16 +82,6 @@ impl SessionTable {
         if session.bucket.is_none() {
             session.bucket = Some(bucket(deadline_ms));
             self.by_bucket.insert((bucket(deadline_ms), id));
-        }
-    }
-
-    /// Lets the next [`SessionTable::expire`] return an expired session again, because its end could not be proposed.
-    pub(crate) fn postpone(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get_mut(&id) else { return };
-        session.close_reason = None;
-        if session.bucket.is_none() {
-            session.bucket = Some(bucket(self.clock_ms));
-            self.by_bucket.insert((bucket(self.clock_ms), id));
         }
     }
 
@@ -116,28 +108,38 @@ impl SessionTable {
         self.sessions.get(&id).is_some_and(|session| session.deadline_ms <= self.clock_ms + session.timeout_ms / 2)
     }
 
-    /// Returns the sessions whose deadline passed at least `backlog_ms` ago, each once. Client requests of the last
+    /// Lets the sessions expire whose deadline passed at least `backlog_ms` ago. Client requests of the last
     /// `backlog_ms` may still wait in the driver.
-    pub(crate) fn expire(&mut self, backlog_ms: u64) -> Vec<SessionId> {
-        let mut expired = Vec::new();
-        let clock_ms = self.clock_ms.saturating_sub(backlog_ms);
-        while self.by_bucket.first().is_some_and(|(bucket, _)| bucket * BUCKET_MS <= clock_ms) {
-            let Some((_, id)) = self.by_bucket.pop_first() else { break };
+    pub(crate) fn find_expired(&mut self, backlog_ms: u64) {
+        self.expired_ms = self.clock_ms.saturating_sub(backlog_ms);
+    }
+
+    /// Whether [`SessionTable::next_expired`] has deadlines to check.
+    pub(crate) fn has_due(&self) -> bool {
+        self.by_bucket.first().is_some_and(|(bucket, _)| bucket * BUCKET_MS <= self.expired_ms)
+    }
+
+    /// Returns the next expired session, each once. Passes over at most `alive_max` sessions whose deadline was
+    /// extended, and subtracts their number from it.
+    pub(crate) fn next_expired(&mut self, alive_max: &mut usize) -> Option<SessionId> {
+        let clock_ms = self.expired_ms;
+        while *alive_max > 0 && self.has_due() {
+            let (_, id) = self.by_bucket.pop_first()?;
             let Some(session) = self.sessions.get_mut(&id) else { continue };
             if session.deadline_ms > clock_ms {
                 let next = bucket(session.deadline_ms);
                 session.bucket = Some(next);
                 self.by_bucket.insert((next, id));
+                *alive_max -= 1;
                 continue;
             }
             session.bucket = None;
             if session.close_reason.is_none() {
                 session.close_reason = Some(CloseReason::Expired);
-                expired.push(id);
+                return Some(id);
             }
         }
-        expired.sort_unstable();
-        expired
+        None
     }
 
     /// Removes a session that has ended. Returns the reason and the outboxes to notify.
@@ -185,7 +187,8 @@ impl SessionTable {
 
     /// The owners of sessions with a timeout of at most `timeout_ms`, sorted.
     pub(crate) fn owners_up_to(&self, timeout_ms: u64) -> Vec<OutboxId> {
-        let sessions = self.sessions.values().filter(|session| session.timeout_ms <= timeout_ms);
+        let sessions =
+            self.sessions.iter().map(|(_, session)| session).filter(|session| session.timeout_ms <= timeout_ms);
         let mut owners: Vec<OutboxId> = sessions.filter_map(|session| Some(session.owner?.outbox)).collect();
         owners.sort_unstable();
         owners
@@ -252,7 +255,8 @@ mod tests {
     fn expires_at(sessions: &mut SessionTable, from_ms: u64, to_ms: u64) -> Option<u64> {
         (from_ms..=to_ms).step_by(50).find(|now| {
             sessions.advance(*now);
-            !sessions.expire(0).is_empty()
+            sessions.find_expired(0);
+            sessions.next_expired(&mut 1).is_some()
         })
     }
 
@@ -267,6 +271,17 @@ mod tests {
         assert_eq!(sessions.touch(ID), None);
         assert_eq!(expires_at(&mut sessions, 1_950, 5_000), None, "reported once");
         assert_eq!(sessions.remove(ID).0, CloseReason::Expired);
+    }
+
+    #[test]
+    fn extended_deadlines_are_checked_in_slices() {
+        let mut sessions = SessionTable::new(0);
+        (1..=ID.0).for_each(|id| sessions.start_timeout(SessionId(id), 100));
+        [0, 100].into_iter().for_each(|now| sessions.advance(now));
+        (1..ID.0).for_each(|id| _ = sessions.touch(SessionId(id)));
+        sessions.find_expired(0);
+        assert_eq!((sessions.next_expired(&mut 3), sessions.has_due()), (None, true));
+        assert_eq!((sessions.next_expired(&mut 3), sessions.has_due()), (Some(ID), false));
     }
 
     #[test]
@@ -299,8 +314,6 @@ mod tests {
             // The proposal was lost with a leader; this server leads again.
             sessions.start_timeout(ID, 1_000);
             assert_eq!(expires_at(&mut sessions, 5_050, 7_000), Some(6_000), "{reason:?}");
-            sessions.postpone(ID);
-            assert_eq!(expires_at(&mut sessions, 6_050, 7_000), Some(6_050), "{reason:?}");
         }
     }
 

@@ -7,9 +7,8 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use quorate_tree::Tenants;
+use quorate_tree::{GradualSlab, Tenants};
 use quorate_types::{WatchId, Zxid};
-use slab::Slab;
 
 use super::event_fanout::EventFanout;
 use super::registry::{Group, GroupKey, GroupMember, Registry, Removed};
@@ -21,7 +20,7 @@ use crate::history::{ChangeHistory, HistoryCursor};
 const UNUSED_TIME_MS: u64 = 0;
 
 /// The id of a cohort within its outbox.
-pub(super) type CohortId = usize;
+pub(super) type CohortId = u32;
 
 /// Watches at the same position in the history.
 #[derive(Debug)]
@@ -34,7 +33,7 @@ struct Cohort {
 
 #[derive(Debug)]
 pub(super) struct CatchUp {
-    cohorts: Slab<Cohort>,
+    cohorts: GradualSlab<CohortId, Cohort>,
     /// The cohorts by position. No two cohorts have the same position.
     by_cursor: BTreeMap<HistoryCursor, CohortId>,
     hash_seed: u64,
@@ -56,7 +55,7 @@ pub(super) enum Outcome {
 
 impl CatchUp {
     pub(super) fn new(hash_seed: u64) -> CatchUp {
-        CatchUp { cohorts: Slab::new(), by_cursor: BTreeMap::new(), hash_seed }
+        CatchUp { cohorts: GradualSlab::default(), by_cursor: BTreeMap::new(), hash_seed }
     }
 
     /// Adds a watch at `cursor` whose client has everything up to `sent_zxid`.

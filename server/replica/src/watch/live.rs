@@ -17,12 +17,14 @@ pub(super) struct LiveWatches {
     /// The groups, by the time at which to check whether they need a progress marker. An event does not change that
     /// time.
     due: BTreeSet<(u64, GroupId)>,
+    /// Whether the last [`LiveWatches::mark_progress`] has left groups to check.
+    has_unmarked: bool,
     now_ms: u64,
 }
 
 impl LiveWatches {
     pub(super) fn new(hash_seed: u64) -> LiveWatches {
-        LiveWatches { registry: Registry::new(hash_seed), due: BTreeSet::new(), now_ms: 0 }
+        LiveWatches { registry: Registry::new(hash_seed), due: BTreeSet::new(), has_unmarked: false, now_ms: 0 }
     }
 
     /// Adds watches with the same key. Returns the slot of the first one; the others are in the slots after it.
@@ -59,8 +61,10 @@ impl LiveWatches {
     }
 
     /// Sends a progress marker to groups without events during their interval: they have everything up to `applied`.
-    pub(super) fn mark_progress(&mut self, applied: Zxid, out: &mut Effects) {
-        while let Some((_, id)) = self.due.first().copied().filter(|(due_ms, _)| *due_ms <= self.now_ms) {
+    /// Checks at most `groups_max` groups.
+    pub(super) fn mark_progress(&mut self, applied: Zxid, groups_max: usize, out: &mut Effects) {
+        for _ in 0..groups_max {
+            let Some(id) = self.first_due() else { break };
             self.due.pop_first();
             let group = self.registry.group(id);
             let interval_ms = u64::from(group.key.options.progress_ms);
@@ -72,6 +76,15 @@ impl LiveWatches {
             group.due_ms = group.last_sent_ms + interval_ms;
             self.due.insert((group.due_ms, id));
         }
+        self.has_unmarked = self.first_due().is_some();
+    }
+
+    pub(super) fn has_unmarked(&self) -> bool {
+        self.has_unmarked
+    }
+
+    fn first_due(&self) -> Option<GroupId> {
+        self.due.first().filter(|(due_ms, _)| *due_ms <= self.now_ms).map(|(_, id)| *id)
     }
 
     #[cfg(test)]

@@ -7,17 +7,16 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
-use quorate_tree::{Tenants, acl};
+use quorate_tree::{GradualMap, GradualSlab, Tenants, acl};
 use quorate_types::{Acl, Caller, ChangeFilter, ChangeKind, OutboxId, Perms, StreamWatch, WatchId, WatchScope, path};
-use slab::Slab;
 use smallvec::SmallVec;
 
 use super::visibility::Visibility;
+use crate::WatchIds;
 use crate::history::{ChangeRef, Changes};
-use crate::{Map, WatchIds};
 
 /// The id of a group within its registry.
-pub(super) type GroupId = usize;
+pub(super) type GroupId = u32;
 
 /// Everything that determines the events of a watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,9 +137,9 @@ impl PathWatchers {
 
 #[derive(Debug)]
 pub(super) struct Registry {
-    groups: Slab<Group>,
-    by_key: Map<GroupKey, GroupId>,
-    by_path: Map<Arc<str>, PathWatchers>,
+    groups: GradualSlab<GroupId, Group>,
+    by_key: GradualMap<GroupKey, GroupId>,
+    by_path: GradualMap<Arc<str>, PathWatchers>,
     /// Number of recursive groups. If 0, ancestors above the parent are not looked up.
     recursive: usize,
     /// Number of watches in all groups.
@@ -149,11 +148,10 @@ pub(super) struct Registry {
 
 impl Registry {
     pub(super) fn new(hash_seed: u64) -> Registry {
-        let hasher = foldhash::fast::FixedState::with_seed(hash_seed);
         Registry {
-            groups: Slab::new(),
-            by_key: Map::with_hasher(hasher.clone()),
-            by_path: Map::with_hasher(hasher),
+            groups: GradualSlab::default(),
+            by_key: GradualMap::new(hash_seed),
+            by_path: GradualMap::new(hash_seed),
             recursive: 0,
             watches: 0,
         }
@@ -187,7 +185,7 @@ impl Registry {
     }
 
     pub(super) fn into_groups(self) -> impl Iterator<Item = Group> {
-        self.groups.into_iter().map(|(_, group)| group)
+        self.groups.into_values()
     }
 
     /// The number of watches, not of groups.
@@ -283,7 +281,7 @@ impl Registry {
         // The key of `by_path` shares the path of the first group.
         let list_index = match self.by_path.get_mut(&key.path) {
             Some(watchers) => add_to_list(watchers, group),
-            None => add_to_list(self.by_path.entry(Arc::clone(&key.path)).or_default(), group),
+            None => add_to_list(self.by_path.get_or_default(Arc::clone(&key.path)), group),
         };
         self.groups[group].list_index = list_index;
         self.recursive += usize::from(key.scope == WatchScope::Recursive);

@@ -29,6 +29,7 @@ impl Watches {
         let seed = self.config.hash_seed;
         (self.live, self.fanout) = (LiveWatches::new(seed), EventFanout::new(seed));
         self.streams.clear();
+        self.closed.clear();
         self.runnable.clear();
         self.viewing.clear();
         self.waiting_for_view.clear();

@@ -203,19 +203,40 @@ impl Watches {
         }
     }
 
-    /// Removes all streams of an outbox.
+    /// Ends all streams of an outbox. [`Watches::remove_closed`] removes its watches.
     pub(super) fn close_streams(&mut self, outbox: OutboxId) {
         let Some(mut streams) = self.streams.remove(&outbox) else { return };
         self.streaming -= streams.watches.len();
         self.streaming_by_tenant.subtract(streams.tenant.as_ref(), streams.weight);
-        while let Some((_, progress)) = streams.watches.pop_last() {
-            if let WatchProgress::Live(member) = progress {
-                let moved = self.live.remove(member);
-                streams.move_watch(moved, progress);
+        self.viewing.remove(&outbox);
+        self.abandoned.extend(streams.jobs.pop_first().and_then(|(_, job)| job.into_traversal()));
+        self.closed.insert(outbox, streams);
+    }
+
+    /// Removes one slice of the watches of closed outboxes. Returns whether any are left.
+    pub(super) fn remove_closed(&mut self) -> bool {
+        let mut left = self.config.removed_max;
+        while left > 0
+            && let Some(mut first) = self.closed.first_entry()
+        {
+            left -= 1;
+            let streams = first.get_mut();
+            match streams.watches.pop_last() {
+                Some((_, progress @ WatchProgress::Live(member))) => {
+                    streams.move_watch(self.live.remove(member), progress);
+                }
+                Some((_, WatchProgress::CatchingUp(..) | WatchProgress::Initializing(_))) => {}
+                None => drop(first.remove()),
             }
         }
-        self.viewing.remove(&outbox);
-        self.abandoned.extend(streams.jobs.into_values().filter_map(Job::into_traversal));
+        self.zookeeper.remove_closed(self.config.removed_max) || !self.closed.is_empty()
+    }
+
+    /// Removes the deliveries from the index `first` on that are for the watches of closed outboxes.
+    pub(super) fn discard_for_closed(&self, first: usize, out: &mut Effects) {
+        if !self.closed.is_empty() {
+            out.outbox.extract_if(first.., |(outbox, _)| self.closed.contains_key(outbox)).for_each(drop);
+        }
     }
 
     /// Returns the streams of an outbox. Creates empty ones for a new outbox.

@@ -1,11 +1,11 @@
 //! `Tables`: the ZooKeeper watches of all connections, indexed by path and by connection.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use foldhash::fast::FixedState;
-use hashbrown::HashSet;
+use quorate_tree::GradualMap;
 use quorate_types::{OutboxId, TenantName, path};
 
 use super::tenant_counts::{TenantCounts, weight};
@@ -83,10 +83,12 @@ impl PathTables {
     }
 }
 
+pub(super) type Paths = GradualMap<Arc<str>, ()>;
+
 /// The watched paths of one connection.
 #[derive(Debug)]
 struct WatchedPaths {
-    paths: HashSet<Arc<str>, FixedState>,
+    paths: Paths,
     /// The sum of their weights.
     weight: usize,
     /// The tenant whose limit includes these paths.
@@ -95,11 +97,15 @@ struct WatchedPaths {
 
 #[derive(Debug)]
 pub(super) struct Tables {
-    by_path: Map<Arc<str>, PathTables>,
+    by_path: GradualMap<Arc<str>, PathTables>,
     by_outbox: Map<OutboxId, WatchedPaths>,
     /// Weight of the watched paths of each tenant: those of its connections together.
     paths_by_tenant: TenantCounts,
-    hasher: FixedState,
+    /// Closed connections, with the paths at which they still have watches.
+    closed: VecDeque<(OutboxId, Paths)>,
+    /// Paths that were added to any connection since the last [`Tables::remove_closed`].
+    added_paths: usize,
+    hash_seed: u64,
     /// Number of watches in the recursive table. If 0, the ancestors of a changed znode are not looked up.
     recursive: usize,
     /// Number of watches: see [`Tables::count`].
@@ -110,12 +116,13 @@ pub(super) struct Tables {
 
 impl Tables {
     pub(super) fn new(hash_seed: u64) -> Tables {
-        let hasher = FixedState::with_seed(hash_seed);
         Tables {
-            by_path: Map::with_hasher(hasher.clone()),
-            by_outbox: Map::with_hasher(hasher.clone()),
+            by_path: GradualMap::new(hash_seed),
+            by_outbox: Map::with_hasher(FixedState::with_seed(hash_seed)),
             paths_by_tenant: TenantCounts::default(),
-            hasher,
+            closed: VecDeque::new(),
+            added_paths: 0,
+            hash_seed,
             recursive: 0,
             count: 0,
             removed_from: Vec::new(),
@@ -132,7 +139,7 @@ impl Tables {
     }
 
     /// The connections with watches, and the watched paths of each, in no particular order.
-    pub(super) fn watched(&self) -> impl ExactSizeIterator<Item = (OutboxId, &HashSet<Arc<str>, FixedState>)> {
+    pub(super) fn watched(&self) -> impl ExactSizeIterator<Item = (OutboxId, &Paths)> {
         self.by_outbox.iter().map(|(outbox, watched)| (*outbox, &watched.paths))
     }
 
@@ -154,7 +161,7 @@ impl Tables {
 
     /// Whether a connection has any watch at a path.
     pub(super) fn is_watching(&self, outbox: OutboxId, path: &str) -> bool {
-        self.by_outbox.get(&outbox).is_some_and(|watched| watched.paths.contains(path))
+        self.by_outbox.get(&outbox).is_some_and(|watched| watched.paths.get(path).is_some())
     }
 
     /// Whether a connection has a watch at a path in this table, in one of these modes.
@@ -168,15 +175,16 @@ impl Tables {
             Some((shared, _)) => Arc::clone(shared),
             None => Arc::from(path),
         };
-        let watchers = self.by_path.entry(Arc::clone(&shared)).or_default();
+        let watchers = self.by_path.get_or_default(Arc::clone(&shared));
         let current = watchers.table(table).entry(outbox).or_default();
         let added = modes.without(*current).len();
         *current = current.with(modes);
         self.count += added;
         self.recursive += if table == Table::Recursive { added } else { 0 };
-        let new = || WatchedPaths { paths: HashSet::with_hasher(self.hasher.clone()), weight: 0, tenant: None };
+        let new = || WatchedPaths { paths: Paths::new(self.hash_seed), weight: 0, tenant: None };
         let watched = self.by_outbox.entry(outbox).or_insert_with(new);
-        if watched.paths.insert(shared) {
+        if watched.paths.insert(shared, ()).is_none() {
+            self.added_paths += 1;
             watched.weight += weight(path);
             self.paths_by_tenant.add(watched.tenant.as_ref(), weight(path));
         }
@@ -197,15 +205,36 @@ impl Tables {
         self.remove_unwatched_path(outbox, path);
     }
 
-    /// Removes all watches of a connection.
+    /// Ends all watches of a connection. They count and can be triggered until [`Tables::remove_closed`] removes them.
     pub(super) fn close(&mut self, outbox: OutboxId) {
         let Some(WatchedPaths { paths, weight, tenant }) = self.by_outbox.remove(&outbox) else { return };
         self.paths_by_tenant.subtract(tenant.as_ref(), weight);
-        for path in paths {
-            for table in [Table::Data, Table::Child, Table::Recursive] {
-                self.remove(outbox, &path, table, Modes::ALL);
+        self.closed.push_back((outbox, paths));
+    }
+
+    /// Removes the watches of closed connections at `paths_max` paths. Removes as many more as were added since the last
+    /// call, so that clients cannot add them faster. Returns whether any are left.
+    pub(super) fn remove_closed(&mut self, paths_max: usize) -> bool {
+        let mut left = paths_max + core::mem::take(&mut self.added_paths);
+        while left > 0
+            && let Some((outbox, paths)) = self.closed.front_mut()
+        {
+            for (path, ()) in paths.take(left) {
+                left -= 1;
+                let Some(watchers) = self.by_path.get_mut(&path) else { continue };
+                let [data, child, recursive] = [Table::Data, Table::Child, Table::Recursive]
+                    .map(|table| watchers.table(table).remove(outbox).map_or(0, Modes::len));
+                self.count -= data + child + recursive;
+                self.recursive -= recursive;
+                if watchers.is_empty() {
+                    self.by_path.remove(&path);
+                }
+            }
+            if paths.is_empty() {
+                self.closed.pop_front();
             }
         }
+        !self.closed.is_empty()
     }
 
     /// All watched paths, in byte order.
@@ -274,7 +303,7 @@ impl Tables {
             return;
         }
         if let Some(watched) = self.by_outbox.get_mut(&outbox) {
-            if watched.paths.remove(path) {
+            if watched.paths.remove(path).is_some() {
                 watched.weight -= weight(path);
                 self.paths_by_tenant.subtract(watched.tenant.as_ref(), weight(path));
             }

@@ -32,6 +32,10 @@ enum RunResult {
 impl Watches {
     /// Executes one slice of work. Returns whether there is work for the next slice.
     pub(crate) fn work(&mut self, tree: &mut Tree, out: &mut Effects) -> bool {
+        let has_closed = self.remove_closed();
+        if self.live.has_unmarked() {
+            self.mark_progress(tree, out);
+        }
         self.abort_pinning_jobs(tree, out);
         self.wake_waiting(tree.tenants());
         let mut shares = self.view_shares(tree.tenants(), self.viewing.iter());
@@ -51,7 +55,7 @@ impl Watches {
         }
         self.close_abandoned_views(tree);
         self.wake_waiting(tree.tenants());
-        !self.runnable.is_empty()
+        !self.runnable.is_empty() || has_closed || self.live.has_unmarked()
     }
 
     /// Interleaves the outboxes of tenants in the queue for the next slices.

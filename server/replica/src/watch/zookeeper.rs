@@ -175,9 +175,15 @@ impl ZooKeeperWatches {
         Ok(Reply::WatchDone)
     }
 
+    /// Ends the watches of a connection: without a caller, it gets no events.
     pub(super) fn on_closed(&mut self, outbox: OutboxId) {
         self.callers.remove(&outbox);
         self.tables.close(outbox);
+    }
+
+    /// See [`Tables::remove_closed`].
+    pub(super) fn remove_closed(&mut self, paths_max: usize) -> bool {
+        self.tables.remove_closed(paths_max)
     }
 
     /// Stores the caller, and checks that the connection may also watch `paths`.

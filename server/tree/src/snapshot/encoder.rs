@@ -4,14 +4,12 @@ use alloc::sync::Arc;
 use alloc::vec::{self, Vec};
 
 use bytes::Bytes;
-use foldhash::fast::FixedState;
-use hashbrown::HashMap;
 use quorate_types::{Acl, Zxid, codec};
 
 use super::CHUNK_BYTES_MAX;
 use super::record::{self, Header, Kind};
 use crate::stored_results::{ClientKey, ClientResults};
-use crate::{Session, Tree, ViewId, Walk};
+use crate::{GradualMap, Session, Tree, ViewId, Walk};
 
 /// Holds a view of the tree until [`SnapshotEncoder::close`].
 #[derive(Debug)]
@@ -25,7 +23,7 @@ pub struct SnapshotEncoder {
     clients: vec::IntoIter<(ClientKey, Arc<ClientResults>)>,
     walk: Walk,
     /// Numbers of the encoded ACLs.
-    acls: HashMap<Acl, u32, FixedState>,
+    acls: GradualMap<Acl, u32>,
     /// Encoded bytes that were not returned yet.
     buffer: Vec<u8>,
 }
@@ -64,7 +62,7 @@ impl SnapshotEncoder {
         let sessions: Vec<_> = tree.sessions().collect();
         let (sessions, clients) = (sessions.into_iter(), tree.results.share().into_iter());
         // The map is never iterated over, so its seed has no effect on the output.
-        let acls = HashMap::with_hasher(FixedState::with_seed(tree.hash_seed));
+        let acls = GradualMap::new(tree.hash_seed);
         SnapshotEncoder { header, view, state: EncoderState::Sessions, sessions, clients, walk, acls, buffer }
     }
 
@@ -131,7 +129,7 @@ impl SnapshotEncoder {
 }
 
 /// Encodes the next znode, after its ACL if no earlier znode had it. Returns `false` at the end of the walk.
-fn put_znode(tree: &Tree, walk: &mut Walk, acls: &mut HashMap<Acl, u32, FixedState>, out: &mut Vec<u8>) -> bool {
+fn put_znode(tree: &Tree, walk: &mut Walk, acls: &mut GradualMap<Acl, u32>, out: &mut Vec<u8>) -> bool {
     let Some(visit) = tree.visit_next(walk) else { return false };
     let acl = match acls.get(visit.acl) {
         _ if visit.acl.is_open() => 0,
@@ -149,13 +147,11 @@ fn put_znode(tree: &Tree, walk: &mut Walk, acls: &mut HashMap<Acl, u32, FixedSta
 
 #[cfg(test)]
 mod tests {
-    use core::hash::BuildHasher as _;
-
     use super::*;
 
     #[test]
     fn acl_hashes_depend_on_the_hash_seed_of_the_tree() {
-        let hash = |seed| SnapshotEncoder::new(&mut Tree::new(seed)).acls.hasher().hash_one(Acl::OPEN);
+        let hash = |seed| SnapshotEncoder::new(&mut Tree::new(seed)).acls.hash_of(&Acl::OPEN);
         assert_ne!(hash(1), hash(2));
     }
 }

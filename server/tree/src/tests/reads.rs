@@ -198,6 +198,11 @@ fn child_names_are_limited_by_bytes() {
     assert_eq!(names(&ensemble, "/l").map(|names| names.len()), Ok(fitting));
     ensemble.must(create(&format!("/l/last{long}")));
     assert_eq!(names(&ensemble, "/l"), Err(Code::TooLarge));
+    let slices = (0..).take_while(|_| !ensemble.leader.collect_child_names(&to_path("/l"), fitting)).count();
+    assert!(slices > 10, "long names count as several, but there were {slices} slices");
+    assert_eq!(names(&ensemble, "/l"), Err(Code::TooLarge));
+    ensemble.must(delete(&format!("/l/last{long}")));
+    assert_eq!(names(&ensemble, "/l").map(|names| names.len()), Ok(fitting));
 }
 
 #[test]

@@ -77,6 +77,46 @@ fn memory_of_closed_views_is_freed_gradually() {
 }
 
 #[test]
+fn versions_of_large_closed_views_move_gradually_while_older_views_stay_exact() {
+    let mut ensemble = setup();
+    let change_all = |ensemble: &mut TestEnsemble, numbers: core::ops::Range<usize>, data: &str| {
+        numbers.for_each(|i| _ = ensemble.must(set(&format!("/d/n{i}"), data)));
+    };
+    (0..6_000).for_each(|i| _ = ensemble.must(create(&format!("/d/n{i}"))));
+    let oldest = ensemble.leader.open_view();
+    let expected = walk_all(&ensemble.leader, oldest, "/d");
+    let middle = ensemble.leader.open_view();
+    change_all(&mut ensemble, 0..3_000, "x");
+    let newest = ensemble.leader.open_view();
+    change_all(&mut ensemble, 2_000..5_000, "y");
+    ensemble.leader.close_view(middle);
+    ensemble.leader.close_view(newest);
+    assert_eq!(ensemble.leader.view_count(), 1);
+    let mut sweeps = 0;
+    while ensemble.leader.sweep(500) {
+        // Znodes of which a closed layer has a version, and others, change meanwhile.
+        change_all(&mut ensemble, 700 * sweeps..700 * sweeps + 1, "z");
+        change_all(&mut ensemble, 5_000 + sweeps..5_001 + sweeps, "z");
+        assert_eq!(walk_all(&ensemble.leader, oldest, "/d"), expected);
+        sweeps += 1;
+    }
+    assert!(sweeps >= 4, "{sweeps} sweeps");
+    assert_eq!(walk_all(&ensemble.leader, oldest, "/d"), expected);
+    ensemble.leader.close_view(oldest);
+    assert!(ensemble.leader.sweep(5_000) && !ensemble.leader.sweep(sweeps), "one version of each changed znode");
+}
+
+#[test]
+fn unused_state_is_freed_gradually_with_the_versions_of_its_views() {
+    let (mut ensemble, mut tree) = (setup(), crate::Tree::new(1));
+    ensemble.leader.open_view();
+    (0..300).for_each(|i| _ = ensemble.must(set(&format!("/d/{i:03}"), "x")));
+    tree.free_gradually(ensemble.leader);
+    assert_eq!((0..).take_while(|_| tree.sweep(100)).count(), 2);
+    assert_eq!(tree.memory().views, 0);
+}
+
+#[test]
 fn numbers_of_views_begin_again_before_they_are_exhausted() {
     let mut ensemble = setup();
     ensemble.leader.views.set_last_view(u32::MAX);

@@ -1,4 +1,4 @@
-//! The pace at which the leader deletes expired znodes and the data of deleted tenants.
+//! The pace at which the leader deletes expired sessions and znodes, and the data of deleted tenants.
 
 use alloc::format;
 
@@ -98,4 +98,52 @@ fn deleted_tenants_take_turns_without_waiting_for_ticks() {
     assert_eq!([znodes_below(&server, "a"), znodes_below(&server, "b")], [2_500, 0]);
     server.sync_all();
     assert_eq!(znodes_below(&server, "a"), 0);
+}
+
+/// Opens sessions of one second with this many ephemerals each.
+fn open_sessions(server: &mut Server, sessions: usize, ephemerals: usize) {
+    (0..sessions).for_each(|_| server.send_in_turn(1, 1, Update::OpenSession { timeout_ms: 1_000, secret: SECRET }));
+    server.flush();
+    server.sync_all();
+    let Update::Write(op) = create("/e-", CreateMode::EphemeralSequential) else { panic!() };
+    let ids: Vec<SessionId> = server.replica.tree().sessions().map(|session| session.id).collect();
+    for id in ids.into_iter().filter(|_| ephemerals > 0) {
+        let multi = Update::Multi(std::vec![op.clone(); ephemerals]);
+        server.request(1, 1, Request { session: Some((id, SECRET)), ..request(multi) });
+        server.sync_all();
+    }
+}
+
+#[test]
+fn sessions_that_expire_together_end_in_bounded_turns() {
+    for (sessions, ephemerals, per_turn) in [(3_000, 0, 512), (100, 100, 11)] {
+        let mut server = server(config());
+        open_sessions(&mut server, sessions, ephemerals);
+        while server.submitted.is_empty() {
+            server.stall(limits::TICK_MS);
+        }
+        assert_eq!(server.submitted.len(), per_turn);
+        assert!(server.replica.has_work());
+        (0..100).for_each(|_| server.flush());
+        assert!(!server.replica.has_work(), "the leader waits for its disk");
+        assert!((3 * per_turn..=4 * per_turn).contains(&server.submitted.len()), "{}", server.submitted.len());
+        server.sync_all();
+        let tree = server.replica.tree();
+        assert_eq!((tree.session_count(), tree.ephemeral_count()), (0, 0), "the rest does not wait for a tick");
+    }
+}
+
+#[test]
+fn expiry_keeps_up_with_clients_that_open_more_sessions_than_the_budget_of_a_turn() {
+    const PER_TURN: usize = 1_500;
+    let mut server = server(config());
+    for _ in 0..25 {
+        server.now.monotonic_ms += limits::STALL_MS;
+        server.replica.step(Input::Tick { received_until_ms: server.now.monotonic_ms }, server.now);
+        (0..PER_TURN).for_each(|_| server.send_in_turn(1, 1, Update::OpenSession { timeout_ms: 1, secret: SECRET }));
+        server.submitted.append(&mut server.replica.effects_mut().disk);
+        server.sync(server.submitted.len());
+        let open = server.replica.tree().session_count();
+        assert!(open <= 10 * PER_TURN, "{open} sessions are open");
+    }
 }

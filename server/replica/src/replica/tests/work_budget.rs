@@ -31,7 +31,7 @@ fn server_with_large_directory() -> Server {
 
 impl Server {
     /// Sends a request without ending the turn.
-    fn send_in_turn(&mut self, outbox: u64, tag: u64, op: impl Into<Op>) {
+    pub(super) fn send_in_turn(&mut self, outbox: u64, tag: u64, op: impl Into<Op>) {
         let input = ClientInput::Request { outbox: OutboxId(outbox), tag: Tag(tag), request: request(op) };
         self.replica.step(Input::Client(input), self.now);
     }
@@ -89,6 +89,10 @@ fn flush_is_due_once_the_budget_is_spent() {
     check(get("/large"), 20_000);
     let reads: Vec<_> = core::iter::repeat_n(ReadOp::Exists { path: path("/none") }, MULTI_OPS_MAX).collect();
     check(LocalOp::MultiRead(reads.into()), 10);
+    let [data, exists, children, persistent, recursive] = [(); 5].map(|()| std::vec![path("/large"); 200]);
+    let (since, checks_acls) = (Zxid::ZERO, true);
+    let watches = quorate_types::PreviousWatches { since, data, exists, children, persistent, recursive, checks_acls };
+    check(LocalOp::Watch(WatchOp::Restore(watches.into())), 5);
 }
 
 #[test]

@@ -11,7 +11,7 @@ const TABLES: [Table; 3] = [Table::Data, Table::Child, Table::Recursive];
 /// Checks that the counts and the index by connection match the tables.
 fn check(tables: &Tables) {
     let (mut count, mut recursive, mut watched) = (0, 0, BTreeSet::new());
-    for (path, watchers) in &tables.by_path {
+    for (path, watchers) in tables.by_path.iter() {
         assert!(!watchers.is_empty(), "no watcher at {path}");
         for watching in [&watchers.data, &watchers.child, &watchers.recursive] {
             assert!(watching.values().all(|modes| !modes.is_empty()));
@@ -21,7 +21,7 @@ fn check(tables: &Tables) {
         recursive += watchers.recursive.len();
     }
     let known =
-        tables.watched().flat_map(|(outbox, paths)| paths.iter().map(move |path| (outbox, String::from(&**path))));
+        tables.watched().flat_map(|(outbox, paths)| paths.keys().map(move |path| (outbox, String::from(&**path))));
     assert_eq!(known.collect::<BTreeSet<_>>(), watched);
     assert_eq!((tables.count, tables.recursive), (count, recursive));
     assert!(tables.watched().all(|(_, paths)| !paths.is_empty()));
@@ -61,7 +61,10 @@ fn counts_and_indexes_match_the_tables() {
             9..=13 => tables.remove(outbox, path, table, modes),
             14..=15 => tables.trigger_data(path, &mut triggered),
             16..=18 => tables.trigger_child(path, &mut triggered),
-            _ => tables.close(outbox),
+            _ => {
+                tables.close(outbox);
+                while tables.remove_closed(1) {}
+            }
         }
         assert!(triggered.is_sorted_by(|one, other| one < other), "each once and in order: {triggered:?}");
         triggered.clear();

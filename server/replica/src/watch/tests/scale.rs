@@ -4,10 +4,10 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use quorate_types::{Event, Resume, StreamWatch, WatchScope};
+use quorate_types::{Event, ReadOp, Resume, StreamWatch, WatchScope};
 
 use super::super::*;
-use super::world::{World, anyone, create, set, spec};
+use super::world::{World, anyone, create, path, set, spec};
 use crate::{Delivery, WatchItem};
 
 /// The position after the first txn of a [`World`], which creates `/a` in these tests.
@@ -166,4 +166,38 @@ fn outboxes_take_turns() {
         assert_eq!(deliveries.len(), 10);
         assert!(deliveries.iter().all(|(of, _)| *of == OutboxId(outbox)));
     }
+}
+
+#[test]
+fn watches_of_closed_outboxes_are_removed_in_slices_and_get_nothing_meanwhile() {
+    let mut world = World::new(1 << 20, WatchConfig { removed_max: 100, ..WatchConfig::default() });
+    let paths: Vec<String> = (0..250).map(|i| format!("/{i}")).collect();
+    for (id, at) in (0..).zip(&paths) {
+        for outbox in [1, 2] {
+            world.create_watch(outbox, &anyone(), &spec(id, WatchScope::Node, at));
+            world.read(10 + outbox, &anyone(), &ReadOp::Exists { path: path(at) }).unwrap();
+        }
+    }
+    world.create_watch(3, &anyone(), &spec(0, WatchScope::Node, "/0"));
+    world.work();
+    world.take();
+    [1, 2, 11, 12].into_iter().for_each(|outbox| world.watches.on_closed(&mut world.tree, OutboxId(outbox)));
+    assert!(world.work());
+    assert_eq!((world.watches.live.registry().group_count(), world.watches.zookeeper.count()), (401, 400));
+    world.txn(&paths[..100].iter().map(|at| create(at)).collect::<Vec<_>>());
+    world.tick(limits::PROGRESS_MS.into());
+    assert_eq!(world.take_lines(), ["3: w0 events@1 +/0", "3: w0 progress@1"]);
+    assert_eq!((0..).take_while(|_| world.work()).count(), 4);
+    assert_eq!((world.watches.live.registry().group_count(), world.watches.count()), (1, 1));
+}
+
+#[test]
+fn progress_markers_that_are_due_together_are_sent_in_slices() {
+    let mut world = World::with_default_config();
+    (0..10_000).for_each(|id| world.create_watch(1, &anyone(), &spec(id, WatchScope::Node, &format!("/{id}"))));
+    world.take();
+    world.tick(limits::PROGRESS_MS.into());
+    assert_eq!(world.take().len(), limits::SLICE_ITEMS);
+    assert_eq!((world.work(), world.take().len()), (true, limits::SLICE_ITEMS));
+    assert_eq!((world.work(), world.take().len()), (false, 10_000 - 2 * limits::SLICE_ITEMS));
 }

@@ -207,6 +207,7 @@ impl World {
 
     pub(in crate::watch) fn close(&mut self, outbox: u64) {
         self.watches.on_closed(&mut self.tree, OutboxId(outbox));
+        while self.watches.remove_closed() {}
     }
 
     pub(in crate::watch) fn tick(&mut self, ms: u64) {
