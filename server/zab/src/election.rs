@@ -39,7 +39,7 @@ pub(crate) struct Election {
     leader_reports: BTreeMap<ServerId, LeaderReport>,
     /// The servers that cannot vote now, by their last notification: they have a leader, or are amnesiac.
     engaged: BTreeSet<ServerId>,
-    /// The votes of other servers for themselves. Each stands until it has no vote, or follows a leader.
+    /// The votes of other servers for themselves. Each stands until it has a worse vote or none, or follows a leader.
     candidates: BTreeMap<ServerId, Vote>,
     /// Begins a new ensemble once all its founding voters are reachable and *blank*: without any promise or record.
     founders: Founders,
@@ -139,7 +139,7 @@ impl Election {
             true => self.engaged.remove(&from),
             false => self.engaged.insert(from),
         };
-        if vote.is_none() || matches!(role, Role::Following | Role::Observing) {
+        if vote < self.candidates.get(&from).copied() || matches!(role, Role::Following | Role::Observing) {
             self.candidates.remove(&from);
         }
     }

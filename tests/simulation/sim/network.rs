@@ -51,6 +51,8 @@ pub(crate) struct Network {
     pub(crate) holes: BTreeSet<Id>,
     /// Messages from the first to the second server do not arrive before this time.
     clogged_until_us: BTreeMap<(Id, Id), u64>,
+    /// When the last notification from the first server arrives at the second.
+    pub(crate) notified_at_us: BTreeMap<(Id, Id), u64>,
     /// Links that were reported to the first server as up, with the incarnation of the second server.
     pub(crate) links_up: BTreeMap<(Id, Id), u64>,
 }

@@ -50,7 +50,7 @@ impl World {
     }
 
     fn is_noticed_late(&self) -> bool {
-        self.swarm.network.is_noticed_late && !self.faults_stopped
+        self.swarm.network.is_like_tcp && !self.faults_stopped
     }
 
     /// Gives a server an input that is no message. [`World::arrive`] handles messages.
@@ -114,7 +114,12 @@ impl World {
     pub(crate) fn notify(&mut self, from: Id, to: Id, notification: Notification) {
         let link = if self.keeps_link(from, to) { (from, to) } else { (to, from) };
         if self.network.links_up.contains_key(&link) {
-            let in_us = self.latency_us(from, to);
+            let mut in_us = self.latency_us(from, to);
+            if self.swarm.network.is_like_tcp {
+                let last_us = self.network.notified_at_us.entry((from, to)).or_default();
+                *last_us = (*last_us).max(self.now_us + in_us);
+                in_us = *last_us - self.now_us;
+            }
             let notification = Box::new(notification);
             self.schedule(in_us, Some(to), Event::Notified { from, to, notification });
         }
@@ -129,6 +134,9 @@ impl World {
     ) {
         let is_same = incarnation == Some(self.servers[to.0].incarnation);
         if is_same && self.network.passes(from, to) {
+            let Notification { role, vote, epoch, .. } = notification;
+            let vote = vote.map(|vote| vote.leader.0);
+            self.print(|| format!("{} tells {}: {role:?} {vote:?} {epoch:?}", from.server_id(), to.server_id()));
             self.push_peer_input(to, quorate_zab::Input::Notified { from: from.server_id(), notification });
         }
     }

@@ -28,9 +28,10 @@ impl World {
     fn serving(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::with(seed, |swarm| {
             let mut swarm = swarm.without_faults();
-            (swarm.voters, swarm.has_tenants, swarm.chaos_ms, swarm.network.is_noticed_late) =
+            (swarm.voters, swarm.has_tenants, swarm.chaos_ms, swarm.network.is_like_tcp) =
                 (voters, false, 60_000, true);
             (swarm.clients.count, swarm.clients.think_us, swarm.clients.timeout_ms) = (voters, 300_000, 30_000);
+            swarm.sync_us = 0;
             change(&mut swarm);
             swarm
         });

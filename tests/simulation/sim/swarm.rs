@@ -93,8 +93,8 @@ pub(crate) struct NetworkSwarm {
     pub(crate) distance_us: u64,
     /// The rate of each connection, in each direction; 0 for no limit.
     pub(crate) bytes_per_second: u64,
-    /// Servers notice a partition only as late as they do in production: by the pings of their links.
-    pub(crate) is_noticed_late: bool,
+    /// As in production, links keep the order of notifications, and servers notice a partition only by their pings.
+    pub(crate) is_like_tcp: bool,
     pub(crate) mesh_every_ms: u64,
     pub(crate) hole_every_ms: u64,
     pub(crate) cut_every_ms: u64,
@@ -261,7 +261,7 @@ impl Swarm {
             self.network.distance_us = optional(rng, &[75_000, 200_000]);
             self.network.bytes_per_second = optional(rng, &[20_000, 250_000]);
         }
-        self.network.is_noticed_late = rng.coin();
+        self.network.is_like_tcp = rng.coin();
         self.network.mesh_every_ms = optional(rng, &[1_000, 4_000]);
         self.network.hole_every_ms = if rng.below(8) == 0 { 3_000 } else { 0 };
         self.work_us = optional(rng, &[10, 300]);
@@ -376,7 +376,7 @@ impl NetworkSwarm {
             latency_us: (pick(rng, &[50, 500]), pick(rng, &[200, 3_000, 25_000])),
             distance_us: 0,
             bytes_per_second: 0,
-            is_noticed_late: false,
+            is_like_tcp: false,
             mesh_every_ms: 0,
             hole_every_ms: 0,
             cut_every_ms: optional(rng, &[200, 1_500, 6_000]),

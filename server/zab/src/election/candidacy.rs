@@ -30,7 +30,7 @@ impl Election {
     fn reluctant_until_ms(&self, local: &Local) -> Option<u64> {
         local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
         let answer_ms = local.configs.voters().map(|voter| local.patience.answer_ms(voter)).max()?;
-        let has_others = local.configs.is_quorum(|voter| voter != local.me() && self.could_vote(voter, local));
+        let has_others = local.configs.is_quorum(|voter| voter != local.me() && local.reaches(voter));
         Some(self.began_ms + answer_ms).filter(|until_ms| has_others && local.now_ms < *until_ms)
     }
 
