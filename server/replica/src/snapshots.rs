@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 
 use quorate_tree::{SnapshotEncoder, Tree};
 use quorate_types::{Code, Error, LogPosition, OutboxId, Reply, Response, Tag, Zxid};
-use quorate_zab::{ConnectionId, Input, LogRead, Phase};
+use quorate_zab::{ConnectionId, Input, LogRead};
 
 use self::repair::{Damage, Repair};
 use crate::context::Context;
@@ -283,8 +283,8 @@ impl Snapshots {
         self.reserve_again_at_ms = cx.now_ms() + RESERVE_INTERVAL_MS;
         self.requested_bytes = state_bytes + state_bytes / 4 + RESERVE_BYTES_MIN;
         let keeps_log_space = !disk_space.has_spare_segment();
-        // From the synchronization phase on, a quorum has agreed on the history.
-        let has_leader = matches!(cx.agreement.zab.phase(), Phase::Synchronization | Phase::Broadcast);
+        // Not whether there is a leader now: a server with a full disk cannot promise the next epoch.
+        let has_leader = cx.agreement.zab.has_met_quorum();
         cx.effects.snapshot.push(SnapshotOp::Reserve { bytes: self.requested_bytes, keeps_log_space, has_leader });
     }
 

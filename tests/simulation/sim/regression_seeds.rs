@@ -26,4 +26,5 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (14105, "in the model: no operator deleted the damaged data that left no room for a start"),
     (30402, "a request that was refused for a missing scope did not keep its session alive"),
     (36466, "in the checker: a single record may be larger than an append"),
+    (45521, "a server with a full disk could not promise a new epoch, and kept its damaged data for lack of a leader"),
 ];
