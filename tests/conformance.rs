@@ -5,7 +5,7 @@ mod channel;
 mod matching;
 mod messages;
 mod rest;
-mod run;
+pub(crate) mod run;
 mod unary;
 mod vector;
 mod watches;

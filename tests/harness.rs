@@ -1,8 +1,8 @@
 //! The harness for tests with real processes: the server program, its process, and small clients of its APIs.
 //!
 //! Servers use free ports and temporary directories, so that tests can run at the same time. An `Ensemble` is several
-//! servers with a `Network` between them that can fail. `Faults` are failures of a server's disk and clocks.
-//! `zookeeper` runs a real ZooKeeper for comparison.
+//! servers with a `Network` between them that can fail, or on the hosts of a `Wan`. `Faults` are failures of a server's
+//! disk and clocks. `zookeeper` runs a real ZooKeeper for comparison.
 
 mod binary;
 mod certificates;
@@ -12,6 +12,7 @@ mod ensemble;
 mod faults;
 mod gateway;
 mod network;
+mod own_network;
 mod ports;
 mod process;
 mod proxy;
@@ -19,6 +20,7 @@ mod rest;
 mod server;
 mod small_disk;
 mod sse;
+mod wan;
 pub mod zookeeper;
 
 pub use binary::{cargo, examples_dir, quorate_command, released_binary, server_binary};
@@ -29,6 +31,7 @@ pub use ensemble::{Ensemble, EnsembleOptions};
 pub use faults::{FaultCounts, Faults, FileKinds};
 pub use gateway::Gateway;
 pub use network::Network;
+pub use own_network::{enter_own_network, replace_file, test_in_own_network};
 pub use ports::free_address;
 pub use process::{ProcessStats, is_running, send_signal};
 pub use proxy::Proxy;
@@ -36,3 +39,4 @@ pub use rest::{HttpResponse, RestClient, escape};
 pub use server::{Server, ServerOptions, remove_settings};
 pub use small_disk::SmallDisk;
 pub use sse::{SseEvent, SseReader};
+pub use wan::{Link, Lookups, NameServer, Wan};

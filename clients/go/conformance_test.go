@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -46,7 +47,7 @@ var conformanceOperations = map[string]func(*conformance, context.Context, *step
 }
 
 func runConformance(address string, input io.Reader, output io.Writer) error {
-	client, err := New(address)
+	client, err := New(strings.Split(address, ",")...)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 //! Runs one case with its variables, sessions and watches.
 
-mod clients;
+pub(crate) mod clients;
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;

@@ -1,4 +1,4 @@
-//! `ContinuousWriter`: writes without pause, to measure how long writes are interrupted.
+//! `ContinuousWriter`: writes again and again, to measure how long writes are interrupted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,8 +25,14 @@ impl ContinuousWriter {
     /// Starts writing to `path` through the gRPC API at `address`.
     #[must_use]
     pub fn start(address: &str, path: &str) -> ContinuousWriter {
+        ContinuousWriter::with_pause(address, path, Duration::ZERO)
+    }
+
+    /// Starts a writer that pauses after each acknowledged write.
+    #[must_use]
+    pub fn with_pause(address: &str, path: &str, pause: Duration) -> ContinuousWriter {
         let stop = Arc::new(AtomicBool::new(false));
-        let writer = write(format!("http://{address}"), path.to_owned(), Arc::clone(&stop));
+        let writer = write(format!("http://{address}"), path.to_owned(), pause, Arc::clone(&stop));
         ContinuousWriter { stop, writing: tokio::spawn(writer) }
     }
 
@@ -48,7 +54,7 @@ pub fn longest_gap(acknowledged: &[Instant], from: Instant, to: Instant) -> Dura
     moments.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
-async fn write(address: String, path: String, stop: Arc<AtomicBool>) -> Vec<Instant> {
+async fn write(address: String, path: String, pause: Duration, stop: Arc<AtomicBool>) -> Vec<Instant> {
     let mut acknowledged = Vec::new();
     let mut connection = None;
     while !stop.load(Ordering::SeqCst) {
@@ -65,7 +71,13 @@ async fn write(address: String, path: String, stop: Arc<AtomicBool>) -> Vec<Inst
         let request =
             v1::SetDataRequest { path: path.clone(), data: Some("pulse".into()), upsert: true, ..Default::default() };
         match tokio::time::timeout(WRITE_TIMEOUT, client.set_data(request)).await {
-            Ok(Ok(_)) => acknowledged.push(Instant::now()),
+            Ok(Ok(_)) => {
+                acknowledged.push(Instant::now());
+                // Even a sleep of no time waits for the next millisecond.
+                if !pause.is_zero() {
+                    tokio::time::sleep(pause).await;
+                }
+            }
             Ok(Err(_)) => tokio::time::sleep(RETRY_DELAY).await,
             Err(_) => connection = None,
         }

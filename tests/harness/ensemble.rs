@@ -11,16 +11,19 @@ use quorate_client::{Builder, Client, MemberAddress, MemberSpec, Membership, Rol
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-use super::{Network, Server, ServerOptions};
+use super::{NameServer, Network, Server, ServerOptions, Wan};
 
-/// Maximum time to wait for a condition.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+/// Port for the other servers on the hosts of a [`Wan`].
+const PEER_PORT: u16 = 7182;
 
-/// Interval at which a condition is checked.
+/// Interval at which a condition is checked at first. It grows with the wait.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Timeout of a status request.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The same on a [`Wan`], where no test pauses a server, and many ensembles share the processors.
+const WAN_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Number of log lines of each server that are shown when a wait times out.
 const LOG_LINES_MAX: usize = 40;
@@ -44,6 +47,12 @@ pub struct EnsembleOptions {
     pub allows_faults: bool,
     /// The program of every server. If not set, the program under test.
     pub program: Option<PathBuf>,
+    /// If set, each server runs on the host with its id, and does not use the [`Network`].
+    pub wan: Option<Arc<Wan>>,
+    /// Whether the servers on a `wan` know each other by the names of a [`NameServer`].
+    pub uses_names: bool,
+    /// Maximum time to wait for a condition.
+    pub wait_max: Duration,
 }
 
 /// Several server processes that form an ensemble. All are killed when it is dropped.
@@ -70,6 +79,9 @@ impl Default for EnsembleOptions {
             dir: None,
             allows_faults: false,
             program: None,
+            wan: None,
+            uses_names: false,
+            wait_max: Duration::from_secs(30),
         }
     }
 }
@@ -106,7 +118,8 @@ impl Ensemble {
         let arguments = self.arguments_of(id);
         let data_dir = self.options.dir.as_ref().map(|dir| dir.join(format!("server-{id}")));
         let (allows_faults, program) = (self.options.allows_faults, self.options.program.clone());
-        let options = ServerOptions { program, data_dir, arguments, allows_faults, ..ServerOptions::default() };
+        let wrapper = self.options.wan.as_ref().map(|wan| wan.wrapper(id)).unwrap_or_default();
+        let options = ServerOptions { program, data_dir, arguments, wrapper, allows_faults, environment: Vec::new() };
         self.servers.insert(id, Server::start_with(options));
         self.register(id);
     }
@@ -218,8 +231,9 @@ impl Ensemble {
 
     /// The status of a server; `None` if the server does not respond.
     pub async fn status(&self, id: u8) -> Option<Status> {
-        let client = self.client(&[id]).fail_fast(true).connect_timeout(STATUS_TIMEOUT).build();
-        client.status().timeout(STATUS_TIMEOUT).await.ok()
+        let timeout = if self.options.wan.is_some() { WAN_STATUS_TIMEOUT } else { STATUS_TIMEOUT };
+        let client = self.client(&[id]).fail_fast(true).connect_timeout(timeout).build();
+        client.status().timeout(timeout).await.ok()
     }
 
     /// Requests the status of a server until the server responds. On a busy machine, a single request may time out.
@@ -293,12 +307,12 @@ impl Ensemble {
     /// # Panics
     /// If there is no value in time. The message names `what`, and shows the status and the log of each server.
     pub async fn wait_for<T>(&self, what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
-        let deadline = Instant::now() + WAIT_MAX;
+        let began = Instant::now();
         loop {
             if let Some(found) = poll().await {
                 return found;
             }
-            if Instant::now() > deadline {
+            if began.elapsed() > self.options.wait_max {
                 let mut statuses = Vec::new();
                 for id in self.ids() {
                     let log = self.server(id).log();
@@ -308,7 +322,7 @@ impl Ensemble {
                 }
                 panic!("timed out waiting for {what}:\n{}", statuses.join("\n"));
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL.max(began.elapsed() / 50)).await;
         }
     }
 
@@ -326,7 +340,7 @@ impl Ensemble {
     #[must_use]
     pub fn spec(&self, id: u8, membership: Membership) -> MemberSpec {
         let grpc = self.servers.get(&id).map(|server| server.address("grpc").to_owned());
-        let peer = self.network.proxy_address(id).to_string();
+        let peer = self.peer_address(id);
         MemberSpec {
             server_id: id.into(),
             membership,
@@ -347,14 +361,27 @@ impl Ensemble {
         let is_listed = |other: &u8| *other <= voters + observers || *other == id || self.servers.contains_key(other);
         let member = |other: u8| {
             let role = if other > voters { "observer" } else { "participant" };
-            format!("{other}={}:{role}", self.network.proxy_address(other))
+            format!("{other}={}:{role}", self.peer_address(other))
         };
         let members: Vec<String> = self.network.servers().filter(is_listed).map(member).collect();
-        let server_id = id.to_string();
-        // Other servers connect through the proxy, so the server itself can listen on any port.
-        let arguments = ["--server-id", &server_id, "--peer", "127.0.0.1:0", "--member", &members.join(",")];
+        let (server_id, members, on_host) = (id.to_string(), members.join(","), format!("{}:0", Wan::address(id)));
+        let mut arguments = vec!["--server-id", &server_id, "--member", &members];
+        match self.options.wan {
+            Some(_) => arguments.extend(["--grpc", &on_host, "--http", &on_host, "--insecure"]),
+            // Other servers connect through the proxy, so the server itself can listen on any port.
+            None => arguments.extend(["--peer", "127.0.0.1:0"]),
+        }
         let further = self.options.arguments.iter().chain(self.options.own_arguments.get(&id).into_iter().flatten());
         arguments.into_iter().map(str::to_owned).chain(further.cloned()).collect()
+    }
+
+    /// The address at which the other servers connect to a server.
+    fn peer_address(&self, id: u8) -> String {
+        match self.options.wan {
+            Some(_) if self.options.uses_names => format!("{}:{PEER_PORT}", NameServer::name(id)),
+            Some(_) => format!("{}:{PEER_PORT}", Wan::address(id)),
+            None => self.network.proxy_address(id).to_string(),
+        }
     }
 
     fn register(&self, id: u8) {

@@ -7,7 +7,9 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use quorate_tests::harness::zookeeper::{Installation, ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Server, ServerOptions, remove_settings, server_binary};
+use quorate_tests::harness::{
+    Server, ServerOptions, remove_settings, replace_file, server_binary, test_in_own_network,
+};
 use tokio::process::{Child, Command};
 
 use crate::compat::clients::{java, run};
@@ -79,6 +81,8 @@ impl Realm {
             return None;
         };
         let mut realm = Realm { dir: dir.into(), installation, kdc: None };
+        realm.write("hosts", HOSTS);
+        replace_file("/etc/hosts", &realm.dir.join("hosts"));
         realm.write("krb5.conf", &KRB5_CONF.replace("TOOLS", tools().to_str().unwrap()));
         realm.write("jaas.conf", include_str!("jaas.conf"));
         for (name, principals) in [("EXAMPLE.COM", PRINCIPALS), ("CORP.COM", CORP_PRINCIPALS)] {
@@ -199,15 +203,8 @@ impl Realm {
 async fn run_inside() {
     let built = Command::new(source("build")).arg(tools()).output().await.unwrap();
     assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-    let (dir, test) = (tempfile::tempdir().unwrap(), std::thread::current().name().unwrap().to_owned());
-    fs::write(dir.path().join("hosts"), HOSTS).unwrap();
-    let mut command = Command::new("unshare");
-    // Some containers forbid user namespaces, but allow the others to root.
-    command.args((!rustix::process::geteuid().is_root()).then_some("--map-root-user"));
-    let script = r#"PATH="$PATH:/usr/sbin" ip link set lo up && mount --bind "$0/hosts" /etc/hosts && exec "$@""#;
-    command.args(["--net", "--mount", "sh", "-c", script]).arg(dir.path());
-    command.arg(std::env::current_exe().unwrap()).args(["--exact", &test]);
-    command.env(INSIDE, dir.path()).env("QUORATE_BIN", server_binary()).env("KRB5RCACHEDIR", dir.path());
+    let (dir, mut command) = (tempfile::tempdir().unwrap(), Command::from(test_in_own_network()));
+    command.env(INSIDE, dir.path()).env("KRB5RCACHEDIR", dir.path());
     command.env("KRB5_CONFIG", dir.path().join("krb5.conf")).env("KRB5CCNAME", dir.path().join("cache"));
     let output = command.kill_on_drop(true).output().await.unwrap();
     let output = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();

@@ -99,7 +99,7 @@ async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) -> 
 }
 
 /// A running client program. Killed when dropped.
-struct ClientProgram {
+pub(crate) struct ClientProgram {
     input: ChildStdin,
     output: Lines<BufReader<ChildStdout>>,
     next_id: u64,
@@ -108,7 +108,7 @@ struct ClientProgram {
 
 impl ClientProgram {
     /// Starts the program, and waits until it replies.
-    async fn start(name: &str, options: &[&str], address: &str) -> ClientProgram {
+    pub(crate) async fn start(name: &str, options: &[&str], address: &str) -> ClientProgram {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(name).join("conformance");
         let mut command = Command::new(&path);
         command.args(options).arg(address).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -119,6 +119,12 @@ impl ClientProgram {
         let replied = tokio::time::timeout(START_TIME_LIMIT, program.perform("end_case", &Map::new())).await;
         replied.expect("the program replies in time").expect("the program can end a case");
         program
+    }
+
+    /// Sets the data of a znode. An error is the reason.
+    pub(crate) async fn set(&mut self, path: &str, data: &str) -> Result<(), String> {
+        let arguments = Map::from_iter([("path".to_owned(), path.into()), ("data".to_owned(), data.into())]);
+        self.perform("set", &arguments).await.map(drop).map_err(|failure| failure.reason)
     }
 }
 

@@ -68,12 +68,12 @@ public final class ConformanceProgram {
     this.client = client;
   }
 
-  /** Starts the program with the address of a server. */
+  /** Starts the program with the addresses of the servers. */
   public static void main(String... arguments) throws IOException {
     Gson gson = new GsonBuilder().serializeNulls().disableHtmlEscaping().create();
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     var output = new PrintStream(System.out, true, UTF_8);
-    try (var client = QuorateClient.connect(arguments)) {
+    try (var client = QuorateClient.connect(arguments[0].split(","))) {
       var program = new ConformanceProgram(client);
       for (String line = input.readLine(); line != null; line = input.readLine()) {
         output.println(gson.toJson(program.reply(gson.fromJson(line, JsonObject.class))));
