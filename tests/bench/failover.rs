@@ -3,9 +3,13 @@
 //! One client per remaining server writes without pause, and immediately repeats failed writes. The result is the
 //! longest time in which one of these clients received no acknowledgement. The part until a server notices the failure
 //! is also reported, because it depends on settings. The rest depends on the election.
+//!
+//! Each attempt has new servers, because servers that have lost a living leader are more patient for some time.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use quorate_proto::v1;
 use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
 use quorate_tests::harness::{ContinuousWriter, Ensemble, EnsembleOptions, longest_gap};
@@ -13,6 +17,7 @@ use tokio::task::JoinHandle;
 use tonic::transport;
 
 use super::Plan;
+use super::comparison::median;
 use super::table::Table;
 
 /// Number of attempts for each kind of failure.
@@ -21,12 +26,12 @@ const ATTEMPTS: u32 = 20;
 /// Duration of writes before the failure.
 const TIME_BEFORE_FAILURE: Duration = Duration::from_millis(400);
 
-/// Duration of writes after the failure: longer than any expected gap.
-const TIME_AFTER_FAILURE: Duration = Duration::from_millis(2_500);
+/// Duration of writes after the remaining servers have a new leader.
+const TIME_AFTER_ELECTION: Duration = Duration::from_millis(100);
 
-/// Pause after the restart of a server. The server then fills a spare segment of its log, which delays the syncs of the
-/// other servers, because all of them share one disk here.
-const SETTLE_TIME: Duration = Duration::from_secs(4);
+/// Size of the segments of the log. A new server fills two of them, which delays the syncs of the other servers,
+/// because all of them share one disk here. With this size, that has ended before the failure.
+const SEGMENT_BYTES: &str = "4MiB";
 
 /// Interval at which each server is asked for its leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -43,8 +48,8 @@ enum LeaderFailure {
 struct Attempt {
     /// Longest time without an acknowledged write.
     gap: Duration,
-    /// Time until the first server no longer followed the old leader. `None` if the polls did not see that.
-    detection: Option<Duration>,
+    /// Time until the first server no longer followed the old leader.
+    detection: Duration,
 }
 
 impl LeaderFailure {
@@ -58,6 +63,11 @@ impl LeaderFailure {
             LeaderFailure::Partitioned => "leader partitioned",
             LeaderFailure::Stopped => "leader stopped gracefully",
         }
+    }
+
+    /// The name of a row in the table.
+    fn row(self, which: &str) -> String {
+        format!("{}, time without writes, {which} of {ATTEMPTS}", self.describe())
     }
 
     /// Returns the targets for the median and the maximum gap, in ms.
@@ -77,98 +87,94 @@ impl LeaderFailure {
             LeaderFailure::Stopped => ensemble.server(leader).terminate(),
         }
     }
-
-    async fn repair(self, ensemble: &mut Ensemble, leader: u8) {
-        match self {
-            LeaderFailure::Killed => ensemble.restart(leader),
-            LeaderFailure::Paused => return ensemble.server(leader).resume(),
-            LeaderFailure::Partitioned => return ensemble.network().heal(),
-            LeaderFailure::Stopped => {
-                // Waits until the process, which has received SIGTERM already, has exited.
-                ensemble.stop(leader);
-                ensemble.restart(leader);
-            }
-        }
-        tokio::time::sleep(SETTLE_TIME).await;
-    }
 }
 
-/// Measures all kinds of failures on one ensemble.
+/// Measures all kinds of failures.
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
-    let dir = Some(plan.dir.join("failover"));
-    let mut ensemble = Ensemble::start_with(EnsembleOptions { dir, ..EnsembleOptions::default() });
     for failure in LeaderFailure::ALL {
-        let mut attempts = Vec::new();
-        for number in 1..=ATTEMPTS {
-            let attempt = fail_leader(failure, &mut ensemble).await;
-            println!("  {}, {number} of {ATTEMPTS}: {:.0} ms", failure.describe(), milliseconds(attempt.gap));
-            attempts.push(attempt);
+        let (mut gaps, mut detections) = (Vec::new(), Vec::new());
+        for _ in 0..ATTEMPTS {
+            let Attempt { gap, detection } = fail_leader(failure, plan, None).await;
+            gaps.push(milliseconds(gap));
+            detections.push(milliseconds(detection));
         }
-        let mut gaps: Vec<f64> = attempts.iter().map(|attempt| milliseconds(attempt.gap)).collect();
-        let mut detections: Vec<f64> =
-            attempts.iter().filter_map(|attempt| attempt.detection).map(milliseconds).collect();
-        gaps.sort_by(f64::total_cmp);
-        detections.sort_by(f64::total_cmp);
-        let noticed = match (median(&detections), detections.last()) {
-            (Some(median), Some(worst)) => format!("noticed after {median:.0} ms, at most {worst:.0} ms"),
-            _ => String::new(),
-        };
+        let (worst_gap, worst_detection) = (worst(&gaps), worst(&detections));
+        let noticed = format!("noticed after {:.0} ms, at most {worst_detection:.0} ms", median(detections));
         let (target, worst_target) = failure.targets();
-        let name = |which: &str| format!("{}, time without writes, {which} of {ATTEMPTS}", failure.describe());
-        table.add_at_most(&name("median"), target, median(&gaps).unwrap_or_default(), "ms", &noticed);
-        table.add_at_most(&name("worst"), worst_target, gaps.last().copied().unwrap_or_default(), "ms", "");
+        table.add_at_most(&failure.row("median"), target, median(gaps), "ms", &noticed);
+        table.add_at_most(&failure.row("worst"), worst_target, worst_gap, "ms", "");
     }
 }
 
-async fn fail_leader(failure: LeaderFailure, ensemble: &mut Ensemble) -> Attempt {
-    let leader = ensemble.leader().await;
+/// Compares a killed and a paused leader with those of the program `against`. The build under test may take 1.2 times
+/// as long, or 10 ms longer.
+pub(crate) async fn compare(plan: &Plan, against: &Path, table: &mut Table) {
+    for failure in [LeaderFailure::Killed, LeaderFailure::Paused] {
+        let (mut current, mut other) = (Vec::new(), Vec::new());
+        for _ in 0..ATTEMPTS {
+            current.push(milliseconds(fail_leader(failure, plan, None).await.gap));
+            other.push(milliseconds(fail_leader(failure, plan, Some(against)).await.gap));
+        }
+        let worst_gaps = format!("worst {:.0} ms, the other build's {:.0} ms", worst(&current), worst(&other));
+        let other = median(other);
+        let (target, note) = ((1.2 * other).max(other + 10.0), format!("the other build: {other:.2} ms; {worst_gaps}"));
+        table.add_at_most(&failure.row("median"), target.floor(), median(current), "ms", &note);
+    }
+}
+
+/// Starts servers of `program`, or of the build under test if it is `None`, and lets their leader fail.
+async fn fail_leader(failure: LeaderFailure, plan: &Plan, program: Option<&Path>) -> Attempt {
+    let dir = tempfile::tempdir_in(&plan.dir).unwrap();
+    let mut ensemble = Ensemble::start_with(EnsembleOptions {
+        dir: Some(dir.path().to_owned()),
+        program: program.map(Path::to_owned),
+        arguments: vec!["--segment-bytes".to_owned(), SEGMENT_BYTES.to_owned()],
+        ..EnsembleOptions::default()
+    });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
-    let others = ensemble.others(leader);
-    let address = |id: u8| ensemble.server(id).address("grpc").to_owned();
-    let writers: Vec<ContinuousWriter> =
-        others.iter().map(|id| ContinuousWriter::start(&address(*id), &format!("/pulse-{id}"))).collect();
-    let mut polls = Vec::new();
-    for id in &others {
-        let channel = ensemble.server(*id).grpc().await;
-        polls.push(poll_until_leader_changes(ClusterServiceClient::new(channel), leader));
+    let leader = ensemble.leader().await;
+    let (mut writers, mut polls) = (Vec::new(), Vec::new());
+    for id in ensemble.others(leader) {
+        writers.push(ContinuousWriter::start(ensemble.server(id).address("grpc"), &format!("/pulse-{id}")));
+        polls.push(poll_until_new_leader(ClusterServiceClient::new(ensemble.server(id).grpc().await), leader));
     }
     tokio::time::sleep(TIME_BEFORE_FAILURE).await;
     let from = Instant::now();
-    failure.inject(ensemble, leader);
-    tokio::time::sleep(TIME_AFTER_FAILURE).await;
-    let to = Instant::now();
+    failure.inject(&mut ensemble, leader);
+    let detected = try_join_all(polls).await.unwrap().into_iter().min().unwrap();
+    tokio::time::sleep(TIME_AFTER_ELECTION).await;
 
     let mut gap = Duration::ZERO;
     for writer in writers {
-        gap = gap.max(longest_gap(&writer.stop().await, from, to));
+        // The writer first finishes its present write, so a gap is not cut short.
+        let acknowledged = writer.stop().await;
+        gap = gap.max(longest_gap(&acknowledged, from, Instant::now()));
     }
-    let mut detected = None;
-    for poll in polls {
-        poll.abort();
-        if let Ok(at) = poll.await {
-            detected = Some(detected.map_or(at, |earlier: Instant| earlier.min(at)));
-        }
-    }
-    failure.repair(ensemble, leader).await;
-    Attempt { gap, detection: detected.map(|at| at - from) }
+    println!("  {}, {}: {gap:.1?}", failure.describe(), if program.is_some() { "other build" } else { "this build" });
+    Attempt { gap, detection: detected - from }
 }
 
-/// Starts a task that polls a server until it no longer follows `leader`. The task returns the time of the last poll.
-fn poll_until_leader_changes(mut server: ClusterServiceClient<transport::Channel>, leader: u8) -> JoinHandle<Instant> {
+/// Starts a task that polls a server until it serves with another leader. The task returns when the server first did
+/// not follow `leader`.
+fn poll_until_new_leader(mut server: ClusterServiceClient<transport::Channel>, leader: u8) -> JoinHandle<Instant> {
     tokio::spawn(async move {
+        let mut detected = None;
         loop {
-            if let Ok(status) = server.status(v1::StatusRequest {}).await
-                && status.get_ref().leader_id != u32::from(leader)
-            {
-                return Instant::now();
+            let status = server.status(v1::StatusRequest {}).await.unwrap().into_inner();
+            if status.leader_id != u32::from(leader) {
+                let detected = *detected.get_or_insert_with(Instant::now);
+                if status.serving {
+                    return detected;
+                }
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            // The polls must not slow down the election.
+            tokio::time::sleep(if detected.is_some() { 10 * POLL_INTERVAL } else { POLL_INTERVAL }).await;
         }
     })
 }
 
-fn median(sorted: &[f64]) -> Option<f64> {
-    sorted.get(sorted.len() / 2).copied()
+fn worst(values: &[f64]) -> f64 {
+    values.iter().copied().fold(0.0, f64::max)
 }
 
 fn milliseconds(duration: Duration) -> f64 {
