@@ -79,6 +79,14 @@ pub const TRANSFER_WAIT_MS: u64 = 5_000;
 /// error, and can try another server.
 pub const LEADER_WAIT_MS: u64 = 2_000;
 
+/// Time without a leader after which a server is probably cut off from the others, in milliseconds: far longer than an
+/// election on a LAN.
+pub const CUT_OFF_AFTER_MS: u64 = 1_000;
+
+/// Maximum wait of a request at a server that is probably cut off, in milliseconds. Its client can then try another
+/// server. The wait is not 0, so that clients do not retry without a pause.
+pub const CUT_OFF_WAIT_MS: u64 = 200;
+
 /// A write that waits for a leader is rejected this long before its deadline, in milliseconds. So the client learns in
 /// time that the write was not applied.
 pub const REFUSAL_MARGIN_MS: u64 = 250;

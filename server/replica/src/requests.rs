@@ -12,6 +12,7 @@ use quorate_types::{
     Response, SessionId, StreamWatch, Tag, TakeoverRequest, TimelineClaim, Update, WatchOp, Zxid,
 };
 
+use crate::agreement::Serving;
 use crate::context::ConfirmedReadIndex;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
@@ -341,6 +342,8 @@ impl Replica {
     /// Answers the requests that have waited for too long.
     pub(crate) fn time_out(&mut self) {
         let now_ms = self.cx.now_ms();
+        let is_leaderless = self.cx.agreement.serving() == Serving::No && self.cx.agreement.zab.voter_count() != 1;
+        self.cx.unanswered.shorten_waits(is_leaderless, now_ms);
         // An ordered outbox is closed if one of its writes has timed out while the client has time for another attempt:
         // its later writes must not be applied without that one. This comes first, because `close_with_error` reports
         // all writes that are not held as possibly applied.

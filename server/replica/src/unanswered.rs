@@ -99,6 +99,8 @@ pub(crate) struct Unanswered {
     answer_bytes: usize,
     /// Clients that have repeated a write whose txn is pending, by the zxid of that txn.
     repeated: BTreeMap<Zxid, Vec<Requester>>,
+    /// Since when this server has no leader, while other servers may have one.
+    leaderless_since_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -273,6 +275,23 @@ impl Unanswered {
             && last.requester == requester
         {
             last.wait_until_ms = last.wait_until_ms.min(wait_until_ms);
+        }
+    }
+
+    /// Shortens the waits of requests once this server is probably cut off. Keep-alives and last attempts wait on,
+    /// because their clients gain nothing by an earlier error.
+    pub(crate) fn shorten_waits(&mut self, is_leaderless: bool, now_ms: u64) {
+        self.leaderless_since_ms = is_leaderless.then(|| self.leaderless_since_ms.unwrap_or(now_ms));
+        if self.leaderless_since_ms.is_none_or(|since_ms| now_ms < since_ms + limits::CUT_OFF_AFTER_MS) {
+            return;
+        }
+        for waiting in self.entries.values_mut() {
+            let wait_until_ms = match waiting {
+                Waiting::Write(held) if !held.is_last_attempt => &mut held.wait_until_ms,
+                Waiting::Local(local) if !matches!(local.request.op, LocalOp::Touch) => &mut local.wait_until_ms,
+                _ => continue,
+            };
+            *wait_until_ms = (*wait_until_ms).min(now_ms + limits::CUT_OFF_WAIT_MS);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Errors for writes whose answers are lost. An error is ambiguous if the write may have been applied.
 
+use quorate_types::LocalOp;
+
 use super::*;
 
 fn create(path: &str) -> Update {
@@ -24,6 +26,24 @@ fn write_without_a_quorum_is_ambiguous_and_later_ones_are_not() {
     let held = world.send(leader, create("/held"));
     world.advance(limits::LEADER_WAIT_MS + limits::TICK_MS);
     assert_eq!(failure(world.take_answer(leader, held)), (Code::Unavailable, false));
+}
+
+#[test]
+fn server_that_is_cut_off_soon_refuses_writes_and_linearizable_reads() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    world.disconnect(follower);
+    while world.servers[&follower].replica.cx.agreement.is_following() {
+        world.advance(limits::TICK_MS);
+    }
+    // The first requests wait for an election, and later ones do not.
+    for wait_ms in [limits::CUT_OFF_AFTER_MS + limits::CUT_OFF_WAIT_MS, limits::CUT_OFF_WAIT_MS] {
+        let tags = [world.send(follower, create("/held")), world.send(follower, LocalOp::Sync)];
+        world.advance(wait_ms - limits::TICK_MS);
+        assert_eq!(tags.map(|tag| world.take_answer(follower, tag)), [None, None]);
+        world.advance(3 * limits::TICK_MS);
+        assert_eq!(tags.map(|tag| failure(world.take_answer(follower, tag))), [(Code::Unavailable, false); 2]);
+    }
 }
 
 #[test]
