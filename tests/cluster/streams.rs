@@ -1,6 +1,7 @@
 //! Clients and their streams: slow, idle, hostile or interrupted ones.
 
 mod delayed_attempts;
+mod handshake_storm;
 mod hostile_clients;
 mod idle_streams;
 mod long_polls;
@@ -8,4 +9,6 @@ mod moved_sessions;
 mod request_ids;
 mod slow_reader;
 mod slow_requests;
+mod small_frames;
 mod unknown_outcomes;
+mod vanished_hosts;

@@ -37,6 +37,11 @@ impl Gateway {
         &self.address
     }
 
+    #[must_use]
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// A client of the gateway's HTTP API.
     #[must_use]
     pub fn rest(&self) -> RestClient {

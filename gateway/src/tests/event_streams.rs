@@ -230,8 +230,9 @@ async fn large_initial_state_is_sent_before_next_watch_starts() {
     let sent = request("GET", "/v1/watch?path=/a&path=/b&initial=true");
     let mut reader = Reader::open(&gateway(&fake), sent).await;
     assert_eq!(reader.status, StatusCode::OK);
-    assert!(reader.read().await);
-    assert_eq!(reader.text.matches("event: created\n").count(), initial_state.len());
+    while reader.text.matches("event: created\n").count() < initial_state.len() {
+        assert!(reader.read().await);
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,76 @@
+//! A client whose host vanishes loses its connection, and with it the streams that count in limits.
+
+use std::time::{Duration, Instant};
+
+use quorate_simulation::report;
+use quorate_tests::harness::zookeeper::Connection;
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions};
+use socket2::{SockFilter, SockRef};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+const EVENT_STREAMS: &str = "quorate_gateway_event_streams";
+
+/// Connects, sends `request`, and waits for the first bytes of the response.
+async fn open(address: &str, request: &[u8]) -> TcpStream {
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(request).await.unwrap();
+    stream.read_exact(&mut [0]).await.unwrap();
+    stream
+}
+
+async fn open_events(address: &str) -> TcpStream {
+    open(address, b"GET /v1/watch?path=/ HTTP/1.1\r\nHost: localhost\r\n\r\n").await
+}
+
+/// Makes this end of the connection ignore all packets, without any answer.
+fn vanish(stream: &TcpStream) {
+    // `BPF_RET | BPF_K`: keeps 0 bytes of each packet.
+    SockRef::from(stream).attach_filter(&[SockFilter::new(0x06, 0, 0, 0)]).unwrap();
+}
+
+async fn wait_for_metric(rest: &RestClient, name: &str, expected: u64, deadline: Instant) {
+    while rest.metric(name).await != expected {
+        assert!(Instant::now() < deadline, "{name} is {}, not {expected}", rest.metric(name).await);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
+#[tokio::test]
+async fn server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
+    let arguments = ["--read-timeout-ms", "3000", "--zookeeper-tick-ms", "10000"].map(str::to_owned).to_vec();
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    // Its timeout of 200 s is too long to end a connection.
+    let mut session = bytes::BytesMut::new();
+    quorate_jute::frame::put(&mut session, |out| Connection::new_session(200_000).encode(out));
+    let open_all = async || {
+        [
+            open_events(server.address("http")).await,
+            open(server.address("grpc"), b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await,
+            open(server.address("zookeeper"), &session).await,
+        ]
+    };
+    let (_idle, vanishing, rest) = (open_all().await, open_all().await, server.rest());
+    assert_eq!((rest.metric(EVENT_STREAMS).await, rest.metric("quorate_connections").await), (2, 4));
+    vanishing.iter().for_each(vanish);
+    // Before the first ping of the gRPC API.
+    let deadline = Instant::now() + Duration::from_secs(25);
+    wait_for_metric(&rest, EVENT_STREAMS, 1, deadline).await;
+    wait_for_metric(&rest, "quorate_connections", 2, deadline).await;
+}
+
+#[tokio::test]
+async fn streams_of_vanished_hosts_end_within_about_a_minute() {
+    if report::scale() == 1 {
+        return;
+    }
+    let server = Server::start();
+    let gateway = Gateway::start(&[server.address("grpc")], &[]);
+    let streams = [open_events(server.address("http")).await, open_events(gateway.address()).await];
+    streams.iter().for_each(vanish);
+    let vanished = Instant::now();
+    for rest in [server.rest(), gateway.rest()] {
+        wait_for_metric(&rest, EVENT_STREAMS, 0, vanished + Duration::from_secs(75)).await;
+    }
+    report::note(&format!("event streams of vanished hosts ended after {} s", vanished.elapsed().as_secs()));
+}
