@@ -58,6 +58,19 @@ impl DirectEnsemble {
         program: Option<&Path>,
         plan: &Plan,
         name: &str,
+        size: EnsembleSize,
+        arguments: &[&str],
+    ) -> DirectEnsemble {
+        let ensemble = DirectEnsemble::spawn(program, plan, name, size, arguments);
+        ensemble.wait_until_serving().await;
+        ensemble
+    }
+
+    /// As [`DirectEnsemble::start_program`], without waiting.
+    pub(crate) fn spawn(
+        program: Option<&Path>,
+        plan: &Plan,
+        name: &str,
         EnsembleSize { voters, observers }: EnsembleSize,
         arguments: &[&str],
     ) -> DirectEnsemble {
@@ -79,7 +92,6 @@ impl DirectEnsemble {
         for _ in 0..voters + observers {
             ensemble.add(&["--initialize"]);
         }
-        ensemble.wait_until_serving().await;
         ensemble
     }
 

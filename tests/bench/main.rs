@@ -20,6 +20,7 @@
 //! | `churn` | short sessions, compared with ZooKeeper |
 //! | `ensemble` | several servers: total CPU time, latency, a server that restarts or joins |
 //! | `failover` | time without writes when a leader fails |
+//! | `bursts` | elections and the waits of another client while clients give the leader much work at once |
 //! | `tokens` | the cost of tokens: the CPU time of a server with an auth file, compared with one without |
 //! | `tenants` | fairness: the latency of a tenant while another one floods the servers |
 //! | `flood` | the requests of a tenant that uses all capacity |
@@ -33,6 +34,7 @@
 #![allow(clippy::unwrap_used, reason = "an error ends the benchmark")]
 
 mod builds;
+mod bursts;
 mod channel;
 mod channel_comparison;
 mod churn;
@@ -62,6 +64,7 @@ use quorate_tests::harness::{Server, ServerOptions};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::builds::ApiKind;
+use self::bursts::Burst;
 use self::table::Table;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -101,6 +104,8 @@ enum Group {
     Ensemble,
     /// Time without writes when a leader fails.
     Failover,
+    /// Much work at once at the leader of three.
+    Bursts,
     /// CPU time with tokens, compared with none.
     Tokens,
     /// Fairness between tenants.
@@ -137,10 +142,13 @@ struct Arguments {
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Another Quorate program, such as a release. Compares both programs instead of running groups: the CPU time per
-    /// operation for `channel`, `unary`, `rest` and `zookeeper`, the p50 of a write for `latency`, and the CPU time of
-    /// idle sessions for `sessions`.
+    /// operation for `channel`, `unary`, `rest` and `zookeeper`, the p50 of a write for `latency`, the CPU time of
+    /// idle sessions for `sessions`, and the time without writes for `failover`.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
+    /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
+    #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
+    burst: Vec<Burst>,
     /// Set by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
@@ -195,17 +203,26 @@ fn main() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut table = Table::default();
     runtime.block_on(async {
+        if is_selected(Group::Bursts) {
+            bursts::measure(&plan, &arguments.burst, arguments.against.as_deref(), &mut table).await;
+            if arguments.groups == [Group::Bursts] {
+                return;
+            }
+        }
         if let Some(against) = &arguments.against {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();
             assert!(
-                !apis.is_empty() || is_selected(Group::Latency) || is_selected(Group::Sessions),
-                "--against compares only `channel`, `unary`, `rest`, `zookeeper`, `latency` and `sessions`"
+                !apis.is_empty() || [Group::Latency, Group::Sessions, Group::Failover].into_iter().any(is_selected),
+                "--against compares only `channel`, `unary`, `rest`, `zookeeper`, `latency`, `sessions` and `failover`"
             );
             if is_selected(Group::Latency) {
                 builds::measure_latency(&plan, against, &mut table).await;
             }
             if is_selected(Group::Sessions) {
                 sessions::compare_cpu(&plan, against, &mut table).await;
+            }
+            if is_selected(Group::Failover) {
+                failover::compare(&plan, against, &mut table).await;
             }
             if !apis.is_empty() {
                 builds::measure_cpu(&plan, against, &apis, &mut table).await;
