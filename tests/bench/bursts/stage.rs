@@ -41,8 +41,8 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    /// Starts `program`, or the build under test. With TLS, the servers have an RSA key of 2,048 bits, which is the most
-    /// common kind, and takes several times as long to sign as an elliptic one.
+    /// Starts `program`, or the build under test. With TLS, the servers have an RSA key of 2,048 bits, which is the
+    /// most common kind, and takes several times as long to sign as an elliptic one.
     pub(super) async fn start(plan: &Plan, program: Option<&Path>, has_tls: bool) -> Stage {
         let dir = tempfile::tempdir_in(&plan.dir).unwrap();
         let [cert, key] = ["cert.pem", "key.pem"].map(|name| dir.path().join(name).display().to_string());

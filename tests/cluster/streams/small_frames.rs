@@ -1,5 +1,5 @@
-//! Clients that send thousands of small HTTP/2 frames without waiting keep their connections. grpc-go sends each message
-//! in a frame of its own.
+//! Clients that send thousands of small HTTP/2 frames without waiting keep their connections. grpc-go sends each
+//! message in a frame of its own.
 
 use std::time::Duration;
 

@@ -88,8 +88,9 @@ pub fn listen_with_fallback(socket: TcpSocket, port_fallback: bool) -> std::io::
     }
 }
 
-/// Lets the system close the connections of this listener when the host of a client has vanished. Otherwise that takes a
-/// quarter of an hour if the server sends data, and forever if it does not, while the client's streams count in limits.
+/// Lets the system close the connections of this listener when the host of a client has vanished. Otherwise that takes
+/// a quarter of an hour if the server sends data, and forever if it does not, while the client's streams count in
+/// limits.
 ///
 /// The same limit ends a connection whose client reads nothing, so it is half as long again as `read_timeout`.
 pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {

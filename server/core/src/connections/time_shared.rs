@@ -5,9 +5,9 @@
 //! would take the leader for dead. So the tasks of clients run in *rounds*. A round gives them a few milliseconds, and
 //! ends when the runtime has polled its sockets and timers, and every other ready task has run.
 //!
-//! A task whose last poll was short runs at once while the round has time left, which is the usual case. All others wait
-//! in the queue of their [`Class`]. Each queue has its own time in a round, so that ordinary requests wait neither for
-//! exports nor for handshakes, and no class starves.
+//! A task whose last poll was short runs at once while the round has time left, which is the usual case. All others
+//! wait in the queue of their [`Class`]. Each queue has its own time in a round, so that ordinary requests wait neither
+//! for exports nor for handshakes, and no class starves.
 //!
 //! Nothing interrupts a poll: code whose work a client decides has to yield after a slice, or use another thread.
 

@@ -44,10 +44,10 @@ pub struct Config {
     pub connection_age_grace: Duration,
     /// Flow-control window of a stream.
     pub stream_window_bytes: u32,
-    /// Flow-control window of a connection. It is far larger than the traffic needs, because hyper derives another limit
-    /// from it: h2 closes a connection whose unread small frames, at 256 bytes each, take half of the window. Clients
-    /// such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the window of one stream.
-    /// The unread bytes of a stream are still limited by its own window.
+    /// Flow-control window of a connection. It is far larger than the traffic needs, because hyper derives another
+    /// limit from it: h2 closes a connection whose unread small frames, at 256 bytes each, take half of the window.
+    /// Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the window of one
+    /// stream. The unread bytes of a stream are still limited by its own window.
     pub connection_window_bytes: u32,
     /// Maximum unsent response bytes of one stream.
     pub send_buffer_bytes: usize,

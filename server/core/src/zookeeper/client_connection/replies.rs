@@ -23,8 +23,8 @@ use crate::zookeeper::response::{closes_connection, to_response};
 /// Target size of a write.
 const WRITE_BYTES: usize = 64 * 1024;
 
-/// Size from which a reply with a list is encoded in another thread, because that takes a millisecond or more. It exceeds
-/// [`WRITE_BYTES`], so such a reply is alone in its batch of deliveries.
+/// Size from which a reply with a list is encoded in another thread, because that takes a millisecond or more. It
+/// exceeds [`WRITE_BYTES`], so such a reply is alone in its batch of deliveries.
 const LARGE_REPLY_BYTES: usize = 512 * 1024;
 
 /// A reply that another thread encodes.
