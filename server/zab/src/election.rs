@@ -134,8 +134,8 @@ impl Election {
     }
 
     fn record_availability(&mut self, from: ServerId, notification: &Notification) {
-        let Notification { role, vote, abstains, .. } = *notification;
-        match self.votes.contains_key(&from) || role == Role::Looking && (vote.is_some() || abstains) {
+        let Notification { role, vote, may_vote, .. } = *notification;
+        match self.votes.contains_key(&from) || role == Role::Looking && may_vote != Some(false) {
             true => self.engaged.remove(&from),
             false => self.engaged.insert(from),
         };
@@ -148,8 +148,11 @@ impl Election {
         // Votes of outsiders, which no known configuration names, are ignored. If this server's log does not name a
         // member as a voter, the member's vote is recorded, but `quorum_agrees` does not count it.
         let Some(vote) = notification.vote.filter(|_| local.may_vote() && !local.is_outsider(from)) else { return };
-        local.round = local.round.max(notification.round);
-        self.votes.insert(from, vote);
+        // The sender first has to reach this server's round: an older release counts no followers from another one.
+        if notification.round >= local.round {
+            local.round = notification.round;
+            self.votes.insert(from, vote);
+        }
         if vote.leader == from {
             self.candidates.insert(from, vote);
         }

@@ -25,6 +25,8 @@ pub(crate) struct Links {
 struct Peer {
     is_up: bool,
     notification: Option<Notification>,
+    /// From the last notification, even if that is out of date otherwise.
+    unreachable: Vec<ServerId>,
     /// Announced when the last connection was opened.
     features: Option<Features>,
     /// When the server was sent the oldest notification that it has not answered.
@@ -53,6 +55,10 @@ impl Links {
         }
     }
 
+    pub(crate) fn clear_asked(&mut self, peer: ServerId) {
+        self.peers.entry(peer).or_default().asked_ms = None;
+    }
+
     pub(crate) fn asked_ms(&self, peer: ServerId) -> Option<u64> {
         self.peers.get(&peer)?.asked_ms
     }
@@ -68,12 +74,18 @@ impl Links {
     /// Stores a notification. Returns since when this server has waited for a sign of the sender, if it has.
     pub(crate) fn set_notification(&mut self, from: ServerId, notification: Notification) -> Option<u64> {
         let peer = self.peers.entry(from).or_default();
+        peer.unreachable.clone_from(&notification.unreachable);
         peer.notification = Some(notification);
         peer.given_up_ms.take().or(peer.asked_ms.take())
     }
 
     pub(crate) fn notification(&self, from: ServerId) -> Option<&Notification> {
         self.peers.get(&from)?.notification.as_ref()
+    }
+
+    /// The servers that a reachable server cannot reach.
+    pub(crate) fn unreachable_from(&self, from: ServerId) -> Vec<ServerId> {
+        self.peers.get(&from).filter(|peer| peer.is_up).map(|peer| peer.unreachable.clone()).unwrap_or_default()
     }
 
     pub(crate) fn set_features(&mut self, peer: ServerId, features: Features) {
@@ -87,7 +99,7 @@ impl Links {
 
     /// Discards all notifications, which are out of date.
     pub(crate) fn clear_notifications(&mut self) {
-        self.peers.values_mut().for_each(|peer| peer.notification = None);
+        self.peers.values_mut().for_each(|peer| (peer.notification, peer.asked_ms) = (None, None));
     }
 
     /// The servers whose links are up, and those that look for a leader: they may have links only of their own.
@@ -97,6 +109,7 @@ impl Links {
     }
 
     pub(crate) fn add_connection(&mut self, connection: ConnectionId, peer: ServerId, origin: Origin) {
+        self.clear_asked(peer);
         self.connections.insert(connection, Connection { peer, origin, parked: None });
     }
 

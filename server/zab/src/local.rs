@@ -368,9 +368,8 @@ impl Local {
         let members = self.configs.newest().or(self.peer_configs.newest()).unwrap_or(&self.config.founding).clone();
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
-        let abstains = role == Role::Looking && vote.is_none() && self.may_vote();
-        let (round, unreachable) = (self.round, self.unreachable());
-        Notification { role, round, vote, epoch, members, is_blank, is_answer: false, abstains, unreachable }
+        let (round, may_vote, unreachable) = (self.round, Some(self.may_vote()), self.unreachable());
+        Notification { role, round, vote, epoch, members, is_blank, is_answer: false, may_vote, unreachable }
     }
 
     /// The known servers to which this server's links are down.

@@ -212,8 +212,8 @@ pub struct Notification {
     pub is_blank: bool,
     /// This notification answers another one, and needs no answer.
     pub is_answer: bool,
-    /// The sender may vote, but has found no server that it can vote for.
-    pub abstains: bool,
+    /// Whether the sender would vote if it found a server to vote for. `None` from older releases.
+    pub may_vote: Option<bool>,
     /// The servers to which the sender's links are down. Only for operators.
     pub unreachable: Vec<ServerId>,
 }

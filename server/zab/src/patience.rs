@@ -15,7 +15,7 @@ const ROUND_TRIPS: u64 = 4;
 /// Time after which a long round trip counts half. Queues fill and drain within seconds.
 const ROUND_TRIP_HALF_LIFE_MS: u64 = 2_000;
 
-/// Time after which a long silence counts half.
+/// Time after which the addition for a long silence counts half.
 const SILENCE_HALF_LIFE_MS: u64 = 60_000;
 
 /// A silence of more than this many limits was an outage. Waiting for its end would not have been better.
@@ -43,8 +43,8 @@ pub(crate) struct Patience {
     heard_until_ms: u64,
     /// The last round trip to each server, and the longest recent one.
     round_trips: BTreeMap<ServerId, (u64, Peak)>,
-    /// The longest recent silence of a server that was alive.
-    silence: Peak,
+    /// By how much twice the longest recent silence of a server that was alive exceeds the shortest limit.
+    addition: Peak,
     /// Attempts to lead or to follow that have run out of time since this server last had a leader.
     failed_attempts: u32,
 }
@@ -72,8 +72,8 @@ impl Peak {
 
 impl Patience {
     pub(crate) fn new(timing: Timing) -> Patience {
-        let (round_trips, silence) = (BTreeMap::new(), Peak::default());
-        Patience { timing, tick_ms: 0, heard_until_ms: 0, round_trips, silence, failed_attempts: 0 }
+        let (round_trips, addition) = (BTreeMap::new(), Peak::default());
+        Patience { timing, tick_ms: 0, heard_until_ms: 0, round_trips, addition, failed_attempts: 0 }
     }
 
     pub(crate) fn tick(&mut self, now_ms: u64) {
@@ -94,7 +94,8 @@ impl Patience {
         }
         let limit_ms = self.limit_ms(peer);
         if silence_ms <= OUTAGE_LIMITS * limit_ms {
-            self.silence.observe(silence_ms.min(limit_ms), self.tick_ms, SILENCE_HALF_LIFE_MS);
+            let addition_ms = 2 * silence_ms.min(limit_ms) - self.timing.sync_limit_ms;
+            self.addition.observe(addition_ms, self.tick_ms, SILENCE_HALF_LIFE_MS);
         }
     }
 
@@ -118,7 +119,7 @@ impl Patience {
         let round_trip_ms = self.round_trips.get(&peer).map_or(0, recent_ms);
         let Timing { sync_limit_ms, patience_ms, .. } = self.timing;
         let by_distance_ms = sync_limit_ms.saturating_add(ROUND_TRIPS.saturating_mul(round_trip_ms));
-        let by_silence_ms = 2 * self.silence.value_ms(self.tick_ms, SILENCE_HALF_LIFE_MS);
+        let by_silence_ms = sync_limit_ms + self.addition.value_ms(self.tick_ms, SILENCE_HALF_LIFE_MS);
         by_distance_ms.max(by_silence_ms).min(sync_limit_ms + patience_ms)
     }
 
@@ -179,7 +180,7 @@ mod tests {
         };
         assert_eq!([(1_000, 200), (9_000, 5_000)].map(|(at, ms)| limit_after(at, ms)), [500, 500]);
         assert_eq!([20_000, 30_000, 80_000].map(|at_ms| limit_after(at_ms, 1_500)), [1_000, 2_000, 3_000]);
-        assert_eq!([130_000, 140_000, 200_000, 260_000].map(|at_ms| limit_after(at_ms, 0)), [3_000, 1_500, 750, 500]);
+        assert_eq!([130_000, 140_000, 200_000, 260_000].map(|at_ms| limit_after(at_ms, 0)), [3_000, 1_750, 1_125, 812]);
     }
 
     #[test]

@@ -39,10 +39,9 @@ impl Zab {
     #[must_use]
     pub fn cut_links(&self) -> Vec<(ServerId, ServerId)> {
         let Local { links, reported_members, .. } = &self.local;
-        let unreachable_from = |from: ServerId| match links.notification(from) {
-            _ if from == self.local.me() => self.local.unreachable(),
-            Some(last) if links.is_up(from) => last.unreachable.clone(),
-            _ => Vec::new(),
+        let unreachable_from = |from: ServerId| match from == self.local.me() {
+            true => self.local.unreachable(),
+            false => links.unreachable_from(from),
         };
         let links_of = |from: &ServerId| core::iter::repeat(*from).zip(unreachable_from(*from));
         reported_members.keys().flat_map(links_of).collect()
@@ -110,8 +109,9 @@ impl Local {
         let reported_role = notification.map(|notification| notification.role);
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);
-        // While a voter looks for a leader, it votes or abstains, unless it is amnesiac.
-        let has_no_vote = |last: &Notification| last.role == Role::Looking && last.vote.is_none() && !last.abstains;
+        // A voter of an older release votes while it looks for a leader, unless it is amnesiac.
+        let has_no_vote =
+            |last: &Notification| last.role == Role::Looking && !last.may_vote.unwrap_or(last.vote.is_some());
         MemberStatus {
             server,
             role: member.map(|member| member.role),

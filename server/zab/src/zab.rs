@@ -412,7 +412,13 @@ impl Zab {
                 follower.close_connection(&mut self.local, out);
             }
             State::Leading(leader) => leader.close_connections(&mut self.local, out),
-            State::Looking(_) | State::Halted => {}
+            State::Looking(_) => {
+                // The notification of the new role may replace a question that the link has not sent yet.
+                let reached: Vec<ServerId> =
+                    self.local.links.listeners().filter(|peer| self.local.reaches(*peer)).collect();
+                reached.into_iter().for_each(|peer| self.local.links.clear_asked(peer));
+            }
+            State::Halted => {}
         }
         // Discards a commit beyond the end of this log: the next leader reports it again.
         self.local.commit = self.local.commit.min(self.local.history.last());

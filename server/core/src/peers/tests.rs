@@ -215,7 +215,7 @@ fn notification(round: u64) -> Notification {
         members: Members::founding([ServerId(1)]),
         is_blank: false,
         is_answer: false,
-        abstains: false,
+        may_vote: None,
         unreachable: Vec::new(),
     }
 }

@@ -5,7 +5,7 @@
 //! reach it, and wins. So a leader is found whenever any server reaches a quorum, however the others are connected. If
 //! the winner's log is behind, it borrows a later one: see `leading/loan`.
 
-use quorate_types::ServerId;
+use quorate_types::{Features, ServerId};
 
 use super::Election;
 use crate::local::Local;
@@ -29,6 +29,11 @@ impl Election {
     /// had the time to elect someone else.
     fn reluctant_until_ms(&self, local: &Local) -> Option<u64> {
         local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
+        // An older release that wins steps down again if a server with a later log follows it.
+        let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_LOANS));
+        if local.configs.voters().any(is_older) {
+            return None;
+        }
         let answer_ms = local.configs.voters().map(|voter| local.patience.answer_ms(voter)).max()?;
         let has_others = local.configs.is_quorum(|voter| voter != local.me() && local.reaches(voter));
         Some(self.began_ms + answer_ms).filter(|until_ms| has_others && local.now_ms < *until_ms)

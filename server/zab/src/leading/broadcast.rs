@@ -108,11 +108,15 @@ impl Leader {
         self.send_commit(connection, local, out);
     }
 
-    /// The last record that may be sent to a learner now: to a voter all records, to other learners only committed
-    /// ones.
-    pub(super) fn send_limit(&self, connection: ConnectionId, local: &Local) -> Zxid {
-        let votes = self.learners.get(&connection).is_some_and(|learner| local.configs.is_voter(learner.server));
-        if votes { local.history.last() } else { local.commit.min(local.history.last()) }
+    /// The last record that may be sent to a learner now: to a voter or a borrower all records, to other learners
+    /// only committed ones.
+    fn send_limit(&self, connection: ConnectionId, local: &Local) -> Zxid {
+        let server = self.learners.get(&connection).map(|learner| learner.server);
+        if server.is_some_and(|server| local.configs.is_voter(server) || self.borrower == Some(server)) {
+            local.history.last()
+        } else {
+            local.commit.min(local.history.last())
+        }
     }
 
     /// Sends records that continue those sent before, up to [`Leader::send_limit`].

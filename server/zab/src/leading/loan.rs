@@ -59,12 +59,12 @@ impl Leader {
         None
     }
 
-    /// Hands the leadership back once the borrower has all that this server may send it.
+    /// Hands the leadership back once the borrower has the whole log.
     pub(super) fn complete_loan(&self, local: &Local, out: &mut Vec<Output>) -> Option<Transition> {
         let borrower = self.borrower?;
         let connection = self.connection_with(borrower)?;
         let Learner { stage, matched, .. } = self.learners.get(&connection)?;
-        let has_all = matches!(stage, LearnerStage::Streaming { .. }) && *matched >= self.send_limit(connection, local);
+        let has_all = matches!(stage, LearnerStage::Streaming { .. }) && *matched == local.history.last();
         has_all.then(|| self.hand_off(borrower, local, out))
     }
 

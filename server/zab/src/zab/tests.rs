@@ -166,7 +166,7 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
         members,
         is_blank: true,
         is_answer: true,
-        abstains: false,
+        may_vote: None,
         unreachable: Vec::new(),
     };
     zab.step(0, Input::Notified { from: ServerId(2), notification }, &mut out);

@@ -107,7 +107,7 @@ pub(in crate::peers) fn notification(wire: v1::Notification) -> Result<Notificat
         members,
         is_blank: wire.is_blank,
         is_answer: wire.is_answer,
-        abstains: wire.abstains,
+        may_vote: wire.may_vote,
         unreachable: wire.unreachable_ids.into_iter().filter_map(super::server_id).collect(),
     })
 }

@@ -129,9 +129,9 @@ fn any_notification() -> impl Strategy<Value = Notification> {
     });
     let members =
         (zxid(), btree_map(server(), member, 0..8)).prop_map(|(version, servers)| Members { version, servers });
-    let flags = (any::<bool>(), any::<bool>(), any::<bool>(), vec(server(), 0..4));
+    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4));
     (role, any::<u64>(), option::of(vote), option::of(epoch()), members, flags).prop_map(
-        |(role, round, vote, epoch, members, (is_blank, is_answer, abstains, unreachable))| Notification {
+        |(role, round, vote, epoch, members, (is_blank, is_answer, may_vote, unreachable))| Notification {
             role,
             round,
             vote,
@@ -139,7 +139,7 @@ fn any_notification() -> impl Strategy<Value = Notification> {
             members,
             is_blank,
             is_answer,
-            abstains,
+            may_vote,
             unreachable,
         },
     )

@@ -210,7 +210,7 @@ fn from_leader(message: &Message) -> Option<Response> {
 
 /// Encodes a notification. Both servers of a link send this message.
 pub(in crate::peers) fn wire_notification(notification: &Notification) -> v1::Notification {
-    let Notification { role, round, vote, epoch, members, is_blank, is_answer, abstains, unreachable } = notification;
+    let Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable } = notification;
     let role = match role {
         Role::Looking => v1::Role::Looking,
         Role::Following => v1::Role::Following,
@@ -231,7 +231,7 @@ pub(in crate::peers) fn wire_notification(notification: &Notification) -> v1::No
         members: bytes.into(),
         is_answer: *is_answer,
         is_blank: *is_blank,
-        abstains: *abstains,
+        may_vote: *may_vote,
         unreachable_ids: unreachable.iter().map(|server| server.0.into()).collect(),
     }
 }

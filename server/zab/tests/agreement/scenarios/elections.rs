@@ -2,7 +2,8 @@
 
 use quorate_types::{Epoch, Role, Zxid};
 use quorate_zab::{
-    Config, DurableState, History, Input, MemberRole, Members, Notification, Phase, Promise, Vote, VotingStatus, Zab,
+    Config, DurableState, History, Input, MemberRole, Members, Notification, Output, PeerOutput, Phase, Promise, Vote,
+    VotingStatus, Zab,
 };
 
 use super::*;
@@ -130,7 +131,7 @@ fn vote_for(leader: ServerId) -> Notification {
         members,
         is_blank: true,
         is_answer: true,
-        abstains: false,
+        may_vote: None,
         unreachable: Vec::new(),
     }
 }
@@ -177,4 +178,62 @@ fn amnesiac_server_does_not_vote() {
     zab.step(9_999, Input::Tick, &mut out);
     assert_eq!(zab.role(), Role::Looking, "even as the only member");
     assert_eq!(zab.members()[&TWO].role, MemberRole::Participant);
+}
+
+#[test]
+fn centre_of_a_star_borrows_the_longest_log() {
+    for needs_snapshot in [false, true] {
+        let mut world = World::new(7, WorldConfig::of(&[1, 2, 3, 4, 5]));
+        assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE, FOUR, FIVE]), FIVE);
+        crash(&mut world, &[ONE]);
+        let last = propose(&mut world, FIVE, 30);
+        settle(&mut world);
+        for id in [TWO, THREE, FOUR, FIVE].into_iter().filter(|_| needs_snapshot) {
+            world.take_snapshot(id);
+            world.purge(id);
+        }
+        crate::faults::cut_all_but_star(&mut world, ONE);
+        world.run(500);
+        world.start(ONE);
+        assert!(world.run_until(SETTLE_MS, |world| world.leader() == Some(ONE) && world.is_settled()));
+        assert!(delivered(&world, ONE) > last);
+        assert_eq!(event_count(&world, "handoff for a loan"), 2, "there and back");
+        assert_eq!(event_count(&world, "snapshot installed") > 0, needs_snapshot);
+        assert_eq!(world.zab(ONE).unwrap().cut_links().len(), 4 * 3);
+    }
+}
+
+/// Whether server 2 votes for itself, if server 1 has sent this and server 3 is unreachable.
+fn stands_with(notification: Notification) -> bool {
+    let (mut server, mut out) = (server_2_with_notifications(&[(ONE, notification)]), Vec::new());
+    server.step(200, Input::Tick, &mut out);
+    out.iter().any(
+        |output| matches!(output, Output::Peer(PeerOutput::Notify { notification, .. }) if notification.vote.is_some()),
+    )
+}
+
+#[test]
+fn older_server_without_a_vote_may_still_vote() {
+    // Its log may not name it as a voter yet.
+    let stands = [None, Some(true), Some(false)]
+        .map(|may_vote| stands_with(Notification { vote: None, may_vote, ..vote_for(ONE) }));
+    assert_eq!(stands, [true, true, false]);
+}
+
+#[test]
+fn server_follows_only_once_its_leader_is_in_its_round() {
+    // An older release counts a follower as a vote only in its own round.
+    let (later, earlier) = (Notification { round: 5, ..vote_for(TWO) }, vote_for(THREE));
+    let mut server = server_2_with_notifications(&[]);
+    server.step(1, Input::LinkUp(THREE), &mut Vec::new());
+    server.step(1, Input::Notified { from: ONE, notification: later }, &mut Vec::new());
+    server.step(1, Input::LinkDown(ONE), &mut Vec::new());
+    server.step(2, Input::Notified { from: THREE, notification: earlier.clone() }, &mut Vec::new());
+    assert_eq!(server.role(), Role::Looking);
+    server.step(
+        3,
+        Input::Notified { from: THREE, notification: Notification { round: 5, ..earlier } },
+        &mut Vec::new(),
+    );
+    assert_eq!(server.leader(), Some(THREE));
 }

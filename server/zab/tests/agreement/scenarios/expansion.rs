@@ -143,7 +143,7 @@ fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank:
         members,
         is_blank,
         is_answer: true,
-        abstains: false,
+        may_vote: None,
         unreachable: Vec::new(),
     };
     Input::Notified { from, notification }

@@ -90,7 +90,7 @@ fn notification_from(from: ServerId, founders: &[ServerId], is_blank: bool) -> I
             members,
             is_blank,
             is_answer: true,
-            abstains: false,
+            may_vote: None,
             unreachable: Vec::new(),
         },
     }

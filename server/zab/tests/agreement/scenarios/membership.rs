@@ -106,7 +106,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
         members,
         is_blank: false,
         is_answer: false,
-        abstains: false,
+        may_vote: None,
         unreachable: Vec::new(),
     };
     let now_ms = world.clock(TWO);
@@ -304,7 +304,7 @@ fn old_configuration_alone_cannot_finish_discovery() {
             members,
             is_blank: false,
             is_answer: true,
-            abstains: false,
+            may_vote: None,
             unreachable: Vec::new(),
         };
         world.step(to, Input::Notified { from, notification: forged });
