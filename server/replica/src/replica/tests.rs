@@ -21,7 +21,7 @@ use quorate_types::{
 use quorate_zab::Promise;
 
 use super::*;
-use crate::effect::{SessionEnd, WatchItem};
+use crate::effect::{DiskOp, SessionEnd, WatchItem};
 use crate::{Order, RecoveredState, Recovery};
 
 const SECRET: SessionSecret = SessionSecret([7; 16]);

@@ -115,11 +115,12 @@ impl Fixture {
     }
 
     /// Calls `idle` until space is reported. Returns the reports of each call.
-    fn idle_until_not_low(&mut self) -> Vec<Vec<DiskInput>> {
-        let mut reports = Vec::new();
+    fn idle_until_not_low(&mut self) -> Vec<DiskInput> {
+        let (mut reports, mut steps) = (Vec::new(), 0);
         while self.work.is_low() {
-            reports.push(self.idle().inputs);
-            assert!(reports.len() < 10, "free space is not reported: {reports:?}");
+            reports.extend(self.idle().inputs);
+            steps += 1;
+            assert!(steps < 10, "free space is not reported: {reports:?}");
         }
         reports
     }
@@ -193,9 +194,8 @@ fn waiting_operations_are_written_in_order() {
     assert_eq!(fixture.idle(), LogDone { inputs: vec![], unfinished: true });
 
     fixture.free_space();
-    let reports = fixture.idle_until_not_low();
-    assert_eq!(reports.concat(), [synced(fixture.token), AMPLE]);
-    assert!(reports.len() <= 2, "one step writes, one reserves the next spare: {reports:?}");
+    let reports: Vec<DiskInput> = (0..2).flat_map(|_| fixture.idle().inputs).collect();
+    assert_eq!(reports, [synced(fixture.token), AMPLE], "one step writes, one reserves the next spare");
     fixture.check_after_power_loss(Epoch(2));
 }
 
@@ -209,7 +209,7 @@ fn partly_written_records_are_not_repeated() {
     assert_eq!(fixture.write(ops), [synced(3), EXHAUSTED]);
 
     fixture.free_space();
-    assert_eq!(fixture.idle_until_not_low().concat(), [synced(fixture.token), AMPLE]);
+    assert_eq!(fixture.idle_until_not_low(), [synced(fixture.token), AMPLE]);
     fixture.check_after_power_loss(Epoch(0));
 }
 
@@ -311,7 +311,7 @@ fn too_many_open_files_are_not_reported_as_a_full_disk() {
     assert!(matches!(fixture.work.shortage(), Some(LogError::Full(_))), "{:?}", fixture.work.shortage());
 
     fixture.free_space();
-    assert_eq!(fixture.idle_until_not_low().concat(), [synced(fixture.token), AMPLE]);
+    assert_eq!(fixture.idle_until_not_low(), [synced(fixture.token), AMPLE]);
     assert!(fixture.work.shortage().is_none(), "{:?}", fixture.work.shortage());
 }
 
@@ -328,7 +328,7 @@ fn snapshot_is_installed_when_space_is_free() {
     assert_eq!(fixture.idle(), LogDone { inputs: vec![], unfinished: true });
 
     fixture.free_space();
-    assert_eq!(fixture.idle_until_not_low().concat(), [synced(fixture.token), AMPLE]);
+    assert_eq!(fixture.idle_until_not_low(), [synced(fixture.token), AMPLE]);
     fixture.last = base;
     let op = fixture.append(10);
     assert_eq!(fixture.write(vec![op]), [synced(fixture.token)], "the log does not continue after the snapshot");
