@@ -65,7 +65,7 @@ fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
         while !world.servers[&follower].replica.is_busy() {
             assert!(sent_bytes <= limits::FORWARDED_BYTES_MAX, "forwarded writes are not limited");
             let (path, acl) = (Path::new("/large").unwrap(), quorate_types::Acl::OPEN.entries());
-            let (data, mode) = (Some(Bytes::from(vec![0; 1_000_000])), CreateMode::Persistent);
+            let (data, mode) = (Some(Bytes::from(alloc::vec![0; 1_000_000])), CreateMode::Persistent);
             world.send(follower, Update::Write(WriteOp::Create { path, data, acl, mode, parents: false }));
             sent_bytes += 1_000_000;
         }
