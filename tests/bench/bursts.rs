@@ -135,7 +135,9 @@ async fn shake_hands(stage: &Stage, table: &mut Table) {
     for api in ["grpc", "http", "zookeeper_tls"] {
         let address = stage.leader().await.address(api);
         let streams = join_all((0..1_000).map(async |_| TcpStream::connect(address).await.unwrap())).await;
-        let shake = async |stream| connector.connect(name.clone(), stream).await.unwrap();
+        // On a busy machine, the last handshakes can exceed the server's time limit.
+        let report = |error: &std::io::Error| println!("  a handshake has failed: {error}");
+        let shake = async |stream| connector.connect(name.clone(), stream).await.inspect_err(report);
         let handshakes = join_all(streams.into_iter().map(shake));
         stage.measure(&format!("1,000 TLS handshakes at once: {api}"), handshakes, table).await;
     }
