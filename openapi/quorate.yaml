@@ -5417,6 +5417,13 @@ components:
           type: string
           description: The commit from which that server was built. Missing if it is not known.
           example: 5eed0c0ffee1
+        cut_links:
+          type: array
+          items:
+            $ref: '#/components/schemas/CutLink'
+          description: |-
+            Who cannot reach whom, as far as the server and the servers that it reaches report it. Missing if there is no
+            such report.
         enforces_quotas:
           type: boolean
           description: |-
@@ -5645,6 +5652,27 @@ components:
           maximum: 1099511627775
           minimum: 1
       additionalProperties: false
+    CutLink:
+      type: object
+      description: A server, and another one that it cannot reach.
+      required:
+      - from_id
+      - to_id
+      properties:
+        from_id:
+          type: integer
+          format: int32
+          description: The server that tries to connect.
+          example: 1
+          maximum: 255
+          minimum: 1
+        to_id:
+          type: integer
+          format: int32
+          description: The server that it cannot reach.
+          example: 2
+          maximum: 255
+          minimum: 1
     DeleteOperation:
       type: object
       description: Deletes a znode.
