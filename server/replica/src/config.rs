@@ -75,7 +75,7 @@ impl Config {
             timing: Timing::default(),
             agreement_limits: Limits::default(),
             staleness_ms: limits::STALENESS_MS,
-            write_budget_bytes: limits::WORK_BUDGET_BYTES,
+            write_budget_bytes: limits::WRITE_BUDGET_BYTES,
             enforce_quotas: true,
             write_limits: WriteLimits::FIRST_RELEASE,
             expiry_interval_ms: None,

@@ -180,8 +180,12 @@ pub const PROGRESS_MS: u32 = 10_000;
 
 /// Maximum work for the answers to new requests in one turn, measured in bytes of replies (see `work_budget`): some
 /// milliseconds. Answers that had to wait have a second budget of this size. The budgets also bound the memory that a
-/// turn fills before the outboxes are read. It is also the default of [`crate::Config::write_budget_bytes`].
+/// turn fills before the outboxes are read.
 pub const WORK_BUDGET_BYTES: usize = 4 * 1024 * 1024;
+
+/// Default of [`crate::Config::write_budget_bytes`]: 2,048 operations. It is less than the budget for answers, because
+/// a write takes several turns.
+pub const WRITE_BUDGET_BYTES: usize = WORK_BUDGET_BYTES / 2;
 
 /// Maximum number of requests to count a large subtree that wait for their turn.
 pub const COUNTS_WAITING_MAX: usize = 1_000;

@@ -2,7 +2,9 @@
 //!
 //! A component owns its state and changes no other component. It works with the shared [`Context`], which also collects
 //! the work for other components; `Replica::settle` handles that work until none is left. `requests` passes client
-//! requests to the components, and `outputs` the outputs of agreement.
+//! requests to the components, and `outputs` the outputs of agreement. `backlog` has the work that takes several turns.
+
+mod backlog;
 
 use alloc::collections::BTreeMap;
 
@@ -132,6 +134,11 @@ impl Replica {
 
     /// Handles one input. Never blocks and never fails: errors are sent as replies.
     pub fn step(&mut self, input: Input, now: Now) {
+        if let Input::Client(input @ ClientInput::Lagged { .. }) = input {
+            // No txn that waits may be applied yet: the driver reports lagged watches one by one, and their outboxes
+            // would pass on the events for those that it has not reported.
+            return self.step_client(input);
+        }
         self.run(now, |replica| match input {
             Input::Tick { received_until_ms } => replica.tick(received_until_ms),
             Input::Disk(input) => replica.step_disk(input),
@@ -221,72 +228,6 @@ impl Replica {
                 return;
             }
         }
-    }
-
-    fn may_apply(&self) -> bool {
-        !self.apply_budget.has_spent(self.cx.config.write_budget_bytes)
-    }
-
-    /// Continues with the requests and txns that were postponed when a budget of an earlier turn was spent. Local
-    /// requests have a budget of their own, which does not depend on the new requests of this turn.
-    fn work_on_backlog(&mut self) {
-        self.cx.pipeline.budget = WorkBudget::default();
-        self.resume_learner_requests();
-        if self.installation.is_none() {
-            self.counts.work(&mut self.cx);
-        }
-        self.resume_applied();
-        self.settle();
-        // Last, because a long list spends the budget, which the other answers would have to wait for.
-        if let Some(local) = self.long_lists.next(&mut self.cx) {
-            self.try_answer(local);
-        }
-    }
-
-    /// Answers the long lists of an ordered outbox at once, because they must not show its write that is applied next.
-    pub(crate) fn finish_long_lists(&mut self, outbox: OutboxId) {
-        while let Some(local) = self.long_lists.take_of(outbox) {
-            self.try_answer(local);
-            while let Some((outbox, tag, request, arrival)) = self.cx.pipeline.next_local() {
-                self.handle_local(outbox, tag, request, arrival);
-            }
-        }
-    }
-
-    /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn
-    /// can go on.
-    fn delete_unused(&mut self) -> bool {
-        let may_delete = self.may_delete();
-        if may_delete {
-            self.tenant_cleanup.delete_data(&mut self.cx);
-        }
-        let decides = self.cx.agreement.is_established_leader() && takeover::decides(&self.cx);
-        self.sessions.end_expired(decides, &mut self.cx) | self.expiry.delete_expired(may_delete, &mut self.cx)
-    }
-
-    fn may_delete(&self) -> bool {
-        self.cx.agreement.is_established_leader()
-            && takeover::decides(&self.cx)
-            && self.disk_space.level() < SpaceLevel::Exhausted
-    }
-
-    /// Interleaves the work that earlier flushes have left, so that tenants take turns.
-    fn interleave_tenants(&mut self) {
-        if self.has_work && !self.cx.tree.tenants().is_empty() {
-            self.cx.pipeline.interleave_tenants();
-            self.counts.interleave_tenants();
-            self.long_lists.interleave_tenants();
-            self.watches.interleave_tenants(self.cx.tree.tenants());
-        }
-    }
-
-    fn has_backlog(&self) -> bool {
-        self.cx.pipeline.has_ready()
-            || self.counts.has_work() && self.installation.is_none()
-            || self.long_lists.has_work()
-            || !self.learner_requests.is_empty()
-            || self.cx.agreement.unapplied_bytes() > 0
-            || self.cx.unanswered.has_applied(self.cx.tree.applied())
     }
 
     // ---- Inputs ----------------------------------------------------------------------------------------------------

@@ -20,8 +20,7 @@ const ZNODE_BYTES: usize = 64;
 /// Charge of a change whose path was compared. The changes of a full history spend the budget of a turn.
 const CHANGE_BYTES: usize = 16;
 
-/// Charge for deciding or applying an operation of a txn, or for restoring a watch. Each takes about a microsecond, and
-/// 4,096 of them spend the budget of a turn.
+/// Charge for deciding or applying an operation of a txn, or for restoring a watch. Each takes a few microseconds.
 const UPDATE_BYTES: usize = 1_024;
 
 /// Charge of an event for one outbox. It is low, because a connection sends the events of a turn together.

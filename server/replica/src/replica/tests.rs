@@ -38,7 +38,8 @@ struct Server {
 }
 
 fn config() -> Config {
-    Config { hash_seed: 1, ..Config::new(ServerId(1), ClusterId(9), 1) }
+    // A turn has room for the largest multi.
+    Config { hash_seed: 1, write_budget_bytes: limits::WORK_BUDGET_BYTES, ..Config::new(ServerId(1), ClusterId(9), 1) }
 }
 
 impl Server {

@@ -26,7 +26,7 @@ fn leader_decides_forwarded_writes_over_several_turns_and_in_their_order() {
     let (leader, follower) = (world.leader(), world.follower());
     let tags: Vec<Tag> = (0..8).map(|_| world.send(follower, creates(1_500))).collect();
     world.pass_on(follower);
-    for decided in [3, 6, 8] {
+    for decided in [2, 4, 6, 8] {
         world.handle_effects(leader);
         let replica = &world.servers[&leader].replica;
         assert_eq!((replica.cx.pending.len(), replica.has_work()), (decided, decided < 8));

@@ -112,6 +112,21 @@ fn events_for_many_watchers_are_spread_over_several_turns() {
 }
 
 #[test]
+fn watches_that_lag_together_get_no_events_of_txns_that_wait() {
+    let mut server = server_with_committed_multis();
+    for id in 1..=2 {
+        let watch = StreamWatch { scope: WatchScope::Children, ..stream_watch(id, "/") };
+        server.send(2, id, LocalOp::Watch(WatchOp::Create(watch)));
+    }
+    server.take_deliveries();
+    for watch in [1, 2].map(WatchId) {
+        server.replica.step(Input::Client(ClientInput::Lagged { outbox: OutboxId(2), watch }), server.now);
+    }
+    assert!(!server.finish_work().is_empty());
+    assert!(server.take_deliveries().iter().all(|delivery| matches!(delivery, Delivery::Reply { .. })));
+}
+
+#[test]
 fn versions_of_a_closed_view_are_freed_without_ticks_or_writes() {
     let mut server = server_with_committed_multis();
     server.finish_work();
