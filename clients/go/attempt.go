@@ -12,6 +12,10 @@ import (
 // errStalled is the cause of an attempt that ends because the server does not reply.
 var errStalled = errors.New("the server stopped replying")
 
+// largeWritePatience multiplies the stall timeout of a large write that is sent again. The links between the servers
+// may be thin, and each attempt at another server would begin anew.
+const largeWritePatience = 4
+
 // attempt sends a call once, or twice if the server rejects the token and there is a newer one.
 func (c *core) attempt(ctx *callContext, call *call) *Error {
 	link := c.pool.calls
@@ -44,6 +48,9 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	link.recordCall(connection, startedAt)
 	call.requireObservedState(c.observed)
 	stalledAt := startedAt.Add(c.stallTimeout)
+	if call.isInDoubt && proto.Size(call.request) > sharedCallBytesMax {
+		stalledAt = startedAt.Add(largeWritePatience * c.stallTimeout)
+	}
 	isSent, err := c.sendOnChannel(ctx, connection, token, call, &stalledAt)
 	if err == errNoChannel {
 		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt)

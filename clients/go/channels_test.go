@@ -448,6 +448,40 @@ func TestServerThatRepliesUnavailableIsLeft(t *testing.T) {
 	}
 }
 
+func TestClientWaitsForAnElectionOnlyAtTheFirstServerOfARound(t *testing.T) {
+	server := &fakeServer{get: func(context.Context, *getRequest) (*getResponse, error) {
+		return nil, errorAt(ErrUnavailable, 9)
+	}}
+	config := Config{Addresses: []string{testAddress, testAddress, testAddress}}
+	inMemory(t, server, config, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		link, refusal := client.pool.calls, &Error{Reason: ErrUnavailable}
+		for number, waits := range []bool{true, false, false, true, true} {
+			connection, _ := link.acquire(t.Context())
+			link.recordFailure(connection, refusal, time.Minute)
+			if stays := connection.inUse.Err() == nil; stays != waits {
+				t.Errorf("server %d: the client stays: %v", number, stays)
+			}
+			time.Sleep(2 * lookingMax)
+			link.recordFailure(connection, refusal, time.Minute)
+			link.release(connection)
+		}
+	})
+}
+
+func TestOnlyALargeWriteGetsMoreTimeWhenItIsRepeated(t *testing.T) {
+	create := func(ctx context.Context, _ *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+		return &quoratepb.CreateResponse{Header: header(1)}, sleep(ctx, 4*time.Second)
+	}
+	for size, succeeds := range map[int]bool{1_000: false, 1_000_000: true} {
+		config := Config{Addresses: []string{testAddress, testAddress, testAddress}}
+		inMemory(t, &fakeServer{create: create}, config, func(t *testing.T, client *Client, _ *fakeNetwork) {
+			if _, err := client.Create(t.Context(), "/a", make([]byte, size)); (err == nil) != succeeds {
+				t.Errorf("%d bytes: %v", size, err)
+			}
+		})
+	}
+}
+
 func TestShortCallsLeaveServerThatRepliesDeadlineExceeded(t *testing.T) {
 	server := &fakeServer{get: func(context.Context, *getRequest) (*getResponse, error) {
 		time.Sleep(time.Second)

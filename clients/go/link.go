@@ -36,6 +36,8 @@ type link struct {
 	nextAddress int
 	// failures counts failed rounds and left servers since the last reply.
 	failures int
+	// leaderless counts the servers that were left for lack of a leader, since the last reply of a server with one.
+	leaderless int
 	// lastFailure is the error of the last round; nil while there is a connection.
 	lastFailure error
 }
@@ -209,7 +211,7 @@ func (l *link) record(c *connection, header *quoratepb.ReplyHeader) {
 	if header.GetRole() == quoratepb.Role_ROLE_LOOKING {
 		l.recordLooking(c)
 	} else {
-		c.lookingSince = time.Time{}
+		c.lookingSince, l.leaderless = time.Time{}, 0
 	}
 }
 
@@ -247,12 +249,14 @@ func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Du
 }
 
 // recordLooking notes that a server has no leader. If there are other addresses, it leaves a server that has had none
-// for longer than an election.
+// for longer than an election. After that, it tries each other address once without waiting for an election again.
 func (l *link) recordLooking(c *connection) {
 	if c.lookingSince.IsZero() {
 		c.lookingSince = time.Now()
 	}
-	if len(l.dialer.addresses) > 1 && time.Since(c.lookingSince) > lookingMax {
+	isSearching := l.leaderless > 0 && l.leaderless < len(l.dialer.addresses)
+	if l.current == c && len(l.dialer.addresses) > 1 && (isSearching || time.Since(c.lookingSince) > lookingMax) {
+		l.leaderless++
 		l.leaveLocked(c)
 	}
 }

@@ -124,6 +124,25 @@ def test_hanging_server_is_left_in_time(start_fake, in_order):
     assert len(hanging.requests) == 1
 
 
+def test_large_write_gets_more_time_when_it_is_repeated(start_fake, in_order):
+    def create_slowly(request, context):
+        time.sleep(1.3)
+        return created(request, context)
+
+    hanging, slow = start_fake({messages.CREATE: hang}), start_fake({messages.CREATE: create_slowly})
+    with Client([hanging.address, slow.address], timeout=2) as client:
+        client.create("/a", bytes(300_000), timeout=10)
+    assert len(slow.requests) == 1
+
+
+def test_second_server_without_a_leader_is_left_at_once(start_fake, in_order):
+    servers = [start_fake({messages.CREATE: handler}) for handler in (unavailable, unavailable, created)]
+    with Client([server.address for server in servers]) as client:
+        client.create("/a")
+    assert len(servers[0].requests) > 1
+    assert len(servers[1].requests) == 1
+
+
 def test_deadline_includes_all_attempts(start_fake):
     server = start_fake({messages.CREATE: unavailable, messages.GET: hang})
     with Client(server.address) as client:

@@ -196,8 +196,8 @@ impl Builder {
     ///
     /// If a server owes a reply and sends nothing for the stall timeout, the client connects to another server. The
     /// stall timeout is the request timeout (without a limit, 10 s) divided by the number of addresses, but at least
-    /// 1 s. While a write that cannot be sent again is in flight, it is the full request timeout. For a session, it is
-    /// at most a third of the session's timeout.
+    /// 1 s. While a write that cannot be sent again is in flight, it is the full request timeout. While a write above
+    /// 256 KiB is sent again, it is four times as long. For a session, it is at most a third of the session's timeout.
     #[must_use]
     pub fn request_timeout(mut self, timeout: Duration) -> Builder {
         self.request_timeout = timeout;

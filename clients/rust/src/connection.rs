@@ -175,10 +175,18 @@ struct State {
     failed_rounds: u64,
     /// Number of failed rounds and retired connections. Determines the next backoff.
     failures_since_reply: u32,
+    /// Number of servers that were left for lack of a leader, since the last reply of a server with one.
+    leaderless: usize,
     last_failure: Option<Error>,
     /// Indexes of addresses without the gRPC API, and messages for users. The next connection attempt to such an
     /// address fails with the message.
     wrong_addresses: BTreeMap<usize, String>,
+}
+
+impl State {
+    fn is_current(&self, connection: &Arc<Connection>) -> bool {
+        self.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, connection))
+    }
 }
 
 impl ConnectionManager {
@@ -300,7 +308,7 @@ impl ConnectionManager {
     /// Stops using the connection. The next call dials the next address.
     pub(crate) fn retire(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();
-        if state.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, connection)) {
+        if state.is_current(connection) {
             let (index, address) = (connection.address_index, self.dialer.address(connection.address_index));
             state.current = None;
             state.failures_since_reply = state.failures_since_reply.saturating_add(1);
@@ -323,19 +331,26 @@ impl ConnectionManager {
             return;
         };
         self.observed.record(header, timeline);
-        self.state.lock().failures_since_reply = 0;
+        let mut state = self.state.lock();
+        state.failures_since_reply = 0;
         if header.role == Role::Looking {
+            drop(state);
             self.record_looking(connection);
         } else {
+            state.leaderless = 0;
             *connection.looking_since.lock() = None;
         }
     }
 
     /// Records that the server has no leader. If that lasts longer than an election and there are other addresses,
-    /// retires the connection.
+    /// retires the connection. After that, tries each other address once without waiting for an election again.
     pub(crate) fn record_looking(&self, connection: &Arc<Connection>) {
         let since = *connection.looking_since.lock().get_or_insert_with(Instant::now);
-        if self.dialer.address_count() > 1 && since.elapsed() > LOOKING_MAX {
+        let (mut state, address_count) = (self.state.lock(), self.dialer.address_count());
+        let is_searching = (1..address_count).contains(&state.leaderless);
+        if address_count > 1 && (is_searching || since.elapsed() > LOOKING_MAX) {
+            state.leaderless += usize::from(state.is_current(connection));
+            drop(state);
             self.retire(connection);
         }
     }

@@ -31,6 +31,10 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Minimum stall timeout: longer than a healthy server is silent during a slow disk write, an election or packet loss.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
+/// Factor of the stall timeout for a large write that is sent again. The links between the servers may be thin, and
+/// each attempt at another server would begin anew.
+const LARGE_WRITE_PATIENCE: u32 = 4;
+
 /// Message for a call that timed out while the client was reading the token file.
 const TOKEN_NOT_READ: &str =
     "the token file was not read before the deadline: check that it is not a pipe without a writer";
@@ -92,7 +96,11 @@ impl Core {
 
     pub(crate) fn new_channel(&self) -> Channel {
         let normal = self.stall_timeout;
-        let stall_timeout = StallTimeout { normal, with_unrepeatable_writes: normal.max(self.request_timeout) };
+        let stall_timeout = StallTimeout {
+            normal,
+            with_unrepeatable_writes: normal.max(self.request_timeout),
+            with_repeated_large_write: self.large_write_stall_timeout(),
+        };
         self.lease_channel(None, self.outstanding_max, stall_timeout)
     }
 
@@ -105,8 +113,14 @@ impl Core {
     ) -> Channel {
         // Keeping the session alive has priority over learning the outcome of a write.
         let normal = self.stall_timeout.min(interval);
-        let stall_timeout = StallTimeout { normal, with_unrepeatable_writes: normal };
+        let with_repeated_large_write = self.large_write_stall_timeout().min(interval);
+        let stall_timeout = StallTimeout { normal, with_unrepeatable_writes: normal, with_repeated_large_write };
         self.lease_channel(Some(attachment), outstanding_max, stall_timeout)
+    }
+
+    /// The stall timeout of a large write that is sent again.
+    pub(crate) fn large_write_stall_timeout(&self) -> Duration {
+        LARGE_WRITE_PATIENCE * self.stall_timeout
     }
 
     fn lease_channel(

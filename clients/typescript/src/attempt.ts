@@ -18,6 +18,8 @@ const SENT_TIMEOUT_MAX_MS = 99_999_999;
 
 /** The call that an attempt belongs to. */
 export interface Caller extends Request {
+  /** The stall timeout of the present attempt. */
+  readonly stallTimeoutMs: number;
   onReply(reply: unknown): void;
   onFailure(error: QuorateError): void;
 }
@@ -62,7 +64,7 @@ export class Attempt {
 
   /** Time at which the server counts as stopped. A server that still answers earlier calls is only busy. */
   get stallsAt(): number {
-    return Math.max(this.startedAt, this.channel?.repliedAt ?? 0) + this.core.stallTimeoutMs;
+    return Math.max(this.startedAt, this.channel?.repliedAt ?? 0) + this.call.stallTimeoutMs;
   }
 
   /** Returns the time limit for the server. */

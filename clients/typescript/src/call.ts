@@ -18,13 +18,19 @@ import { Consistency } from "./proto/quorate/v1/common_pb.js";
 import { type MultiResponse, ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { type RequestId, type RequestIds, WINDOW } from "./request-ids.js";
 import { Retries } from "./retry.js";
-import type { CallKind, SentOptions } from "./transport.js";
+import { type CallKind, type SentOptions, SHARED_BYTES_MAX } from "./transport.js";
 
 /**
  * Another attempt at a write begins at least this long before the deadline. Otherwise, the reply could arrive too late,
  * and the outcome of a write that was certainly not applied would become unknown.
  */
 const WRITE_MARGIN_MS = 200;
+
+/**
+ * Factor of the stall timeout for a large write that is sent again. The links between the servers may be thin, and each
+ * attempt at another server would begin anew.
+ */
+const LARGE_WRITE_PATIENCE = 4;
 
 /** What a call sends, and when it gives up. */
 export interface Plan {
@@ -88,6 +94,11 @@ export class Call implements Caller, Alarm, Follower {
       const now = performance.now();
       new Call(core, plan, resolve, reject, now).#start(now);
     });
+  }
+
+  get stallTimeoutMs(): number {
+    const isLargeRepetition = this.#retries?.isInDoubt && this.message.length > SHARED_BYTES_MAX;
+    return this.core.stallTimeoutMs * (isLargeRepetition ? LARGE_WRITE_PATIENCE : 1);
   }
 
   #start(now: number): void {

@@ -66,6 +66,8 @@ export class ConnectionManager {
   #failures = 0;
   /** Time of the first reply that showed that the server has no leader. */
   #lookingSince?: number;
+  /** Number of servers that were left for lack of a leader, since the last reply of a server with one. */
+  #leaderless = 0;
   readonly #closing = new AbortController();
 
   constructor(private readonly settings: ConnectionSettings) {}
@@ -125,8 +127,9 @@ export class ConnectionManager {
     if (header) this.settings.freshness.record(header, now);
     if (connection !== this.#current) return;
     this.#onSignOfLife(now);
-    if (header?.role === Role.LOOKING) this.#onMissingLeader(connection, now);
-    else this.#lookingSince = undefined;
+    if (header?.role === Role.LOOKING) return this.#onMissingLeader(connection, now);
+    this.#lookingSince = undefined;
+    this.#leaderless = 0;
   }
 
   /**
@@ -146,8 +149,12 @@ export class ConnectionManager {
 
   #onMissingLeader(connection: Connection, now: number): void {
     this.#lookingSince ??= now;
-    const hasAlternative = this.settings.addresses.length > 1;
-    if (hasAlternative && now - this.#lookingSince > LOOKING_MAX_MS) this.retire(connection, "it has no leader");
+    const { length } = this.settings.addresses;
+    // The client has waited for an election already, so it tries each other address once without waiting.
+    const isSearching = this.#leaderless > 0 && this.#leaderless < length;
+    if (length === 1 || (!isSearching && now - this.#lookingSince <= LOOKING_MAX_MS)) return;
+    this.#leaderless++;
+    this.retire(connection, "it has no leader");
   }
 
   close(): void {

@@ -6,6 +6,9 @@ import type { Attempt } from "./attempt.js";
 import type { Consistency, ReplyHeader } from "./proto/quorate/v1/common_pb.js";
 import type { RequestId } from "./request-ids.js";
 
+/** A larger call has its Channel to itself. If the server finds it too large, the Channel ends with all its calls. */
+export const SHARED_BYTES_MAX = 256 * 1024;
+
 export interface Transport {
   /** Sends an attempt at a call, and later reports its outcome to it. */
   send(attempt: Attempt): void;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 
 import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
 
@@ -30,6 +31,16 @@ test("a write goes to another server with the same request id when the first ser
   assert.equal(requests.length, 2);
   assert.deepEqual(requests[0]?.requestId, requests[1]?.requestId);
   assert.equal(requests[0]?.requestId?.clientId.length, 16);
+});
+
+test("a large write gets more time when it is repeated", async () => {
+  let requests = 0;
+  const routes = (router: ConnectRouter) =>
+    router.service(ZnodeService, {
+      create: ({ path }) => (++requests === 1 ? never : setTimeout(1_300, { header: header(5n), path, stat })),
+    });
+  await fakeClient(routes, 10).create("/a", new Uint8Array(300_000));
+  assert.equal(requests, 2);
 });
 
 test("a client whose calls have no time limit leaves a stopped server after its share of the default limit", () => {

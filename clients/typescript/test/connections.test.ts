@@ -7,12 +7,24 @@ import { Client } from "@quorate/client";
 
 import { parseAddress } from "../src/address.js";
 import { type Connection, ConnectionManager, type Dial } from "../src/connections.js";
+import { QuorateError } from "../src/errors.js";
 import { Freshness } from "../src/freshness.js";
 
 const addresses = ["127.0.0.1:1", "127.0.0.1:2"].map((text) => parseAddress(text, false));
 
 const managerWith = (dial: Dial) =>
   new ConnectionManager({ addresses, dial, freshness: new Freshness(), stallTimeoutMs: 1_000 });
+
+test("a client waits for an election only at the first server of a round", async () => {
+  const manager = managerWith(async (address) => ({ address, isOpen: true, close() {} }) as Connection);
+  const refusal = new QuorateError("UNAVAILABLE", "no leader");
+  for (const waits of [true, false, true, true]) {
+    const connection = await manager.get();
+    manager.onRejection(connection, refusal, 0);
+    assert.equal(manager.current(0) === connection, waits);
+    manager.onRejection(connection, refusal, 2_000);
+  }
+});
 
 test("a closed client dials no further address", async () => {
   const dialed: string[] = [];

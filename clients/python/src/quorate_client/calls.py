@@ -23,6 +23,7 @@ from quorate_client.runtime import Runtime
 from quorate_client.session_state import SessionState
 from quorate_client.signals import Turns
 from quorate_client.transport.call import Call, Kind
+from quorate_client.transport.channel import SHARED_BYTES_MAX
 from quorate_client.transport.connection import Connection
 
 if TYPE_CHECKING:
@@ -48,6 +49,10 @@ election."""
 STALL_TOLERANCE = 0.1
 """Seconds by which a wait may be shorter than the `stall_timeout` and still count as one. With one address, both are
 the time limit of calls, of which a little has passed when a call is sent."""
+
+LARGE_WRITE_PATIENCE = 4
+"""Factor of the `stall_timeout` for a large write that is sent again. The links between the servers may be thin, and
+each attempt at another server would begin anew."""
 
 CLOSE_TIMEOUT = 2.0
 """Time limit for closing a session or a client, in seconds. A healthy ensemble replies much sooner, and without a reply
@@ -245,7 +250,7 @@ class Calls:
         if wait > 0 or connection is None or (token is None and credentials.has_token):
             connection, token = await self.context.connect(request.deadline, wait=wait)
         try:
-            return await self._send_with(token, request, connection)
+            return await self._send_with(token, request, attempts, connection)
         except QuorateError as error:
             # A Channel ends when its token expires, perhaps after the server has applied the write.
             attempts.record_doubt(error)
@@ -253,9 +258,11 @@ class Calls:
                 raise
             if not await credentials.try_replace(token, error, request.deadline - time.monotonic()):
                 raise
-        return await self._send_with(credentials.latest(), request, connection)
+        return await self._send_with(credentials.latest(), request, attempts, connection)
 
-    async def _send_with(self, token: str | None, request: Request, connection: Connection) -> Message:
+    async def _send_with(
+        self, token: str | None, request: Request, attempts: Attempts, connection: Connection
+    ) -> Message:
         context = self.context
         if request.freshness is not None:
             request.freshness.add_to(request.message.options)
@@ -263,6 +270,8 @@ class Calls:
         call = Call(request.method, request.method.encode(request.message), request.kind, metadata, request.deadline)
         # A repeatable call leaves time for other servers.
         patience = context.stall_timeout if request.is_repeatable else math.inf
+        if attempts.is_in_doubt and len(call.request) > SHARED_BYTES_MAX:
+            patience *= LARGE_WRITE_PATIENCE
         now = started_at = time.monotonic()
         waits_until = min(request.deadline, started_at + patience)
         try:

@@ -51,6 +51,7 @@ class Connections:
         self._current: Connection | None = None
         self._dialing: Future[Connection | str] | None = None
         self._failures = 0  # failed rounds and retired connections since the last reply
+        self._leaderless = 0  # servers left for lack of a leader, since the last reply of a server with one
         self._last_failure: str | None = None  # of the last round; `None` if it connected
         self._reactor = Reactor()
         weakref.finalize(self, self._reactor.stop).atexit = False  # `atexit` functions may still make calls
@@ -177,7 +178,7 @@ class Connections:
         if is_looking:
             self._record_looking(connection)
         else:
-            connection.looking_since = None
+            connection.looking_since, self._leaderless = None, 0
 
     def record_failure(self, connection: Connection, error: QuorateError) -> None:
         """Leaves the server if the failure shows that it cannot serve."""
@@ -190,5 +191,9 @@ class Connections:
     def _record_looking(self, connection: Connection) -> None:
         now = time.monotonic()
         connection.looking_since = connection.looking_since or now
-        if len(self) > 1 and now - connection.looking_since > LOOKING_MAX:
+        # The client has waited for an election already, so it tries each other address once without waiting.
+        is_searching = 0 < self._leaderless < len(self)
+        is_overdue = len(self) > 1 and now - connection.looking_since > LOOKING_MAX
+        if connection is self._current and (is_searching or is_overdue):
+            self._leaderless += 1
             self.retire(connection)

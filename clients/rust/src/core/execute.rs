@@ -123,13 +123,14 @@ impl Client {
         let is_plain_read = !is_write && !operation::names_zxids(&mut request.operation);
         let mut may_forget_zxid = is_plain_read;
         loop {
-            let FailedAttempt { error, operation, call_number, request_id } = match self.attempt(request).await {
-                Ok(Response { zxid, reply }) if in_doubt => {
-                    return after_doubt(Ok((zxid, reply))).map(|(zxid, reply)| Response { zxid, reply });
-                }
-                Ok(response) => return Ok(response),
-                Err(failed) => failed,
-            };
+            let FailedAttempt { error, operation, call_number, request_id } =
+                match self.attempt(request, in_doubt).await {
+                    Ok(Response { zxid, reply }) if in_doubt => {
+                        return after_doubt(Ok((zxid, reply))).map(|(zxid, reply)| Response { zxid, reply });
+                    }
+                    Ok(response) => return Ok(response),
+                    Err(failed) => failed,
+                };
             let not_applied = error.states_not_applied() || error.is_refused_by_busy_server();
             let error = if in_doubt { error.in_doubt() } else { error };
             in_doubt = error.maybe_applied();
@@ -162,10 +163,10 @@ impl Client {
         }
     }
 
-    async fn attempt(&self, mut request: Request) -> Result<Response, FailedAttempt> {
+    async fn attempt(&self, mut request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
         match &self.transport {
             // Boxed, since otherwise this variant would enlarge the future of every call.
-            CallTransport::Unary => Box::pin(self.attempt_unary(request)).await,
+            CallTransport::Unary => Box::pin(self.attempt_unary(request, in_doubt)).await,
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 let channel = if request.is_write {
@@ -183,7 +184,7 @@ impl Client {
         }
     }
 
-    async fn attempt_unary(&self, request: Request) -> Result<Response, FailedAttempt> {
+    async fn attempt_unary(&self, request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
         let Request { mut operation, is_write, is_repeatable, deadline, mut request_id } = request;
         if let Some(request_id) = &mut request_id
             && timeout_at(deadline, request_id.add_to(&mut operation)).await.is_err()
@@ -200,10 +201,14 @@ impl Client {
         if !is_write {
             operation::require_min_zxid(&mut operation, self.core.observed.min_zxid());
         }
+        let stall_timeout = match in_doubt && operation::is_large(&operation) {
+            true => self.core.large_write_stall_timeout(),
+            false => self.core.stall_timeout,
+        };
         let sent_at = Instant::now();
         let call = |channel| {
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let attempt_timeout = if is_repeatable { remaining.min(self.core.stall_timeout) } else { remaining };
+            let attempt_timeout = if is_repeatable { remaining.min(stall_timeout) } else { remaining };
             let connections = self.core.call_connections();
             let call = unary::call(connections, &connection, channel, operation.clone(), remaining);
             async move {

@@ -420,6 +420,33 @@ async fn server_without_leader_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn second_server_without_leader_is_replaced_at_once() {
+    for access in [Access::Channel, Access::Unary] {
+        let fake = FakeEnsemble::default();
+        let client = fake.builder().addresses(["server:1", "server:2", "server:3"]).access(access).build();
+        fake.state.lock().looking.extend([1, 2]);
+        client.set("/a", "0").await.expect("server 3 replies");
+        let attempts_at = |server| fake.state.lock().messages.iter().filter(|(id, _)| *id == server).count();
+        assert!(attempts_at(1) > 1);
+        assert_eq!(attempts_at(2), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_large_write_gets_more_time_when_it_is_repeated() {
+    for (access, bytes, attempts) in
+        [(Access::Channel, 1, 5), (Access::Channel, 300_000, 2), (Access::Unary, 300_000, 2)]
+    {
+        let fake = FakeEnsemble::default();
+        let client = fake.builder().access(access).build();
+        fake.state.lock().faults.extend([Fault::Silence; 5]);
+        let write = client.set("/a", vec![0_u8; bytes]).timeout(Duration::from_secs(24));
+        assert_eq!(write.await.expect_err("no server replies").reason(), Reason::Timeout);
+        assert_eq!(fake.state.lock().messages.len(), attempts, "{bytes} bytes");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn silent_server_is_replaced() {
     for_each_access(async |fake, client| {
         client.set("/a", "0").await.expect("connected to server 1");

@@ -116,6 +116,11 @@ pub(crate) fn raise_min_zxid(options: &mut Option<v1::RequestOptions>, min_zxid:
     }
 }
 
+/// Whether the request takes a second or more on a link of 2 Mbit/s.
+pub(crate) fn is_large(operation: &WireOperation) -> bool {
+    operation.encoded_len() > 256 * 1024
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,7 +16,7 @@ import { readErrorDetails } from "../error-details.js";
 import type { Freshness } from "../freshness.js";
 import { ErrorReason, type Error as WireError } from "../proto/quorate/v1/common_pb.js";
 import { Queue } from "../queue.js";
-import type { Header } from "../transport.js";
+import { type Header, SHARED_BYTES_MAX } from "../transport.js";
 import { fillPrefix, PREFIX_BYTES } from "./framing.js";
 import type { Rpc } from "./rpc.js";
 
@@ -25,9 +25,6 @@ const BATCH_OPERATIONS_MAX = 4_096;
 
 /** A message of this size gets no further operations, so that it stays below the servers' limit of 8 MiB. */
 const BATCH_BYTES_MAX = 256 * 1024;
-
-/** A larger call has the Channel to itself. If the server finds it too large, the Channel ends with all its calls. */
-const SHARED_BYTES_MAX = 256 * 1024;
 
 /** Bytes of all requests of a stream through a proxy. By default, nginx ends a request at 1 MiB. */
 const PROXIED_BYTES_MAX = 1_000_000;

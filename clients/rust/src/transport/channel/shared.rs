@@ -30,6 +30,8 @@ pub(crate) struct StallTimeout {
     /// Used while a write that cannot be sent again is in flight: its outcome stays unknown if the client leaves the
     /// server.
     pub(crate) with_unrepeatable_writes: Duration,
+    /// Used while a large write is in flight again.
+    pub(crate) with_repeated_large_write: Duration,
 }
 
 #[derive(Debug)]

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::codec;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
-use crate::transport::operation::{WireOperation, WireReply, require_min_zxid};
+use crate::transport::operation::{WireOperation, WireReply, is_large, require_min_zxid};
 use crate::transport::request::{FailedAttempt, Request, after_doubt, no_reply_error};
 use crate::{Error, Reason};
 
@@ -91,7 +91,7 @@ pub(super) struct State {
     stream_zxid: u64,
     /// Token to send on the present stream, which began with an older one.
     newer_token: Option<Token>,
-    /// Why the server did not open the last stream; `None` if it did.
+    /// Why the server did not open the last stream, or could not serve on it.
     refusal: Option<Error>,
     /// Number of replies that the server owes on the present stream, including those to cancelled calls.
     pending_replies: usize,
@@ -346,6 +346,11 @@ impl State {
         (self.last_activity, self.calls.values().any(is_unrepeatable))
     }
 
+    /// Whether a large write is in flight whose earlier attempt had no reply.
+    pub(super) fn repeats_large_write(&self) -> bool {
+        self.calls.values().any(|call| call.reply_lost && call.is_in_flight() && is_large(&call.operation))
+    }
+
     /// Wakes all callers that wait for a reply.
     pub(super) fn wake_all(&mut self, deferred: &mut Deferred) {
         deferred.wakers.extend(self.calls.iter_mut().filter_map(|(_, call)| call.waker.take()));
@@ -408,6 +413,10 @@ impl State {
         // If a message was too large, the other calls succeed without the longest one.
         let is_resolved = error.reason() == Reason::TooLarge && self.fail_longest(error, deferred);
         self.end_stream(error, deferred);
+        if error.reason() == Reason::Unavailable {
+            // It says why the calls fail if their deadlines pass before the next stream.
+            self.refusal = Some(Error::new(Reason::Unavailable, error.message()));
+        }
         if !is_resolved && !error.is_retryable() {
             self.fail_queued(error, deferred);
         }

@@ -219,15 +219,19 @@ async fn detect_buffering_proxy(connection: &Connection) {
 async fn detect_stall(shared: &Shared) {
     loop {
         let (since, has_unrepeatable_writes) = shared.state.lock().activity();
-        let StallTimeout { normal, with_unrepeatable_writes } = shared.stall_timeout;
+        let StallTimeout { mut normal, with_unrepeatable_writes, with_repeated_large_write } = shared.stall_timeout;
+        if shared.state.lock().repeats_large_write() {
+            normal = with_repeated_large_write;
+        }
         // Without a pending reply, the next check is due after a full timeout. A request that is sent in the meantime
         // cannot have timed out by then.
         let since = since.unwrap_or_else(Instant::now);
-        let until = since + if has_unrepeatable_writes { with_unrepeatable_writes } else { normal };
+        let until = since + if has_unrepeatable_writes { with_unrepeatable_writes.max(normal) } else { normal };
         if until <= Instant::now() {
             return;
         }
-        sleep_until(until).await;
+        // The writes that get more time may have their replies by then.
+        sleep_until(until.min(Instant::now() + shared.stall_timeout.normal)).await;
     }
 }
 

@@ -43,6 +43,9 @@ final class ConnectionManager {
   /** Time at which the server first reported that it has no leader; null while it has one. */
   private @Nullable Long lookingSince;
 
+  /** Servers that were left for lack of a leader, since the last reply of a server with one. */
+  private int leaderless;
+
   private boolean isClosed;
 
   ConnectionManager(Settings settings, Dialer dialer, Delays delays, ObservedState observed) {
@@ -148,6 +151,7 @@ final class ConnectionManager {
       failures = 0;
       if (header.getRole() != Role.ROLE_LOOKING) {
         lookingSince = null;
+        leaderless = 0;
         return;
       }
     }
@@ -179,9 +183,9 @@ final class ConnectionManager {
 
   /**
    * If there are other addresses, leaves a server that has no leader for longer than an election.
+   * After that, tries each other address once without waiting for an election again.
    */
   private void onUnavailable(Connection connection) {
-    boolean isPartitioned;
     synchronized (this) {
       if (!isCurrent(connection)) {
         return;
@@ -190,11 +194,14 @@ final class ConnectionManager {
       if (lookingSince == null) {
         lookingSince = now;
       }
-      isPartitioned = now - lookingSince > LOOKING_MAX_NANOS;
+      boolean isSearching = leaderless > 0 && leaderless < addresses.size();
+      if (addresses.size() == 1 || (!isSearching && now - lookingSince <= LOOKING_MAX_NANOS)) {
+        return;
+      }
+      leaderless++;
+      forget(connection);
     }
-    if (isPartitioned && addresses.size() > 1) {
-      leave(connection);
-    }
+    connection.close();
   }
 
   /** Closes the connection. The next call dials the next address. */

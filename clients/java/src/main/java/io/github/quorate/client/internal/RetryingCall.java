@@ -31,6 +31,12 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
    */
   private static final Duration LAST_WRITE_MIN = Duration.ofMillis(200);
 
+  /**
+   * Factor of the stall timeout for a large write that is sent again. The links between the servers
+   * may be thin, and each attempt at another server would begin anew.
+   */
+  private static final int LARGE_WRITE_PATIENCE = 4;
+
   private final Calls calls;
   private final Transport transport;
   private final ConnectionManager connections;
@@ -137,8 +143,11 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     long stateMark = transport.observed().mark();
     RequestOptions options = options();
     Duration stallTimeout = transport.settings().stallTimeout();
-    var attempt =
-        new Attempt<>(rpc, request.apply(options), deadline, stallTimeout, isRepeatable());
+    Q message = request.apply(options);
+    if (wasInDoubt && message.getSerializedSize() > PendingCalls.MESSAGE_BYTES_MAX) {
+      stallTimeout = stallTimeout.multipliedBy(LARGE_WRITE_PATIENCE);
+    }
+    var attempt = new Attempt<>(rpc, message, deadline, stallTimeout, isRepeatable());
     // Set before `isDone` is checked: a caller cancels the call first, and then reads `isInDoubt`.
     isInDoubt = isWrite();
     if (isDone()) {

@@ -3,6 +3,7 @@ package io.github.quorate.client.internal;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
+import static java.util.Collections.nCopies;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -133,6 +134,22 @@ class RetryingCallTest {
       assertEquals("/a", create(transport).join());
       assertEquals(2, silent.requests.size());
       assertEquals(1, other.requests.size());
+    }
+  }
+
+  @Test
+  void secondServerWithoutALeaderIsLeftAtOnce() throws IOException {
+    var status =
+        GrpcFailuresTest.status(
+            Status.Code.UNAVAILABLE, GrpcFailuresTest.info("UNAVAILABLE").build());
+    try (var first = new FakeServer(nCopies(100, reply -> reply.onError(status)));
+        var second = new FakeServer(nCopies(100, reply -> reply.onError(status)));
+        var third = new FakeServer(List.of(FakeServer.SUCCESS));
+        var transport =
+            transport(Duration.ofSeconds(30), first.address(), second.address(), third.address())) {
+      assertEquals("/a", create(transport).join());
+      assertTrue(first.requests.size() > 1);
+      assertEquals(1, second.requests.size());
     }
   }
 
