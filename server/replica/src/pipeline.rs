@@ -270,7 +270,7 @@ impl Pipeline {
     }
 
     /// The ordered outboxes whose clients expect a fresh state, sorted. These clients have a session, or have sent a
-    /// request with a stronger consistency than [`Consistency::Local`].
+    /// read with a stronger consistency than [`Consistency::Local`].
     pub(crate) fn expecting_fresh_state(&self) -> Vec<OutboxId> {
         self.ordered_where(|lane| lane.session.is_some() || lane.expects_fresh_state)
     }
@@ -322,10 +322,11 @@ impl Lane {
     }
 
     /// Notes whether the client expects a fresh state. Ignores a request to attach a session, because it may fail: the
-    /// field `session` has the attached session.
+    /// field `session` has the attached session. Also ignores writes: the leader decides them, and a large one on a thin
+    /// link may itself be why the state is out of date.
     pub(crate) fn track_consistency(&mut self, request: &Request) {
-        let attaches_session = matches!(request.op, Op::Local(LocalOp::AttachSession { .. }));
-        self.expects_fresh_state |= !attaches_session && request.consistency != Consistency::Local;
+        let is_ignored = matches!(request.op, Op::Local(LocalOp::AttachSession { .. }) | Op::Update(_));
+        self.expects_fresh_state |= !is_ignored && request.consistency != Consistency::Local;
     }
 
     pub(crate) fn is_idle(&self) -> bool {

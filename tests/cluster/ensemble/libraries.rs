@@ -94,7 +94,9 @@ async fn clients_find_the_majority_after_two_servers_without_a_leader() {
 
 #[tokio::test]
 async fn large_write_succeeds_although_it_takes_longer_than_the_stall_timeout() {
-    let Some(name) = enter_own_network(NAMES.to_vec(), 2) else { return };
+    // A server closes the Channel of a session when its state is out of date, as it is after two such transfers.
+    let names = NAMES.into_iter().filter(|name| *name != "rust session").collect();
+    let Some(name) = enter_own_network(names, 2) else { return };
     let ensemble = Ensemble::start_with(options_on(&Arc::new(Wan::new(3, Link::new(1, 2)))));
     ensemble.wait_until_converged().await;
     let leader = ensemble.leader().await;

@@ -132,9 +132,9 @@ async fn writes_resume_and_elections_stop_if_a_server_reaches_a_majority() {
     killed.iter().for_each(|id| ensemble.kill(*id));
     let running: Vec<u8> = ensemble.ids().filter(|id| !killed.contains(id)).collect();
     if case.shape.links.contains('~') {
-        // It has the longest log then. The outcome of the write may be unknown.
-        let client = ensemble.client(&[case.id('L')]).request_timeout(Duration::from_millis(300)).build();
-        let _ = client.create("/large", vec![b'x'; 2_000]).await;
+        // L has the longest log then. The write may succeed or not.
+        let client = ensemble.client(&[case.id('L')]).request_timeout(WAIT_MAX).build();
+        tokio::spawn(async move { client.create("/large", vec![b'x'; 2_000]).await });
     }
     let start_writer =
         |id: &u8| ContinuousWriter::with_pause(ensemble.server(*id).address("grpc"), "/pulse", WRITE_PAUSE);

@@ -64,8 +64,9 @@ impl StatusReporter {
     /// Processes the status at the end of a turn.
     pub(crate) fn update(&mut self, status: &Status, now: Instant) {
         let Status { role, epoch, leader, serving, disk_full, .. } = *status;
-        // A server with a full disk serves no writes, but can still lead or follow.
-        let is_established = serving || disk_full && leader != ServerId::default();
+        // A server with a full disk serves no writes, but can still lead or follow. So can one whose state is out of
+        // date, for example behind a large write on a thin link: that is no election.
+        let is_established = serving || (disk_full || self.role_state.is_established) && leader != ServerId::default();
         let role_state = if is_established || role == Role::Looking {
             RoleState { role, epoch, leader, is_established }
         } else {
