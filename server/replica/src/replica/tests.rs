@@ -408,6 +408,21 @@ fn wrong_secret_is_rejected_and_does_not_extend_the_session() {
 }
 
 #[test]
+fn request_without_its_scope_extends_the_session() {
+    let mut server = Server::new();
+    server.open(1, Order::Fifo);
+    let id = server.open_session(1, 1);
+    let session = server.replica.tree().session(id).map(|session| (id, session.secret));
+    let caller = Arc::new(Caller { scopes: quorate_types::Scopes::NONE, ..Caller::anonymous() });
+    for tag in 2..10 {
+        server.advance(500);
+        server.request(1, tag, Request { session, ..Request::new(get("/"), Arc::clone(&caller)) });
+    }
+    assert_eq!(server.take_replies().last(), Some(&(9, Some(Code::NoAuth))));
+    assert!(server.replica.tree().session(id).is_some());
+}
+
+#[test]
 fn previous_owner_of_a_moved_session_is_closed() {
     let mut server = Server::new();
     server.open(1, Order::Fifo);
