@@ -322,8 +322,8 @@ impl Lane {
     }
 
     /// Notes whether the client expects a fresh state. Ignores a request to attach a session, because it may fail: the
-    /// field `session` has the attached session. Also ignores writes: the leader decides them, and a large one on a thin
-    /// link may itself be why the state is out of date.
+    /// field `session` has the attached session. Also ignores writes: the leader decides them, and a large one on a
+    /// thin link may itself be why the state is out of date.
     pub(crate) fn track_consistency(&mut self, request: &Request) {
         let is_ignored = matches!(request.op, Op::Local(LocalOp::AttachSession { .. }) | Op::Update(_));
         self.expects_fresh_state |= !is_ignored && request.consistency != Consistency::Local;
