@@ -56,7 +56,7 @@ pub mod effect;
 mod errors;
 mod expiry;
 pub mod forwarded;
-mod history;
+pub mod history;
 mod in_flight;
 pub mod input;
 mod inspection;

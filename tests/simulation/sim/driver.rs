@@ -124,6 +124,7 @@ impl World {
         let options = self.disk_options();
         let incarnation = self.servers[id.0].incarnation;
         let config = move |server, cluster| Config {
+            write_budget_bytes: swarm.write_budget_bytes.unwrap_or(Config::new(server, cluster, 0).write_budget_bytes),
             founding,
             hash_seed: incarnation,
             history_bytes: swarm.history_bytes,

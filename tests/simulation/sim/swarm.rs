@@ -40,6 +40,8 @@ pub(crate) struct Swarm {
     pub(crate) partial_turns: Ppm,
     /// The time that a turn takes for each of its inputs and effects.
     pub(crate) work_us: u64,
+    /// If set, the budget of a turn for writes is so small that txns and forwarded requests often wait for a later turn.
+    pub(crate) write_budget_bytes: Option<usize>,
     pub(crate) administration: AdministrationSwarm,
     pub(crate) client_links: ClientLinkSwarm,
     /// Interval at which a leader is isolated, and sometimes paused, until the other servers may have a new leader.
@@ -203,6 +205,7 @@ impl Swarm {
             fill_every_ms: if rng.below(4) == 0 { pick(rng, &[2_000, 10_000]) } else { 0 },
             partial_turns: optional(rng, &[100_000, 500_000]) as Ppm,
             work_us: 0,
+            write_budget_bytes: None,
             administration: AdministrationSwarm::draw(later),
             client_links: ClientLinkSwarm::draw(later),
             depose_every_ms: optional(later, &[1_500, 4_000]),
@@ -265,6 +268,7 @@ impl Swarm {
         self.network.mesh_every_ms = optional(rng, &[1_000, 4_000]);
         self.network.hole_every_ms = if rng.below(8) == 0 { 3_000 } else { 0 };
         self.work_us = optional(rng, &[10, 300]);
+        self.write_budget_bytes = [None, None, Some(1), Some(4_096)][rng.below(4) as usize];
         self
     }
 
