@@ -33,8 +33,6 @@ pub enum Input {
     SnapshotReceived {
         connection: ConnectionId,
         base: SnapshotBase,
-        /// Empty and unused.
-        tree: Box<Tree>,
     },
 }
 

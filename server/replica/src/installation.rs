@@ -42,16 +42,15 @@ impl Installation {
         Installation { zxid, connection: None, stage: Stage::Freeing, held: Vec::new() }
     }
 
-    /// Ends a turn. Returns whether the next turn has more to do.
-    pub(crate) fn flush(&mut self, cx: &mut Context) -> bool {
+    /// Ends a turn. `has_garbage`: [`Tree::sweep`] has not freed all of the old state yet.
+    pub(crate) fn flush(&mut self, has_garbage: bool, cx: &mut Context) {
         if !matches!(self.stage, Stage::Loaded(_)) {
             self.held.append(&mut cx.effects.disk);
         }
-        if matches!(self.stage, Stage::Freeing) && !cx.tree.free_discarded() {
+        if matches!(self.stage, Stage::Freeing) && !has_garbage {
             self.stage = Stage::Loading;
             cx.effects.snapshot.push(SnapshotOp::Load);
         }
-        matches!(self.stage, Stage::Freeing)
     }
 
     /// Handles the answer to [`SnapshotOp::Load`].

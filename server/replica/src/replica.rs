@@ -152,7 +152,7 @@ impl Replica {
             Input::AddressChecked { number, server, refusal } => {
                 replica.membership.on_address_checked(number, server, refusal, &mut replica.cx);
             }
-            Input::SnapshotReceived { connection, base, tree: _ } => {
+            Input::SnapshotReceived { connection, base } => {
                 replica.cx.agreement.step(now.monotonic_ms, quorate_zab::Input::SnapshotReceived { connection, base });
                 replica.settle();
                 // Agreement ignores the snapshot if the connection to the leader has ended.
@@ -187,7 +187,7 @@ impl Replica {
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
         self.has_work = has_watch_work || has_deletions || has_garbage || self.has_backlog();
         if let Some(installation) = &mut self.installation {
-            self.has_work |= installation.flush(&mut self.cx);
+            installation.flush(has_garbage, &mut self.cx);
         }
         let tree = &self.cx.tree;
         self.cx.effects.hints =

@@ -4,13 +4,10 @@ use core::mem::take;
 
 use crate::Tree;
 
-/// Number of the slab's chunks that [`Tree::free_discarded`] frees: about a millisecond of work.
-const CHUNKS_PER_SLICE: usize = 8;
-
 impl Tree {
     /// Returns a stand-in for this state, without its znodes and sessions. It still has what a server publishes: the
     /// zxid, the digest, the timeline, the takeover and the tenants. Nothing may be applied to it, or read from it for
-    /// a client.
+    /// a client. [`Tree::sweep`] frees the old znodes.
     #[must_use]
     pub fn discard_content(&mut self) -> Tree {
         self.end_restore();
@@ -26,10 +23,5 @@ impl Tree {
             replaced_znodes,
             ..Tree::new(self.hash_seed)
         }
-    }
-
-    /// Frees some of the znodes of a stand-in. Returns whether any are left.
-    pub fn free_discarded(&mut self) -> bool {
-        (0..CHUNKS_PER_SLICE).all(|_| self.replaced_znodes.free_chunk())
     }
 }

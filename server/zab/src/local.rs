@@ -195,7 +195,8 @@ impl Local {
     /// Replaces the log by a received snapshot.
     pub(crate) fn install(&mut self, base: SnapshotBase, out: &mut Vec<Output>) {
         let position = base.position;
-        let token = self.submit(DiskOp::Installation(Box::new(base)));
+        // Not part of the disk's pace: most of the time goes into loading the state.
+        let token = self.disk_queue.submit(DiskOp::Installation(Box::new(base)));
         out.push(Output::InstallSnapshot { token, base: position });
     }
 

@@ -35,7 +35,6 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("keep-alive-of-old-leader", "a keep-alive that was reported to a lost leader is confirmed by the next one"),
     ("keep-alive-unconfirmed", "a server answers a keep-alive by itself"),
     ("last-batch-unconfirmed", "an idle server does not record that its last batch is durable"),
-    ("late-snapshot-written", "a snapshot is used although its state was replaced by a snapshot from the leader"),
     ("later-epoch-unknown", "a deposed leader rejects zxids of the next epoch as unknown"),
     ("log-not-synced", "records count as durable without a sync"),
     ("lost-write-not-applied", "a connection ends without `maybe_applied` although a write on it is undecided"),

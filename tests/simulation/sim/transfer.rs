@@ -118,8 +118,8 @@ impl World {
         process.snapshot_slot = SnapshotSlot::Received(transfer.connection);
         process.log.set_received(received.info.clone());
         process.snapshots.set_received(received.info);
-        let (connection, base, tree) = (transfer.connection, received.base, Box::new(received.tree));
-        process.arrivals.push_peer_event(Input::SnapshotReceived { connection, base, tree });
+        let (connection, base) = (transfer.connection, received.base);
+        process.arrivals.push_peer_event(Input::SnapshotReceived { connection, base });
         self.wake(transfer.learner);
         Some(Progress::Finished)
     }

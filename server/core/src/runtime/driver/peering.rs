@@ -74,8 +74,7 @@ pub(crate) fn step(item: PeerItem, replica: &mut Replica, disk: &Disk, now: Now)
         PeerItem::Received(connection, received) => {
             let Received { snapshot, permit } = *received;
             disk.announce_received(snapshot.info, permit);
-            let (base, tree) = (snapshot.base, Box::new(snapshot.tree));
-            replica.step(Input::SnapshotReceived { connection, base, tree }, now);
+            replica.step(Input::SnapshotReceived { connection, base: snapshot.base }, now);
             if !matches!(replica.effects().disk.last(), Some(DiskOp::Install { .. })) {
                 // Agreement has ignored the snapshot, for example because this server has closed the connection.
                 disk.discard_received();
@@ -93,7 +92,6 @@ mod tests {
     use quorate_replica::Config;
     use quorate_replica::outbox::OutboxLimits;
     use quorate_storage::{Completeness, Options, RealDisk, Salt, SnapshotInfo, Storage};
-    use quorate_tree::Tree;
     use quorate_types::{ClusterId, LogPosition, ServerId};
     use quorate_zab::{ConnectionId, SnapshotBase};
     use tokio::sync::Semaphore;
@@ -120,7 +118,7 @@ mod tests {
         let base = SnapshotBase { position, epochs: Vec::new(), configs: Bytes::new() };
         let permits = Arc::new(Semaphore::new(1));
         let permit = ReceivePermit(Arc::clone(&permits).try_acquire_owned().unwrap());
-        let received = Received { snapshot: ReceivedSnapshot { info, base, tree: Tree::new(1) }, permit };
+        let received = Received { snapshot: ReceivedSnapshot { info, base }, permit };
         // The replica has no such connection.
         let item = PeerItem::Received(ConnectionId(1), Box::new(received));
         step(item, &mut replica, &disk, inbox.now());

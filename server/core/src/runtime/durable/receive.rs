@@ -3,7 +3,6 @@
 
 use bytes::Bytes;
 use quorate_storage::{Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo, SnapshotWriter};
-use quorate_tree::Tree;
 use quorate_types::LogPosition;
 use quorate_zab::SnapshotBase;
 
@@ -22,8 +21,6 @@ pub struct ReceivedSnapshot {
     pub info: SnapshotInfo,
     /// Position, epochs and configurations of the snapshot, for agreement.
     pub base: SnapshotBase,
-    /// Empty and unused.
-    pub tree: Tree,
 }
 
 impl<D: Disk> SnapshotReceiver<D> {
@@ -65,7 +62,7 @@ impl<D: Disk> SnapshotReceiver<D> {
         };
         let info = self.writer.finish(footer, is_wanted).inspect_err(|error| make_room(&self.dir, error))?;
         let info = info.expect("`is_wanted` is always true");
-        Ok(ReceivedSnapshot { info, base: self.base, tree: Tree::new(0) })
+        Ok(ReceivedSnapshot { info, base: self.base })
     }
 }
 
