@@ -299,7 +299,7 @@ impl Dial<'_> {
 }
 
 /// Opens a TCP connection, and returns the time that its own packets took. The kernel repeats an unanswered attempt
-/// only after seconds, so a second attempt begins anew after each `interval`. The first one stays, for a distant server.
+/// only after seconds, so a second attempt begins anew after each `interval`. The first stays, for a distant server.
 async fn connect(address: SocketAddr, interval: Duration) -> io::Result<(Socket, Duration)> {
     let attempt = || async move {
         let began = Instant::now();
