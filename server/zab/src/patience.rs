@@ -41,6 +41,8 @@ pub(crate) struct Patience {
     tick_ms: u64,
     /// The time of the tick before the last. What had arrived by then is handled, even if this process was held up.
     heard_until_ms: u64,
+    /// After a pause of this process: when the answers to its next messages are due. `heard_until_ms` waits for that.
+    resumes_ms: u64,
     /// The last round trip to each server, and the longest recent one.
     round_trips: BTreeMap<ServerId, (u64, Peak)>,
     /// By how much twice the longest recent silence of a server that was alive exceeds the shortest limit.
@@ -73,11 +75,18 @@ impl Peak {
 impl Patience {
     pub(crate) fn new(timing: Timing) -> Patience {
         let (round_trips, addition) = (BTreeMap::new(), Peak::default());
-        Patience { timing, tick_ms: 0, heard_until_ms: 0, round_trips, addition, failed_attempts: 0 }
+        Patience { timing, tick_ms: 0, heard_until_ms: 0, resumes_ms: 0, round_trips, addition, failed_attempts: 0 }
     }
 
     pub(crate) fn tick(&mut self, now_ms: u64) {
-        self.heard_until_ms = core::mem::replace(&mut self.tick_ms, now_ms);
+        let previous_ms = core::mem::replace(&mut self.tick_ms, now_ms);
+        if now_ms >= self.resumes_ms {
+            self.heard_until_ms = previous_ms;
+        }
+        if now_ms - previous_ms > self.timing.sync_limit_ms / 2 && self.heard_until_ms == previous_ms {
+            let round_trip_ms = self.round_trips.values().map(|(last_ms, _)| *last_ms).max().unwrap_or(0);
+            self.resumes_ms = now_ms + self.timing.ping_ms + round_trip_ms.min(self.timing.patience_ms);
+        }
     }
 
     pub(crate) fn record_round_trip(&mut self, peer: ServerId, ms: u64, now_ms: u64) {
@@ -157,8 +166,7 @@ mod tests {
     const FAR: ServerId = ServerId(2);
 
     fn listen_until(patience: &mut Patience, now_ms: u64) {
-        patience.tick(now_ms);
-        patience.tick(now_ms);
+        (patience.tick_ms, patience.heard_until_ms) = (now_ms, now_ms);
     }
 
     #[test]
@@ -186,10 +194,10 @@ mod tests {
     #[test]
     fn pause_of_this_process_is_no_silence_of_others() {
         let mut patience = Patience::new(Timing::default());
-        [1_000, 2_000].into_iter().for_each(|now_ms| patience.tick(now_ms));
+        [1_000, 2_000, 2_049].into_iter().for_each(|now_ms| patience.tick(now_ms));
         patience.record_silence(NEAR, 1_000);
         assert!(!patience.is_lost(NEAR, Contact::at(1_000)));
-        patience.tick(2_001);
+        patience.tick(2_050);
         assert!(patience.is_lost(NEAR, Contact::at(1_000)));
     }
 

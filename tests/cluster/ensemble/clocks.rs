@@ -146,6 +146,9 @@ async fn suspended_machines_end_no_session() {
             }
             let situation = format!("{servers:?} were suspended for {suspended:?}");
             ensemble.wait_until_serving(&[1, 2, 3]).await;
+            // A server that may have lost its quorum disconnects the session, which then has to move.
+            owner.client.set("/dated", "").await.unwrap();
+            owner.session.states().wait_for(|state| *state != SessionState::Suspended).await.unwrap();
             owner.check_session(&situation).await;
             tokio::time::sleep(TIMEOUT / 2).await;
             owner.check_session(&situation).await;

@@ -96,7 +96,11 @@ fn partial_partition(seed: u64, rng: &mut Rng) -> World {
 
 /// Large packets vanish at the leader, while its votes arrive.
 fn hole_at_leader(seed: u64, rng: &mut Rng) -> World {
-    let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |swarm| swarm.clients.value_bytes = 5_000);
+    let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |swarm| {
+        swarm.clients.value_bytes = 5_000;
+        // Without it, the followers wait no longer than their leader does, and connect again in time.
+        swarm.timing.patience_ms *= rng.below(2);
+    });
     let leader = world.leader().expect("the ensemble has formed");
     world.network.holes.insert(leader);
     let is_stuck = |world: &mut World| {

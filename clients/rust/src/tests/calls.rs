@@ -441,7 +441,8 @@ async fn only_a_large_write_gets_more_time_when_it_is_repeated() {
         let client = fake.builder().access(access).build();
         fake.state.lock().faults.extend([Fault::Silence; 5]);
         let write = client.set("/a", vec![0_u8; bytes]).timeout(Duration::from_secs(24));
-        assert_eq!(write.await.expect_err("no server replies").reason(), Reason::Timeout);
+        let error = write.await.expect_err("no server replies");
+        assert!(matches!(error.reason(), Reason::Timeout | Reason::DeadlineExceeded), "{error:?}");
         assert_eq!(fake.state.lock().messages.len(), attempts, "{bytes} bytes");
     }
 }

@@ -1,3 +1,5 @@
+//! Tests of the order of replies.
+
 use std::sync::Arc;
 use std::vec::Vec;
 

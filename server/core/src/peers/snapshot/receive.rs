@@ -29,7 +29,6 @@ pub(in crate::peers) struct IncomingSnapshot {
     transfer_began: Notify,
 }
 
-#[expect(clippy::large_enum_variant, reason = "there is only one")]
 enum File {
     /// The beginning of the leader's file with this checksum.
     Partial(SnapshotReceiver<RealDisk>, u32),
