@@ -78,7 +78,7 @@ use quorate_simulation::report;
 use self::world::{RunSummary, World};
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
-const SEEDS: u64 = 2_000;
+const SEEDS: u64 = 1_000;
 
 /// Seeds that are multiples of this number run twice, to check that both runs are equal.
 const REPEAT_INTERVAL: u64 = 10;

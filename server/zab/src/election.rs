@@ -121,8 +121,8 @@ impl Election {
         let round = local.round;
         match notification.role {
             Role::Looking => self.record_vote(from, notification, local),
-            Role::Following | Role::Leading => self.record_leader(from, notification, local),
-            Role::Observing => {}
+            // A server that observes by its own log may be a voter by this server's.
+            Role::Following | Role::Observing | Role::Leading => self.record_leader(from, notification, local),
         }
         self.record_availability(from, notification);
         if self.reconsider(local) || local.round > round {
@@ -165,7 +165,7 @@ impl Election {
         let Some(leader) = notification.vote.map(|vote| vote.leader) else { return };
         self.leader_reports.insert(from, LeaderReport { leader, epoch, members: members.clone() });
         let vote = if leader == local.me() { Some(local.own_vote()) } else { self.candidates.get(&leader).copied() };
-        if let Some(vote) = vote.filter(|_| epoch.is_none()) {
+        if let Some(vote) = vote.filter(|_| epoch.is_none() && notification.may_vote != Some(false)) {
             self.votes.insert(from, vote);
         }
     }

@@ -27,4 +27,5 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (30402, "a request that was refused for a missing scope did not keep its session alive"),
     (36466, "in the checker: a single record may be larger than an append"),
     (45521, "a server with a full disk could not promise a new epoch, and kept its damaged data for lack of a leader"),
+    (1156, "a new voter, which still took itself for an observer, followed a candidate that did not count its vote"),
 ];
