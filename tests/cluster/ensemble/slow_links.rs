@@ -21,6 +21,9 @@ const INITIAL_WINDOW_BYTES: usize = 14_000;
 /// Round trips in which a server connects, finds the leader, and is synchronized, apart from the data.
 const JOINING_ROUND_TRIPS: u32 = 20;
 
+/// The six cells of 2 Mbit/s wait for minutes. The others need the processor, and pass them two at a time.
+const CELLS_AT_ONCE: usize = 8;
+
 #[derive(Clone, Copy, Debug)]
 struct Cell {
     link: Link,
@@ -40,8 +43,8 @@ fn cells() -> Vec<Cell> {
         return vec![cell(150, 1_000, true), cell(1, 20, false)];
     }
     let mut cells = vec![Cell { link: Link { loss: 0.001, ..Link::new(50, 20) }, has_tls: true }];
-    for round_trip_ms in [1, 150, 400] {
-        for mbit in [2, 20, 1_000] {
+    for mbit in [2, 20, 1_000] {
+        for round_trip_ms in [1, 150, 400] {
             cells.extend([false, true].map(|has_tls| cell(round_trip_ms, mbit, has_tls)));
         }
     }
@@ -84,7 +87,7 @@ async fn purge_log(client: &Client) {
 
 #[tokio::test]
 async fn large_writes_and_catching_up_take_the_time_of_the_link_and_no_election() {
-    let Some(cell) = enter_own_network(cells(), cells().len()) else { return };
+    let Some(cell) = enter_own_network(cells(), CELLS_AT_ONCE) else { return };
     let writes = if is_long_run() { 10 } else { 2 };
     let joining = cell.link.round_trip * JOINING_ROUND_TRIPS;
     let catching_up = joining + cell.time_for(writes * WRITE_BYTES);
