@@ -82,6 +82,8 @@ fn partial_partition(seed: u64, rng: &mut Rng) -> World {
     stopped.iter().for_each(|id| world.crash(*id));
     world.advance_by(1_000_000);
     world.cut_mesh(centre);
+    // Otherwise a server that is behind may catch up from the old leader before that one steps down.
+    world.advance_by(rng.below(2) * 1_000_000);
     stopped.iter().filter(|id| **id == centre || rng.coin()).for_each(|id| world.start(*id));
     if world.ids().into_iter().any(|id| world.reaches_quorum(id)) {
         world.expect_write(RESUME_MS);
