@@ -120,7 +120,7 @@ impl Replica {
 
     fn apply(&mut self, zxid: Zxid, txn: &Txn) {
         if txn.route.server == self.cx.config.server {
-            self.finish_long_lists(txn.route.outbox);
+            self.answer_earlier_reads(txn.route.outbox);
         }
         let sessions: Option<Vec<SessionId>> =
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());

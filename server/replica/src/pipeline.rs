@@ -204,6 +204,11 @@ impl Pipeline {
         None
     }
 
+    /// Returns the first request of an outbox if it is local, and not suspended.
+    pub(crate) fn next_local_of(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
+        if self.suspended.contains(&outbox) { None } else { self.take_first_local(outbox) }
+    }
+
     fn take_first_local(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
         let head = self.lanes.get_mut(&outbox)?.slots.front_mut()?;
         let &mut Slot::Local(tag, ..) = head else { return None };

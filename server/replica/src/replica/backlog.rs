@@ -28,14 +28,20 @@ impl Replica {
         }
     }
 
-    /// Answers the long lists of an ordered outbox at once, because they must not show its write that is applied next.
-    pub(crate) fn finish_long_lists(&mut self, outbox: OutboxId) {
-        while let Some(local) = self.long_lists.take_of(outbox) {
-            self.try_answer(local);
-            while let Some((outbox, tag, request, arrival)) = self.cx.pipeline.next_local() {
+    /// Answers the postponed reads of an ordered outbox, because they must not show its write that is applied next.
+    /// They get one budget, however much other clients have spent, and count as work for that txn.
+    pub(crate) fn answer_earlier_reads(&mut self, outbox: OutboxId) {
+        let of_turn = core::mem::take(&mut self.cx.pipeline.budget);
+        while !self.cx.pipeline.budget.is_spent() {
+            if let Some(local) = self.long_lists.take_of(outbox) {
+                self.try_answer(local);
+            } else if let Some((tag, request, arrival)) = self.cx.pipeline.next_local_of(outbox) {
                 self.handle_local(outbox, tag, request, arrival);
+            } else {
+                break;
             }
         }
+        self.apply_budget.charge(core::mem::replace(&mut self.cx.pipeline.budget, of_turn));
     }
 
     /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn

@@ -190,3 +190,33 @@ fn count_restarts_when_the_state_is_replaced() {
     let codes = counted.iter().map(|response| response.as_ref().err().map(Error::code)).collect::<Vec<_>>();
     assert_eq!(codes, [Some(Code::NoNode)], "in the new state there is nothing to count");
 }
+
+#[test]
+fn read_does_not_show_a_later_write_of_its_client_although_another_client_has_spent_the_budget() {
+    let mut server = server_with_large_directory();
+    server.send_in_turn(2, 20, create("/b", CreateMode::Persistent));
+    (21..40).for_each(|tag| server.send_in_turn(2, tag, LocalOp::Read { op: list("/large"), watch: false }));
+    server.send_in_turn(1, 1, create("/a", CreateMode::Persistent));
+    (2..=3).for_each(|tag| server.send_in_turn(1, tag, get("/a")));
+    server.send(1, 4, delete("/a"));
+    server.sync_all();
+    let mut replies = server.take_replies();
+    assert!(replies.iter().all(|(tag, _)| *tag != 39), "the other client's reads still wait");
+    while server.replica.has_work() {
+        server.flush();
+        replies.extend(server.take_replies());
+    }
+    replies.retain(|(tag, _)| *tag < 20);
+    assert_eq!(replies, [(1, None), (2, None), (3, None), (4, None)]);
+}
+
+#[test]
+fn write_behind_many_large_reads_does_not_get_them_answered_in_one_turn() {
+    let mut server = server_with_large_directory();
+    server.send_in_turn(1, 1, create("/a", CreateMode::Persistent));
+    (2..40).for_each(|tag| server.send_in_turn(1, tag, LocalOp::Read { op: list("/large"), watch: false }));
+    server.send(1, 40, delete("/a"));
+    server.sync_all();
+    let replies = server.take_replies();
+    assert!(replies.len() <= 12 && server.replica.tree().stat("/a").is_none(), "{replies:?}");
+}
