@@ -59,3 +59,11 @@ pub(super) async fn read(client: &Client, path: &str) -> Result<String, Error> {
     let znode = client.get(path).consistency(Consistency::Linearizable).await?;
     Ok(String::from_utf8(znode.data.unwrap_or_default().to_vec()).unwrap())
 }
+
+/// Takes more snapshots than a server keeps, so that it purges the log before them.
+async fn purge_log(client: &Client) {
+    for _ in 0..4 {
+        client.set("/purged", "").upsert().await.unwrap();
+        drop(client.snapshot().await.unwrap());
+    }
+}

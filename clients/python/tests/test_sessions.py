@@ -200,7 +200,8 @@ def test_opening_ends_at_the_deadline(start_fake):
     began = time.monotonic()
     with Client(server.address, timeout=1) as client, pytest.raises(QuorateError) as raised:
         client.session(timeout=1)
-    assert raised.value.reason == "UNAVAILABLE"
+    # The deadline can pass during the last attempt.
+    assert raised.value.reason in {"UNAVAILABLE", "TIMEOUT"}
     assert time.monotonic() - began < 2
 
 

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_client::{Client, Consistency};
+use quorate_client::Consistency;
 use quorate_simulation::report;
 use quorate_tests::harness::{
     CertificateAuthority, Ensemble, EnsembleOptions, Link, Lookups, NameServer, Wan, enter_own_network,
 };
 
-use super::{RESUMPTION_MAX, WAIT_MAX, is_long_run, options_on, tolerance};
+use super::{RESUMPTION_MAX, WAIT_MAX, is_long_run, options_on, purge_log, tolerance};
 
 const WRITE_BYTES: usize = 1_000_000;
 
@@ -75,14 +75,6 @@ async fn elections(ensemble: &Ensemble, servers: &[u8]) -> Vec<u64> {
         counts.push(ensemble.server(*id).rest().metric("quorate_elections_total").await);
     }
     counts
-}
-
-/// Takes snapshots until the server has purged the beginning of its log.
-async fn purge_log(client: &Client) {
-    for _ in 0..4 {
-        client.set("/purged", "").upsert().await.unwrap();
-        drop(client.snapshot().await.unwrap());
-    }
 }
 
 #[tokio::test]

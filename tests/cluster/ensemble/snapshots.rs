@@ -4,11 +4,11 @@
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_client::{Client, MemberState};
+use quorate_client::MemberState;
 use quorate_simulation::report;
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, quorate_command};
 
-use super::{WAIT_MAX, client};
+use super::{WAIT_MAX, client, purge_log};
 
 const ZNODE_BYTES: usize = 500_000;
 
@@ -25,14 +25,6 @@ async fn start(znodes: usize, arguments: &[&str]) -> (Ensemble, u8, u8) {
     ensemble.wait_until_converged().await;
     let follower = ensemble.others(leader)[0];
     (ensemble, leader, follower)
-}
-
-/// Takes as many snapshots as a server keeps, so that it purges the log before them.
-async fn purge_log(client: &Client) {
-    for _ in 0..3 {
-        client.set("/purged", "").upsert().await.unwrap();
-        drop(client.snapshot().await.unwrap());
-    }
 }
 
 /// The server's files with this extension, oldest first.
@@ -105,7 +97,7 @@ fn take_peak_bytes(server: &Server) -> u64 {
 
 #[tokio::test]
 async fn follower_frees_its_state_before_it_loads_a_snapshot() {
-    let znodes = if report::scale() > 1 { 360 } else { 80 };
+    let znodes = if report::scale() > 1 { 360 } else { 140 };
     let (ensemble, leader, follower) = start(znodes, &["--history-bytes", "1MiB"]).await;
     ensemble.network().isolate(follower);
     let is_dropped = async || {
@@ -124,5 +116,6 @@ async fn follower_frees_its_state_before_it_loads_a_snapshot() {
     let [state, before, peak] =
         [(znodes * ZNODE_BYTES) as u64, before, take_peak_bytes(server)].map(|bytes| bytes >> 20);
     report::note(&format!("a follower with {state} MiB of znodes: {before} MiB, at most {peak} MiB for a snapshot"));
-    assert!(peak < before + state / 2, "{before} MiB before, {peak} MiB at most");
+    // A second state would add its whole size. The buffers of the transfer add up to 20 MiB.
+    assert!(peak < before + state * 3 / 4, "{before} MiB before, {peak} MiB at most");
 }
