@@ -37,7 +37,6 @@ pub(crate) fn inspect(inspection: Inspection, sessions: &Sessions, watches: &Wat
                 check_bytes(&mut bytes, &paths)?;
                 summary.watched.push((cx.pipeline.session(outbox), paths));
             }
-            summary.watched.sort_unstable();
             Ok(Reply::Watches(Box::new(summary)))
         }
     }

@@ -311,13 +311,10 @@ impl Watches {
         }
     }
 
-    /// For each connection with ZooKeeper watches, in no particular order: the outbox, and the watched paths, sorted.
+    /// The outbox and the watched paths of each connection with ZooKeeper watches, all in no particular order.
     pub(crate) fn watched(&self) -> impl Iterator<Item = (OutboxId, Vec<String>)> {
-        self.zookeeper.tables().watched().map(|(outbox, paths)| {
-            let mut paths: Vec<String> = paths.keys().map(|path| String::from(&**path)).collect();
-            paths.sort_unstable();
-            (outbox, paths)
-        })
+        let watched = self.zookeeper.tables().watched();
+        watched.map(|(outbox, paths)| (outbox, paths.keys().map(|path| String::from(&**path)).collect()))
     }
 
     /// The oldest zxid from which a watch can resume.

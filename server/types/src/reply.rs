@@ -150,7 +150,7 @@ pub struct WatchSummary {
     /// Watched paths.
     pub paths: u64,
     pub watches: u64,
-    /// The watched paths of each connection, sorted by session and by path. Empty unless requested.
+    /// The watched paths of each connection, in no particular order. Empty unless requested.
     pub watched: Vec<(SessionId, Vec<String>)>,
 }
 

@@ -6,7 +6,7 @@ use quorate_types::Error;
 use serde::Serialize;
 
 use super::api::Api;
-use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, WatchesByPath, ZabState};
+use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, Watches, WatchesByPath, ZabState};
 
 /// Names of the commands, with their aliases.
 const COMMANDS: [(&str, &[&str]); 28] = [
@@ -114,7 +114,7 @@ impl Api {
             "stats" => large.run(async { reports.stats() }, |report| respond(name, report)).await,
             "voting_view" => try_respond(name, reports.voting_view().await),
             "watch_summary" => try_respond(name, reports.watch_counts().await),
-            "watches" => large.run(reports.watches(), |report| try_respond(name, report)).await,
+            "watches" => large.run(reports.watches(), |watches| try_respond(name, watches.map(Watches::from))).await,
             "watches_by_path" => {
                 large.run(reports.watches(), |watches| try_respond(name, watches.map(WatchesByPath::from))).await
             }

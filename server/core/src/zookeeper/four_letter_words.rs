@@ -5,7 +5,7 @@ use std::fmt::Display;
 use quorate_types::{Error, Scopes};
 
 use super::api::ApiState;
-use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, WatchesByPath};
+use super::reports::{Environment, NOT_SERVING, Reports, TRACE_MASK, Watches, WatchesByPath};
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst", "srvr", "stat",
@@ -50,7 +50,7 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
         "srvr" if !may_read_cluster => reports.server().summary(),
         "srvr" => reports.server().to_string(),
         "stat" => large.run(async { Ok(reports.stats()) }, format_report).await,
-        "wchc" => large.run(reports.watches(), format_report).await,
+        "wchc" => large.run(reports.watches(), |watches| format_report(watches.map(Watches::from))).await,
         "wchp" => large.run(reports.watches(), |watches| format_report(watches.map(WatchesByPath::from))).await,
         "wchs" => format_report(reports.watch_counts().await),
         _ => run_without_status(word),

@@ -39,7 +39,7 @@ use self::mode::Mode;
 use self::monitor::Monitor;
 use self::server::{ServerReport, Stats};
 use self::sessions::Sessions;
-use self::watches::{WatchCounts, Watches};
+use self::watches::WatchCounts;
 use super::api::ApiState;
 use crate::config::{MemberList, TickLimits, ZooKeeperId};
 use crate::connections::listener_set::CurrentAddress;
@@ -48,7 +48,7 @@ use crate::tls::Acceptor;
 
 pub(super) use self::ensemble::ZabState;
 pub(super) use self::environment::Environment;
-pub(super) use self::watches::WatchesByPath;
+pub(super) use self::watches::{Watches, WatchesByPath};
 
 /// ZooKeeper's response while a server serves no clients.
 pub(super) const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
@@ -158,8 +158,8 @@ impl Reports<'_> {
     }
 
     /// Watched paths by session.
-    pub(super) async fn watches(&self) -> Result<Watches, Error> {
-        self.watch_summary(Inspection::Watches).await.map(|summary| Watches(summary.watched))
+    pub(super) async fn watches(&self) -> Result<WatchSummary, Error> {
+        self.watch_summary(Inspection::Watches).await
     }
 
     async fn watch_summary(&self, inspection: Inspection) -> Result<WatchSummary, Error> {

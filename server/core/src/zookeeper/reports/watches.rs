@@ -15,7 +15,7 @@ pub(in crate::zookeeper) struct WatchCounts {
 
 /// Watched paths by session.
 #[derive(Debug)]
-pub(in crate::zookeeper) struct Watches(pub(super) Vec<(SessionId, Vec<String>)>);
+pub(in crate::zookeeper) struct Watches(Vec<(SessionId, Vec<String>)>);
 
 /// Sessions by watched path.
 #[derive(Debug)]
@@ -28,10 +28,18 @@ impl From<&WatchSummary> for WatchCounts {
     }
 }
 
-impl From<Watches> for WatchesByPath {
-    fn from(Watches(watches): Watches) -> WatchesByPath {
+impl From<WatchSummary> for Watches {
+    fn from(WatchSummary { mut watched, .. }: WatchSummary) -> Watches {
+        watched.iter_mut().for_each(|(_, paths)| paths.sort_unstable());
+        watched.sort_unstable();
+        Watches(watched)
+    }
+}
+
+impl From<WatchSummary> for WatchesByPath {
+    fn from(summary: WatchSummary) -> WatchesByPath {
         let mut paths = BTreeMap::<_, Vec<_>>::new();
-        for (session, watched) in watches {
+        for (session, watched) in Watches::from(summary).0 {
             watched.into_iter().for_each(|path| paths.entry(path).or_default().push(session));
         }
         WatchesByPath(paths)
@@ -85,29 +93,29 @@ impl Serialize for WatchesByPath {
 mod tests {
     use super::*;
 
-    /// A report that was recorded from ZooKeeper 3.9.5.
-    fn recorded() -> Watches {
-        let paths = || ["/app", "/nope"].map(str::to_owned).into();
-        Watches([0x100001020b00001, 0x100001020b00000].map(|id| (SessionId(id), paths())).into())
+    /// The watches of a report that was recorded from ZooKeeper 3.9.5, which does not sort them.
+    fn recorded() -> WatchSummary {
+        let paths = || ["/nope", "/app"].map(str::to_owned).into();
+        let watched = [0x100001020b00001, 0x100001020b00000].map(|id| (SessionId(id), paths())).into();
+        WatchSummary { connections: 2, paths: 2, watches: 4, watched }
     }
 
     #[test]
     fn formats_watches_like_zookeeper() {
-        let expected = "0x100001020b00001\n\t/app\n\t/nope\n0x100001020b00000\n\t/app\n\t/nope\n\n";
-        assert_eq!(recorded().to_string(), expected);
-        let expected = "/app\n\t0x100001020b00001\n\t0x100001020b00000\n\
-                        /nope\n\t0x100001020b00001\n\t0x100001020b00000\n\n";
+        let expected = "0x100001020b00000\n\t/app\n\t/nope\n0x100001020b00001\n\t/app\n\t/nope\n\n";
+        assert_eq!(Watches::from(recorded()).to_string(), expected);
+        let expected = "/app\n\t0x100001020b00000\n\t0x100001020b00001\n\
+                        /nope\n\t0x100001020b00000\n\t0x100001020b00001\n\n";
         assert_eq!(WatchesByPath::from(recorded()).to_string(), expected);
-        let summary = WatchSummary { connections: 2, paths: 2, watches: 4, watched: Vec::new() };
-        let counts = WatchCounts::from(&summary);
+        let counts = WatchCounts::from(&recorded());
         assert_eq!(counts.to_string(), "2 connections watching 2 paths\nTotal watches:4\n");
     }
 
     #[test]
     fn json_has_names_of_zookeeper() {
-        let json = serde_json::to_value(recorded()).unwrap();
+        let json = serde_json::to_value(Watches::from(recorded())).unwrap();
         assert_eq!(json["session_id_to_watched_paths"]["72057663305809921"], serde_json::json!(["/app", "/nope"]));
         let json = serde_json::to_value(WatchesByPath::from(recorded())).unwrap();
-        assert_eq!(json["path_to_session_ids"]["/app"][1], 0x100001020b00000_i64);
+        assert_eq!(json["path_to_session_ids"]["/app"][0], 0x100001020b00000_i64);
     }
 }
