@@ -28,7 +28,7 @@ async fn makes_unary_calls_if_a_proxy_buffers_channels() {
 async fn unary_calls_continue_if_a_proxy_also_chooses_a_dead_server() {
     let [mut dead, live] = [Server::start(), Server::start()];
     dead.kill();
-    let proxy = Proxy::start("envoy-buffering", &[live.address("grpc"), dead.address("grpc")]);
+    let proxy = Proxy::start("envoy-no-retries", &[live.address("grpc"), dead.address("grpc")]);
     let client = Client::builder().addresses([proxy.address()]).build();
     let session = client.open_session(Duration::from_secs(30)).await.unwrap();
     let create = |_| session.create("/j-", "").mode(CreateMode::EphemeralSequential).into_future();
