@@ -11,7 +11,7 @@
 //!
 //! Nothing interrupts a poll: code whose work a client decides has to yield after a slice, or use another thread.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -37,6 +37,8 @@ const MISSED_ROUNDS_MAX: u32 = 10;
 
 thread_local! {
     static ROUND: RefCell<Round> = RefCell::default();
+    /// The task that is being polled has called [`give_way`].
+    static GIVES_WAY: Cell<bool> = const { Cell::new(false) };
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,7 +46,7 @@ enum Class {
     /// The task is new, or its last poll was short.
     Short,
     Long,
-    /// The task does nothing but a TLS handshake.
+    /// The task does nothing but a TLS handshake, or the closing of a connection.
     Handshake,
 }
 
@@ -72,6 +74,15 @@ pub(crate) struct TimeShared<F> {
 /// Spawns a task of a client.
 pub fn spawn(task: impl Future<Output = ()> + Send + Unpin + 'static) {
     tokio::spawn(TimeShared::new(task));
+}
+
+/// Call it before a task closes its connection. If tasks wait for a round, the rest of the task waits with the
+/// handshakes: closing a socket takes as long as several requests, and thousands of clients can die at once.
+pub(crate) async fn give_way() {
+    if ROUND.with_borrow(|round| !round.queues[Class::Short as usize].waiting.is_empty()) {
+        GIVES_WAY.set(true);
+        tokio::task::yield_now().await;
+    }
 }
 
 /// Spawns the tasks of HTTP/2 streams.
@@ -109,6 +120,7 @@ impl<F: Future + Unpin> Future for TimeShared<F> {
             request_end();
             return Poll::Pending;
         }
+        GIVES_WAY.set(false);
         let began = Instant::now();
         let polled = Pin::new(future).poll(cx);
         let took = began.elapsed();
@@ -116,9 +128,11 @@ impl<F: Future + Unpin> Future for TimeShared<F> {
         if ROUND.with_borrow_mut(|round| round.charge(queue, took)) {
             request_end();
         }
-        if *class != Class::Handshake {
-            *class = if took > SHORT_POLL_MAX { Class::Long } else { Class::Short };
-        }
+        *class = match *class == Class::Handshake || GIVES_WAY.get() {
+            true => Class::Handshake,
+            false if took > SHORT_POLL_MAX => Class::Long,
+            false => Class::Short,
+        };
         polled
     }
 }

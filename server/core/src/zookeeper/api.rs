@@ -25,6 +25,7 @@ use crate::auth::{Authenticator, TokenError, tenant};
 use crate::connections::connection::Connection;
 use crate::connections::memory_budget::{EXEMPT_BYTES, MemoryBudget};
 use crate::connections::poll_when_woken::PollWhenWoken;
+use crate::connections::time_shared;
 use crate::runtime::inbox::Inbox;
 use crate::runtime::published::Published;
 use crate::takeover::{Admission, Gate, Port, Relay};
@@ -170,6 +171,7 @@ impl Api {
         let aborted = PollWhenWoken::new(Box::pin(connection.token().clone().cancelled_owned()));
         let served = async move {
             client_connection.as_mut().await;
+            time_shared::give_way().await;
             if client_connection.is_malformed() {
                 let mut io = Pin::into_inner(client_connection).into_io();
                 // Boxed, so that other connections do not need its memory.

@@ -56,6 +56,23 @@ async fn short_tasks_wait_for_few_handshakes_and_long_tasks() {
     }
 }
 
+#[tokio::test]
+async fn short_task_overtakes_connections_that_close() {
+    const TASKS: usize = 2_000;
+    let ended = Ended::default();
+    for number in 0..TASKS {
+        let ended = Arc::clone(&ended);
+        spawn(Box::pin(async move {
+            give_way().await;
+            let began = Instant::now();
+            while began.elapsed() < Duration::from_micros(50) {}
+            ended.lock().push(number);
+        }));
+    }
+    let last = tokio::spawn(TimeShared::new(Box::pin(async move { ended.lock().len() })));
+    assert!(last.await.unwrap() < TASKS * 3 / 4);
+}
+
 #[test]
 fn next_runtime_of_a_thread_has_rounds_of_its_own() {
     for is_last in [false, true] {
