@@ -9,6 +9,7 @@ use quorate_types::{Features, ServerId};
 
 use super::Election;
 use crate::local::Local;
+use crate::message::Vote;
 
 /// For how long a server that has failed as the leader lets others go first, in each election.
 const RELUCTANCE_MS: u64 = 60_000;
@@ -16,7 +17,15 @@ const RELUCTANCE_MS: u64 = 60_000;
 impl Election {
     pub(super) fn stands(&self, local: &Local) -> bool {
         let has_quorum = local.configs.is_quorum(|voter| voter == local.me() || self.could_vote(voter, local));
-        local.may_lead() && has_quorum && self.reluctant_until_ms(local).is_none()
+        local.may_lead() && has_quorum && !self.has_successor(local) && self.reluctant_until_ms(local).is_none()
+    }
+
+    /// Whether this server's log removes its vote, and a voter with that record stands. This server is then not needed,
+    /// and could split the votes: a voter that knows the removal as committed ignores it.
+    fn has_successor(&self, local: &Local) -> bool {
+        let succeeds =
+            |vote: &Vote| local.configs.is_voter(vote.leader) && vote.last >= local.history.last_config_zxid();
+        !local.configs.is_voter(local.me()) && self.votes.values().any(succeeds)
     }
 
     /// A server that has not answered yet is expected to vote, so that a usual election does not wait for answers.

@@ -17,10 +17,11 @@ const SEEDS: u64 = 300;
 ///
 /// - 904: an amnesiac server had copied an old part of the history, in which the present leader was an observer, so it
 ///   sent that leader no notifications.
+/// - 2045: one of two voters voted for a removed server, which the other ignored, because it knew of the commit.
 /// - 12285: a server that knew a configuration that was never committed sent no notifications to other servers.
 /// - 13776: during a joint phase, a voter of the old configuration did not vote, because its log had neither the old
 ///   configuration nor the new one.
-const PAST_SEEDS: &[u64] = &[904, 12285, 13776];
+const PAST_SEEDS: &[u64] = &[904, 2045, 12285, 13776];
 
 /// The time between two steps.
 const STEP_MS: u64 = 5;
