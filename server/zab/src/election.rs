@@ -248,7 +248,10 @@ impl Election {
             return;
         }
         local.next_vote_burst_ms = local.next_vote_burst_ms.max(local.now_ms) + interval_ms;
-        for server in local.servers_to_ask() {
+        // The others may follow a leader that no configuration of this server names.
+        let leaders = self.leader_reports.values().map(|report| report.leader);
+        let leaders = leaders.filter(|leader| local.links.is_up(*leader));
+        for server in leaders.chain(local.servers_to_ask()).collect::<BTreeSet<_>>() {
             local.notify(server, &self.leader_view(), out);
         }
         // Different servers send their notifications at different times.

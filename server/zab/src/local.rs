@@ -124,8 +124,14 @@ impl Local {
     /// Whether `leader` has failed several times in a row, and recently. The server with the best vote may be unable to
     /// lead, and the other servers must not vote for it forever.
     pub(crate) fn has_failed(&self, leader: ServerId) -> bool {
-        let is_recent = |since_ms| self.now_ms < since_ms + self.config.timing.sync_limit_ms;
-        self.failures.is_some_and(|(failed, times, since_ms)| failed == leader && times > 1 && is_recent(since_ms))
+        let Some((_, times, since_ms)) = self.failures.filter(|(failed, times, _)| *failed == leader && *times > 1)
+        else {
+            return false;
+        };
+        // The pauses vary. Otherwise the voters of the only candidate could miss each other forever.
+        let limit_ms = self.config.timing.sync_limit_ms;
+        let jitter_ms = u64::from(times - 2) * u64::from(self.me().0) * 137 % limit_ms;
+        self.now_ms < since_ms + limit_ms + jitter_ms
     }
 
     /// Avoids `leader`, which has refused this server as removed, for `init_limit_ms`.

@@ -18,10 +18,12 @@ const SEEDS: u64 = 300;
 /// - 904: an amnesiac server had copied an old part of the history, in which the present leader was an observer, so it
 ///   sent that leader no notifications.
 /// - 2045: one of two voters voted for a removed server, which the other ignored, because it knew of the commit.
+/// - 5673: an amnesiac server never asked the leader that all others followed, because it knew it from no configuration.
 /// - 12285: a server that knew a configuration that was never committed sent no notifications to other servers.
 /// - 13776: during a joint phase, a voter of the old configuration did not vote, because its log had neither the old
 ///   configuration nor the new one.
-const PAST_SEEDS: &[u64] = &[904, 2045, 12285, 13776];
+/// - 14657: the only candidate needed three votes at once, but the voters gave up and returned at equal intervals.
+const PAST_SEEDS: &[u64] = &[904, 2045, 5673, 12285, 13776, 14657];
 
 /// The time between two steps.
 const STEP_MS: u64 = 5;
