@@ -72,7 +72,7 @@ impl Agreement {
         self.zab.phase() == Phase::Broadcast && self.serving == Serving::Leading(self.zab.epoch())
     }
 
-    /// Whether this server leads as the only member. Then it needs no read index, because no other server can lead.
+    /// Whether this server leads as the only member. Then its commit is a read index, because no other server can lead.
     pub(crate) fn is_standalone_leader(&self) -> bool {
         self.is_standalone && self.is_established_leader()
     }

@@ -15,7 +15,7 @@ use crate::forwarded::Forwarded;
 use crate::membership::no_leader::no_leader;
 use crate::messages::{ToLearner, encode_request};
 use crate::pipeline::Pipeline;
-use crate::unanswered::{Awaits, HeldWrite, Requester, Unanswered, Waiting};
+use crate::unanswered::{Arrival, Awaits, HeldWrite, Requester, Unanswered, Waiting};
 
 /// The state at `zxid` contains everything that was acknowledged before the end of `turn`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -95,6 +95,15 @@ impl Context {
         let (remaining_ms, owns_session) = (u64::MAX, false);
         let message = encode_request(outbox, tag, remaining_ms, owns_session, request);
         self.agreement.is_following() && self.agreement.forward(message).is_ok()
+    }
+
+    /// A read index that covers a request, if there is one already. The only member needs no confirmation, but it may
+    /// have applied less than a server that is about to join.
+    pub(crate) fn read_index_for(&self, arrival: Arrival) -> Option<Zxid> {
+        match self.agreement.is_standalone_leader() {
+            true => Some(self.agreement.zab.commit()),
+            false => (arrival.turn <= self.read_index.turn).then_some(self.read_index.zxid),
+        }
     }
 
     /// On a leader: answers a write that results in no txn. The answer may depend on pending txns, so it is valid only

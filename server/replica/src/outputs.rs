@@ -282,7 +282,7 @@ impl Replica {
         self.resume_writes();
         for turn in self.cx.unanswered.turns() {
             match self.cx.agreement.is_standalone {
-                true => self.on_read_index_confirmed(turn, self.cx.tree.applied()),
+                true => self.on_read_index_confirmed(turn, self.cx.agreement.zab.commit()),
                 false => {
                     let _ = self.cx.agreement.zab.read_index(turn);
                 }

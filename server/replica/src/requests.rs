@@ -13,7 +13,6 @@ use quorate_types::{
 };
 
 use crate::agreement::Serving;
-use crate::context::ConfirmedReadIndex;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
 use crate::messages::encode_request;
@@ -192,9 +191,11 @@ impl Replica {
     /// Decides and proposes a write, or holds it until that is possible.
     pub(crate) fn decide(&mut self, requester: Requester, request: Request<Proposal>) {
         if let Err(error) = self.admit(&request) {
-            return match self.may_be_admitted_soon(&request, error.code()) {
-                true => self.cx.hold(requester, request),
-                false => self.cx.answer_requester(requester, self.cx.tree.applied(), Err(error)),
+            return match error.code() {
+                code if self.may_be_admitted_soon(&request, code) => self.cx.hold(requester, request),
+                // If another server leads by now, it may have opened the session, or bound it to a tenant.
+                Code::SessionExpired | Code::AuthFailed => self.cx.answer_without_txn(requester, Err(error)),
+                _ => self.cx.answer_requester(requester, self.cx.tree.applied(), Err(error)),
             };
         }
         let must_wait = match &request.op {
@@ -424,7 +425,6 @@ impl Replica {
         if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
             (local.arrival, local.has_read_index) = (Arrival::in_turn(self.cx.pipeline.turn), false);
         }
-        local.has_read_index |= self.cx.agreement.is_standalone_leader();
         if !timeline::is_current(&local.request, &self.cx.tree) {
             return self.wait_for_timeline(local);
         }
@@ -448,11 +448,9 @@ impl Replica {
                 is_linearizable || is_session_unknown || self.staleness.is_too_old_for(request, &self.cx);
             if needs_read_index {
                 local.has_read_index = true;
-                let ConfirmedReadIndex { turn, zxid } = self.cx.read_index;
-                if local.arrival.turn > turn {
+                let Some(zxid) = self.cx.read_index_for(local.arrival) else {
                     return Ok(self.wait_for_read_index(local));
-                }
-                // The newest read index was requested for another request, but covers this one, too.
+                };
                 request.min_zxid = request.min_zxid.max(zxid);
             }
         }

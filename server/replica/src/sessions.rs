@@ -386,7 +386,7 @@ impl Sessions {
             }
             // No other server can lead, so no read index is needed.
             Serving::Leading(_) if cx.agreement.is_standalone => {
-                self.grant(Requester::Local(outbox, tag), session, cx.tree.applied(), cx);
+                self.grant(Requester::Local(outbox, tag), session, cx.agreement.zab.commit(), cx);
             }
             Serving::Leading(_) => self.grant_after_read_index(Requester::Local(outbox, tag), session, cx),
             Serving::No => {

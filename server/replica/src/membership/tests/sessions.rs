@@ -25,6 +25,23 @@ fn forwarded_write_extends_the_deadline_of_its_session() {
     assert_eq!(world.servers[&follower].replica.sessions.remaining_ms(id), 1_000);
 }
 
+#[test]
+fn only_a_confirmed_leader_refuses_a_write_for_an_unknown_session() {
+    let mut world = World::new(&[]);
+    let leader = world.leader();
+    let close_unknown_session = |world: &mut World, tag| {
+        let request = Request::new(Update::CloseSession, Arc::new(Caller::anonymous()));
+        let request = Request { session: Some((SessionId(7), SECRET)), ..request };
+        world.step(leader, Input::Client(ClientInput::Request { outbox: OUTBOX, tag, request }));
+        world.advance(2_000);
+        code(world.take_answer(leader, tag))
+    };
+    assert_eq!(close_unknown_session(&mut world, Tag(1_000)), Some(Code::SessionExpired));
+    // For all that this server knows, another leader has opened the session.
+    world.disconnected.insert(leader);
+    assert_eq!(close_unknown_session(&mut world, Tag(1_001)), Some(Code::Unavailable));
+}
+
 /// Opens a session, which a client at this port keeps alive through `server`.
 fn open_session(world: &mut World, server: ServerId, port: u16) -> SessionId {
     let opened = world.request(server, Update::OpenSession { timeout_ms: 60_000, secret: SECRET });

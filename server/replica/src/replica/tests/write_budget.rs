@@ -52,6 +52,21 @@ fn operations_of_multis_count_towards_the_budget_even_if_they_fail() {
     }
 }
 
+/// A server that follows without being a member may have applied the txns already, and shown them to its clients.
+#[test]
+fn sync_at_the_only_member_waits_for_all_committed_txns() {
+    let mut server = server_with_committed_multis();
+    server.send(2, 7, LocalOp::Sync);
+    while server.replica.has_work() {
+        server.flush();
+    }
+    let synced = server.take_deliveries().into_iter().find_map(|delivery| match delivery {
+        Delivery::Reply { tag: Tag(7), zxid, .. } => Some(zxid),
+        _ => None,
+    });
+    assert_eq!(synced, Some(server.replica.tree().applied()));
+}
+
 #[test]
 fn committed_txns_are_applied_over_several_turns_while_reads_are_answered() {
     let mut server = server_with_committed_multis();
