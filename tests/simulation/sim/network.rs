@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_zab::{ConnectionId, Message};
 
+use super::invariants::sessions::ReportedTouches;
 use super::server::Id;
 
 #[derive(Clone, Debug)]
 pub(crate) struct InFlightMessage {
     pub(crate) message: Message,
-    /// Number of session touches that the sender had reported, including those in this message.
-    pub(crate) reported_touches: usize,
+    pub(crate) reported_touches: ReportedTouches,
 }
 
 /// One end of a connection, with the messages on their way to it.

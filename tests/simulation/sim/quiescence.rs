@@ -116,7 +116,10 @@ impl World {
         if self.swarm.counter_soft_max > 1_000 {
             assert_eq!(leader, self.leader(), "Stability: the leader has changed without faults: {:#?}", self.states());
         }
-        self.wait_for("a common state", LIMIT_MS, World::has_converged);
+        // A request for a session may have been on a slow link all the time.
+        self.wait_for("a common state without sessions", SESSIONS_MS, |world| {
+            world.has_converged() && world.statuses().iter().all(|(_, status)| status.sessions == 0)
+        });
         let last = self.checker.history.last();
         self.wait_for("events on all watches", LIMIT_MS, |world| {
             world.clients.iter().all(|client| client.watch.is_at(last))

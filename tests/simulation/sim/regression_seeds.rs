@@ -28,4 +28,8 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (36466, "in the checker: a single record may be larger than an append"),
     (45521, "a server with a full disk could not promise a new epoch, and kept its damaged data for lack of a leader"),
     (1156, "a new voter, which still took itself for an observer, followed a candidate that did not count its vote"),
+    (22515, "a leader that had been replaced refused a write as if its session had expired"),
+    (34834, "the only member answered a sync before it had applied what a joining server had shown"),
+    (21249, "in the checker: the report of a touch was lost after an earlier message of the same turn"),
+    (27929, "in the model: a late request opened a session after all sessions had expired"),
 ];

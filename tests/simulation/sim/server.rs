@@ -11,6 +11,7 @@ use quorate_zab::ConnectionId;
 
 use super::api::Api;
 use super::confirmations::Confirmations;
+use super::invariants::sessions::ReportedTouches;
 
 /// Index of a server in `World::servers`. Its [`ServerId`] is greater by one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -150,13 +151,13 @@ pub(crate) struct Process {
 pub(crate) struct Inbox {
     pub(crate) disk: VecDeque<DiskInput>,
     /// Each input; for a message, with its `InFlightMessage::reported_touches`.
-    pub(crate) peers: VecDeque<(Input, usize)>,
+    pub(crate) peers: VecDeque<(Input, ReportedTouches)>,
 }
 
 impl Inbox {
     /// Adds an event of a connection that is no message.
     pub(crate) fn push_peer_event(&mut self, input: Input) {
-        self.peers.push_back((input, 0));
+        self.peers.push_back((input, ReportedTouches::default()));
     }
 }
 

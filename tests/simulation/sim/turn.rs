@@ -13,6 +13,7 @@ use super::administrator::UNAVAILABLE_ADDRESS;
 use super::clients::{Client, Connection};
 use super::driver::member_lines;
 use super::invariants::Checker;
+use super::invariants::sessions::ReportedTouches;
 use super::network::Network;
 use super::server::{Id, Process, SnapshotSlot};
 use super::world::{Event, World};
@@ -62,9 +63,9 @@ impl<'a> Surroundings<'a> {
 
 impl Host for Surroundings<'_> {
     /// For a message, with its `InFlightMessage::reported_touches`.
-    type PeerItem = (Input, usize);
+    type PeerItem = (Input, ReportedTouches);
 
-    fn step_peer(&mut self, (input, reported_touches): (Input, usize), replica: &mut Replica, now: Now) {
+    fn step_peer(&mut self, (input, reported_touches): (Input, ReportedTouches), replica: &mut Replica, now: Now) {
         let mut received = None;
         match &input {
             Input::Peer(quorate_zab::Input::Message { connection, .. }) => {
@@ -158,9 +159,7 @@ impl World {
         host.oldest_undrained_ms = api.items.front().map(|arrived| arrived.since_ms);
         let has_ticked = scheduler.step(&mut drained, replica, &mut host, now) > Ticked::No;
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;
-        if has_ticked {
-            self.checker.sessions.on_tick(id);
-        }
+        self.checker.sessions.on_turn(id, has_ticked);
         if let Some(lines) = replica.config_to_publish(has_ticked).map(member_lines) {
             replica.publish_config(Some(&lines), now);
         }
@@ -182,7 +181,7 @@ impl World {
     }
 
     /// Takes what has arrived, or sometimes only the beginning, as if the rest had come a moment later.
-    fn drain(&mut self, id: Id, now: Now) -> Drained<(Input, usize)> {
+    fn drain(&mut self, id: Id, now: Now) -> Drained<(Input, ReportedTouches)> {
         let is_partial = !self.faults_stopped && self.rngs.process.chance(self.swarm.partial_turns);
         let mut left = if is_partial { self.rngs.process.below(4) as usize } else { usize::MAX };
         let mut take = |waiting: usize| {

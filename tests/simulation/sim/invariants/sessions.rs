@@ -24,16 +24,24 @@ impl Session {
     }
 }
 
+/// How many touches a server has reported when it sends a message.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ReportedTouches {
+    /// In earlier turns. These reports arrive before the message.
+    earlier: usize,
+    /// With the report of the same turn, which may follow the message, and be lost with the connection.
+    all: usize,
+}
+
 /// Session touches, from the view of one server.
 #[derive(Default)]
 struct Touches {
     /// Touches by the server's own clients, in order. After a change of leader, old entries become [`SessionId::NONE`]
     /// instead of being removed, because reports in flight refer to touches by index.
     touched: Vec<SessionId>,
-    /// Number of touches that the server has reported to its leader, including the report that it is about to send.
-    reported: usize,
-    /// On a leader: number of touches that each process has reported.
-    received: BTreeMap<(Id, u64), usize>,
+    reported: ReportedTouches,
+    /// On a leader: the touches of each process as of its last message, and when that turn's first message arrived.
+    received: BTreeMap<(Id, u64), (ReportedTouches, u64)>,
     /// On a leader: time of the last touch of each session, on the leader's clock.
     last_touch_ms: BTreeMap<SessionId, u64>,
     /// On a leader: start of its leadership, which extends all sessions.
@@ -126,32 +134,38 @@ impl Sessions {
         }
     }
 
-    /// The tick of a server reports all touches so far to its leader.
-    pub(crate) fn on_tick(&mut self, server: Id) {
+    /// A turn with a tick reports all touches so far to the leader.
+    pub(crate) fn on_turn(&mut self, server: Id, has_ticked: bool) {
         let touches = &mut self.servers[server.0];
-        touches.reported = touches.touched.len();
+        let earlier = touches.reported.all;
+        touches.reported = ReportedTouches { earlier, all: if has_ticked { touches.touched.len() } else { earlier } };
     }
 
-    /// Number of touches that a server has reported when it sends its next message.
-    pub(crate) fn reported_touches(&self, server: Id) -> usize {
+    pub(crate) fn reported_touches(&self, server: Id) -> ReportedTouches {
         self.servers[server.0].reported
     }
 
-    /// A leader has received a message from this process, which had reported `reported` touches when it sent the
-    /// message.
-    pub(crate) fn on_message(&mut self, leader: Id, sender: (Id, u64), reported: usize, now_ms: u64) {
-        let from = self.servers[leader.0].received.insert(sender, reported).unwrap_or(0);
-        // After a change of leader, the range may be invalid. Its touches are then unknown.
-        let touched = self.servers[sender.0.0].touched.get(from..reported).unwrap_or_default().to_vec();
-        let touched = touched.into_iter().filter(|session| session.is_some());
-        self.servers[leader.0].last_touch_ms.extend(touched.map(|session| (session, now_ms)));
+    /// A leader has received a message from this process. A report counts once it has surely arrived, and then from the
+    /// earliest time at which it may have arrived.
+    pub(crate) fn on_message(&mut self, leader: Id, sender: (Id, u64), reported: ReportedTouches, now_ms: u64) {
+        let (last, last_ms) = self.servers[leader.0].received.get(&sender).copied().unwrap_or_default();
+        let since_ms = if reported.all > last.all { now_ms } else { last_ms };
+        self.servers[leader.0].received.insert(sender, (reported, since_ms));
+        for index in last.earlier..reported.earlier {
+            // After a change of leader, the index may be invalid. Its touch is then unknown.
+            if let Some(session) = self.servers[sender.0.0].touched.get(index).copied().filter(|id| id.is_some()) {
+                let touch_ms = self.servers[leader.0].last_touch_ms.entry(session).or_default();
+                *touch_ms = (*touch_ms).max(if index < last.all { last_ms } else { now_ms });
+            }
+        }
     }
 
     /// The leader of a server has changed. `leads`: this server is the new leader.
     pub(crate) fn on_leader_change(&mut self, server: Id, leads: bool, now_ms: u64) {
         let mut touched = std::mem::take(&mut self.servers[server.0].touched);
         touched.fill(SessionId::NONE);
-        let (reported, leads_since_ms) = (touched.len(), leads.then_some(now_ms));
+        let reported = ReportedTouches { earlier: touched.len(), all: touched.len() };
+        let leads_since_ms = leads.then_some(now_ms);
         self.servers[server.0] = Touches { touched, reported, leads_since_ms, ..Touches::default() };
         for touches in &mut self.servers {
             touches.received.retain(|(sender, _), _| *sender != server);
