@@ -71,9 +71,8 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 // sendOnChannel postpones stalledAt while the Channel makes progress with earlier calls.
 func (c *core) sendOnChannel(ctx *callContext, connection *connection, token string, call *call,
 	stalledAt *time.Time) (isSent bool, err *Error) {
-	pending := c.unusedCalls.get()
-	defer c.unusedCalls.put(pending)
-	request, invalid := proto.MarshalOptions{}.MarshalAppend(pending.request, call.request)
+	operation := operationOf(call.request)
+	request, invalid := operation.encode(call.request)
 	if invalid != nil {
 		return false, newError(ErrBadArguments, "the request cannot be encoded: %v", invalid)
 	}
@@ -81,15 +80,14 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 		// Only a unary RPC has metadata of its own.
 		return false, errNoChannel
 	}
-	operation := operationOf(call.request)
-	pending.field, pending.request, pending.token = operation.field, request, token
-	pending.deadline, pending.stalledAt, pending.stallTimeout = ctx.deadline, *stalledAt, c.stallTimeout
+	pending := &channelCall{request: request, token: token, deadline: ctx.deadline, stallTimeout: c.stallTimeout,
+		stalledAt: *stalledAt, finished: make(chan struct{})}
 	// The channels keep the time, so the context needs no timer.
 	connection.channels.send(ctx.Context, call.kind, pending)
 	*stalledAt = pending.stalledAt
 	switch err = pending.err; {
-	case pending.hasReply:
-		err = pending.reply.decode(operation, call.response)
+	case pending.reply != nil:
+		err = operation.readResult(pending.reply, call.response)
 	case err == nil:
 		err = c.unanswered(ctx, newError(ErrConnectionLost, "%v", errStalled))
 	case err.header != nil:

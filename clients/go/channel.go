@@ -3,8 +3,6 @@ package quorate
 import (
 	"container/list"
 	"time"
-
-	"github.com/quorate/quorate/clients/go/internal/wire"
 )
 
 // channel carries the calls of one kind, on one stream after another. The mutex of its owner guards it.
@@ -28,11 +26,9 @@ func (ch *channel) advance() {
 		case ch.queue.Len() == 0:
 			return
 		case s == nil:
-			if !ch.open(ch.first().token) {
-				ch.owner.connect(func() {})
-			}
+			ch.stream = openChannelStream(ch, ch.first().token)
 			return
-		case !s.hasProbeReply || s.isRetired || s.mustWait(ch.first()) || s.wire.IsBusy():
+		case !s.hasProbeReply || s.isRetired || s.mustWait(ch.first()) || s.rpc.isBusy:
 			return
 		default:
 			s.sendMessage()
@@ -40,37 +36,13 @@ func (ch *channel) advance() {
 	}
 }
 
-// open opens a stream, unless there is one. It returns false if that needs another socket.
-func (ch *channel) open(token string) bool {
-	if ch.stream != nil {
-		return true
-	}
-	if ch.stream = openChannelStream(ch, token); ch.stream == nil {
-		return false
-	}
-	for call := range ch.queuedCalls {
-		if call.conn != ch.stream.conn {
-			call.interrupt()
-		}
-	}
-	return true
-}
-
 // closeStream closes the stream, if there is one. No call may wait on it.
 func (ch *channel) closeStream() {
 	if ch.stream != nil {
 		ch.stream.timer.Stop()
-		ch.stream.wire.Cancel()
+		ch.stream.rpc.cancel()
 		ch.stream = nil
 	}
-}
-
-// conn returns the socket of the stream; nil without a stream.
-func (ch *channel) conn() *wire.Conn {
-	if ch.stream == nil {
-		return nil
-	}
-	return ch.stream.conn
 }
 
 func (ch *channel) first() *channelCall { return ch.queue.Front().Value.(*channelCall) }

@@ -2,30 +2,23 @@ package quorate
 
 import (
 	"container/list"
-	"context"
 	"math"
-	"sync"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/quorate/quorate/clients/go/internal/wire"
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
-
-// keptBufferBytesMax is the size of the largest buffer that is used again. Most requests are much smaller.
-const keptBufferBytesMax = 16 << 10
 
 // channelCall is an attempt at a call on a Channel. It is in the queue of its channel, or on its stream, or finished.
 type channelCall struct {
-	field protowire.Number
-	// request is encoded.
+	// request is the field of ChannelOperation with the request. It is encoded, because the caller can change its data
+	// as soon as it stops waiting.
 	request []byte
 	token   string
 	// deadline is sent to the server.
 	deadline     time.Time
 	stallTimeout time.Duration
-	// signal tells the caller that the call is finished, or has to wait on another connection.
-	signal chan struct{}
+	// finished is closed when isFinished is set.
+	finished chan struct{}
 
 	// The mutex of the channels guards the following fields.
 
@@ -35,33 +28,11 @@ type channelCall struct {
 	// queued is the place in the queue; nil for a call that has left it.
 	queued *list.Element
 	// id is 0 for a call that was not sent.
-	id uint64
-	// conn is the connection from which the caller reads while it waits, if any.
-	conn       *wire.Conn
+	id         uint64
 	isFinished bool
 	// A finished call has a reply or an error. With neither, it has expired.
-	hasReply bool
-	reply    channelReply
-	err      *Error
-}
-
-// callPool saves the allocation of a call, its signal and its buffers. Each client has its own, because a signal cannot
-// leave a bubble of testing/synctest.
-type callPool struct{ unused sync.Pool }
-
-func (p *callPool) get() *channelCall {
-	if call, isUnused := p.unused.Get().(*channelCall); isUnused {
-		return call
-	}
-	return &channelCall{signal: make(chan struct{}, 1)}
-}
-
-// put ends the use of a call.
-func (p *callPool) put(c *channelCall) {
-	if max(cap(c.request), cap(c.reply.result)) <= keptBufferBytesMax {
-		*c = channelCall{request: c.request[:0], reply: channelReply{result: c.reply.result[:0]}, signal: c.signal}
-		p.unused.Put(c)
-	}
+	reply *quoratepb.ChannelReply
+	err   *Error
 }
 
 func (c *channelCall) isLarge() bool { return len(c.request) > sharedCallBytesMax }
@@ -82,45 +53,11 @@ func (c *channelCall) expiresAt() time.Time {
 	return c.stalledAt
 }
 
-// setReply keeps a copy of a reply.
-func (c *channelCall) setReply(reply channelReply) {
-	reply.result = append(c.reply.result, reply.result...)
-	c.reply, c.hasReply = reply, true
-}
-
-// await waits for the signal, and reads from the connection if there is one. It returns false if the context has ended.
-// A signal can be left over from an earlier call.
-func (c *channelCall) await(ctx context.Context, conn *wire.Conn) bool {
-	if conn != nil {
-		return conn.Await(ctx, c.signal)
-	}
-	select {
-	case <-c.signal:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// notify sends the signal. That is sufficient only in the goroutine that reads from the call's connection.
-func (c *channelCall) notify() {
-	select {
-	case c.signal <- struct{}{}:
-	default:
-	}
-}
-
-// interrupt sends the signal from any goroutine.
-func (c *channelCall) interrupt() {
-	c.notify()
-	if c.conn != nil {
-		c.conn.Interrupt()
-	}
-}
-
-// appendTo adds the call to an encoded ChannelRequest.
-func (c *channelCall) appendTo(message []byte, id uint64, now time.Time) []byte {
+// operation returns the call as a part of a ChannelRequest.
+func (c *channelCall) operation(now time.Time) *quoratepb.ChannelOperation {
 	// Rounded up, so that the server does not give up before the caller.
-	timeoutMs := uint64(min(max(c.deadline.Sub(now).Milliseconds()+1, 1), math.MaxUint32))
-	return appendOperation(message, id, timeoutMs, c.field, c.request)
+	timeoutMs := uint32(min(max(c.deadline.Sub(now).Milliseconds()+1, 1), math.MaxUint32))
+	operation := &quoratepb.ChannelOperation{Id: c.id, TimeoutMs: timeoutMs}
+	operation.ProtoReflect().SetUnknown(c.request)
+	return operation
 }

@@ -1,12 +1,11 @@
 package quorate
 
 import (
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/quorate/quorate/clients/go/internal/wire"
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
@@ -30,6 +29,10 @@ const (
 	// proxiedBytesMax is the maximum size of all requests on a stream through a proxy. By default nginx ends a request
 	// at 1 MiB.
 	proxiedBytesMax = 1_000_000
+
+	// overheadBytesMax is an upper bound of what a call adds to a stream besides its request: its id, its time limit,
+	// and the prefix of a message.
+	overheadBytesMax = 32
 )
 
 // channelStream is one Channel RPC. It gets calls from the reply to its probe until it is retired. The mutex of the
@@ -37,8 +40,7 @@ const (
 type channelStream struct {
 	owner   *channels
 	channel *channel
-	conn    *wire.Conn
-	wire    *wire.Stream
+	rpc     *channelRPC
 	token   string
 	// calls has the sent calls whose callers still wait, by id.
 	calls map[uint64]*channelCall
@@ -49,26 +51,16 @@ type channelStream struct {
 	isLastLarge bool
 	lastSentAt  time.Time
 	sentBytes   int
-	// buffer is the space for the next message.
-	buffer []byte
 	// timer ends the wait for the probe's reply, and later the stream if it is idle.
 	timer                               *time.Timer
 	hasProbeReply, isProxied, isRetired bool
 }
 
-// openChannelStream opens a stream and sends its probe. It returns nil if there is no socket for new streams.
+// openChannelStream opens a stream and sends its probe: an operation without content, which each server rejects at once.
 func openChannelStream(ch *channel, token string) *channelStream {
-	cs := ch.owner
-	if cs.conn == nil {
-		return nil
-	}
-	s := &channelStream{owner: cs, channel: ch, conn: cs.conn, token: token, calls: make(map[uint64]*channelCall)}
-	var err error
-	if s.wire, err = s.conn.Open(quoratepb.SessionService_Channel_FullMethodName, cs.metadata(token), s); err != nil {
-		return nil
-	}
-	s.timer = time.AfterFunc(probeTimeout, s.onTimer)
-	s.send(probe, time.Now())
+	s := &channelStream{owner: ch.owner, channel: ch, token: token, calls: make(map[uint64]*channelCall)}
+	s.rpc, s.timer = startChannelRPC(s), time.AfterFunc(probeTimeout, s.onTimer)
+	s.send([]*quoratepb.ChannelOperation{{}}, time.Now())
 	return s
 }
 
@@ -76,10 +68,9 @@ func (s *channelStream) isProbeLate() bool {
 	return !s.hasProbeReply && time.Since(s.lastSentAt) >= probeTimeout
 }
 
-func (s *channelStream) send(message []byte, now time.Time) {
+func (s *channelStream) send(operations []*quoratepb.ChannelOperation, now time.Time) {
 	s.lastSentAt = now
-	s.sentBytes += wire.PrefixBytes + len(message)
-	s.wire.Send(message)
+	s.rpc.send(&quoratepb.ChannelRequest{Operations: operations})
 }
 
 // mustWait tells whether a call has to wait for replies, because a large call has the stream to itself.
@@ -89,29 +80,27 @@ func (s *channelStream) mustWait(call *channelCall) bool {
 
 // sendMessage sends queued calls in one message. It retires the stream if the next call needs another one.
 func (s *channelStream) sendMessage() {
-	message, now, queue := s.buffer[:0], time.Now(), &s.channel.queue
-	for count := 0; queue.Len() > 0 && count < messageOperationsMax && len(message) < messageBytes; count++ {
+	var operations []*quoratepb.ChannelOperation
+	now, queue, sentBefore := time.Now(), &s.channel.queue, s.sentBytes
+	for queue.Len() > 0 && len(operations) < messageOperationsMax && s.sentBytes-sentBefore < messageBytes {
 		call := s.channel.first()
 		if s.mustWait(call) {
 			break
 		}
-		longer := call.appendTo(message, s.lastID+1, now)
-		isFull := s.isProxied && s.sentBytes+wire.PrefixBytes+len(longer) > proxiedBytesMax
-		// A new stream takes a call in any case: the next stream would be no better.
-		if call.token != s.token || s.lastID > 0 && (isFull || s.conn.IsDraining()) {
+		sentBytes := s.sentBytes + overheadBytesMax + len(call.request)
+		// A new stream takes a call of any size: the next stream would be no better.
+		if call.token != s.token || s.lastID > 0 && s.isProxied && sentBytes > proxiedBytesMax {
 			s.isRetired = true
 			break
 		}
 		queue.Remove(call.queued)
 		s.lastID++
-		s.isLastLarge = call.isLarge()
-		message, call.queued, call.id, s.calls[s.lastID] = longer, nil, s.lastID, call
+		s.isLastLarge, s.sentBytes = call.isLarge(), sentBytes
+		call.queued, call.id, s.calls[s.lastID] = nil, s.lastID, call
+		operations = append(operations, call.operation(now))
 	}
-	if len(message) > 0 {
-		s.send(message, now)
-	}
-	if cap(message) <= keptBufferBytesMax {
-		s.buffer = message
+	if len(operations) > 0 {
+		s.send(operations, now)
 	}
 }
 
@@ -142,41 +131,26 @@ func (s *channelStream) onTimer() {
 	})
 }
 
-// OnChange sends the calls that have waited for the server, and does not keep a server waiting that wants to close the
-// socket.
-func (s *channelStream) OnChange() {
-	s.whileOpen(func() {
-		isNeeded := s.lastID == 0 && s.channel.queue.Len() > 0
-		s.isRetired = s.isRetired || s.conn.IsDraining() && !isNeeded
-	})
-}
-
-// OnMessage finishes the calls that have a reply in the message.
-func (s *channelStream) OnMessage(message []byte) {
-	// Space for the replies of most messages, on the stack.
-	header, replies, err := parseResponse(message, make([]channelReply, 0, 16))
-	if err != nil {
-		s.OnEnd(fmt.Errorf("%w: %w", wire.ErrMalformed, err))
-		return
-	}
-	hasProgress := slices.ContainsFunc(replies, channelReply.isProgress)
+// onMessage finishes the calls that have a reply in the message.
+func (s *channelStream) onMessage(message *quoratepb.ChannelResponse, isProxied bool) {
+	hasProgress := slices.ContainsFunc(message.Items, showsProgress)
 	// Before the callers continue, so that their next reads require this state.
-	if header != nil {
-		for _, reply := range replies {
-			header.Zxid = max(header.Zxid, reply.zxid)
+	if header := message.Header; header != nil {
+		for _, item := range message.Items {
+			header.Zxid = max(header.Zxid, item.GetReply().GetZxid())
 		}
 		s.owner.record(header, hasProgress)
 	}
 	s.whileOpen(func() {
 		if !s.hasProbeReply {
-			s.hasProbeReply, s.isProxied, s.owner.isUnary = true, s.wire.HasServerHeader(), false
+			s.hasProbeReply, s.isProxied, s.owner.isUnary = true, isProxied, false
 		}
-		for _, reply := range replies {
-			s.repliedID = max(s.repliedID, reply.id)
-			if call := s.calls[reply.id]; call != nil {
+		for _, item := range message.Items {
+			reply := item.GetReply()
+			s.repliedID = max(s.repliedID, reply.GetId())
+			if call := s.calls[reply.GetId()]; call != nil {
+				call.reply = reply
 				s.owner.finish(call)
-				call.setReply(reply)
-				call.notify()
 			}
 		}
 		// Only calls that are left waiting need the time.
@@ -186,8 +160,16 @@ func (s *channelStream) OnMessage(message []byte) {
 	})
 }
 
-// OnEnd fails the calls that depend on the stream.
-func (s *channelStream) OnEnd(cause error) {
+// showsProgress tells whether an item shows that the server can serve. A server that cannot still rejects the probe, and
+// replies UNAVAILABLE or DEADLINE_EXCEEDED.
+func showsProgress(item *quoratepb.ChannelItem) bool {
+	reason := item.GetReply().GetError().GetReason()
+	return item.GetReply().GetId() != 0 && reason != quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE &&
+		reason != quoratepb.ErrorReason_ERROR_REASON_DEADLINE_EXCEEDED
+}
+
+// onEnd fails the calls that depend on the stream.
+func (s *channelStream) onEnd(cause error) {
 	s.whileOpen(func() {
 		if s.hasProbeReply {
 			s.failSentCalls(cause)
@@ -216,11 +198,13 @@ func (s *channelStream) failQueuedCalls(cause error) {
 func (s *channelStream) failSentCalls(cause error) {
 	failure, isOfServer := errorOfStatus(cause)
 	switch {
-	case errors.Is(cause, wire.ErrBroken):
-		failure = newError(ErrConnectionLost, "%v", cause)
-	case errors.Is(cause, wire.ErrMalformed):
-		failure = newError(ErrProtocol, "%v", cause)
-	case !isOfServer:
+	case isOfServer:
+	case s.owner.isBroken():
+		failure = newError(ErrConnectionLost, "the connection broke: %s", failure.Message)
+	case strings.HasPrefix(failure.Message, "grpc: failed to unmarshal"),
+		strings.HasPrefix(failure.Message, "grpc: received message larger"):
+		failure = newError(ErrProtocol, "%s", failure.Message)
+	default:
 		// The status of a proxy tells nothing about the calls that it has passed on.
 		failure = &Error{Reason: ErrConnectionLost, Message: "the Channel was cut: " + failure.Message, isCut: true}
 	}

@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/clients/go/internal/wire"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
@@ -32,25 +34,18 @@ const (
 // errNoChannel is the result of a call that was not sent, and has to be a unary RPC.
 var errNoChannel = newError(ErrConnectionLost, "no Channel is available")
 
-// channels sends the calls of a connection on Channels. They share a socket of their own, which the first call opens.
-// If the socket closes between calls, as proxies close idle sockets, the next call opens another one.
+// channels sends the calls of a connection on Channels.
 type channels struct {
-	log *slog.Logger
-	// dial opens a socket to the connection's server, and checks the server.
-	dial func(context.Context) (*wire.Conn, error)
-	// metadata returns the names and values that begin a stream with a token.
-	metadata func(token string) []string
+	log        *slog.Logger
+	grpc       *grpc.ClientConn
+	authorizer *authorizer
 	// record processes the header of a message, and whether one of its replies shows progress.
 	record func(header *quoratepb.ReplyHeader, hasProgress bool)
 
 	// mu also guards each channel, with its stream and calls.
-	mu     sync.Mutex
-	byKind [channelKinds]channel
-	// conn is the socket for new streams; nil before the first one.
-	conn *wire.Conn
-	// cancelDial is set while a socket is being opened.
-	cancelDial context.CancelFunc
-	isClosed   bool
+	mu       sync.Mutex
+	byKind   [channelKinds]channel
+	isClosed bool
 	// isUnary is set from a failed probe to a successful one. The next probe is due at probeAt.
 	isUnary bool
 	probeAt time.Time
@@ -78,17 +73,16 @@ func (cs *channels) send(ctx context.Context, kind channelKind, call *channelCal
 	if cs.waking == 0 {
 		ch.advance()
 	}
-	for !call.isFinished {
-		conn := ch.conn()
-		call.conn = conn
-		cs.mu.Unlock()
-		isSignalled := call.await(ctx, conn)
-		cs.mu.Lock()
-		if !isSignalled && !call.isFinished {
-			cs.finish(call)
-		}
+	cs.mu.Unlock()
+	select {
+	case <-call.finished:
+	case <-ctx.Done():
 	}
-	if !call.hasReply || call.reply.field == errorField {
+	cs.mu.Lock()
+	if !call.isFinished {
+		cs.finish(call)
+	}
+	if call.reply == nil || call.reply.GetError() != nil {
 		// The caller decides by this time whether it leaves the server.
 		call.postponeStall()
 	}
@@ -105,6 +99,7 @@ func (cs *channels) finish(call *channelCall) {
 		delete(call.channel.stream.calls, call.id)
 	}
 	call.queued, call.isFinished = nil, true
+	close(call.finished)
 	cs.waking++
 }
 
@@ -112,7 +107,6 @@ func (cs *channels) finish(call *channelCall) {
 func (cs *channels) fail(call *channelCall, err *Error) {
 	cs.finish(call)
 	call.err = err
-	call.interrupt()
 }
 
 func (cs *channels) advance() {
@@ -152,35 +146,21 @@ func (cs *channels) expire() {
 	}
 }
 
-// connect opens a socket in the background, unless that is in progress. It calls then with the mutex locked.
-func (cs *channels) connect(then func()) {
-	if cs.cancelDial != nil {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cs.cancelDial = cancel
-	go func() {
-		defer cancel()
-		conn, err := cs.dial(ctx)
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		cs.cancelDial = nil
-		switch {
-		case cs.isClosed && err == nil:
-			conn.Close()
-		case cs.isClosed:
-		case err != nil:
-			// The server may accept no more connections. If it has failed, unary calls find that out.
-			cs.useUnaryCalls(err)
-		case conn.IsDraining():
-			// The next socket would probably be no better.
-			cs.useUnaryCalls(wire.ErrBroken)
-		default:
-			cs.conn = conn
-			then()
-			cs.advance()
+// isBroken tells whether new streams would fail.
+func (cs *channels) isBroken() bool { return cs.grpc.GetState() != connectivity.Ready }
+
+// retireWhenBroken waits until the connection takes no new streams. A server that stops waits for its streams, so they
+// end after their last replies.
+func (cs *channels) retireWhenBroken() {
+	cs.grpc.WaitForStateChange(context.Background(), connectivity.Ready)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for kind := range cs.byKind {
+		if s := cs.byKind[kind].stream; s != nil {
+			s.isRetired = true
 		}
-	}()
+	}
+	cs.advance()
 }
 
 // useUnaryCalls gives up Channels until a probe has its reply. Calls that were sent still get their replies.
@@ -201,12 +181,10 @@ func (cs *channels) probeAgain(ch *channel, token string) {
 	}
 	cs.probeAt = time.Now().Add(probeInterval)
 	ch.closeStream()
-	if !ch.open(token) {
-		cs.connect(func() { ch.open(token) })
-	}
+	ch.stream = openChannelStream(ch, token)
 }
 
-// close ends all calls, and closes the socket.
+// close ends all calls and streams.
 func (cs *channels) close() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -217,12 +195,6 @@ func (cs *channels) close() {
 			cs.fail(call, newError(ErrConnectionLost, "the connection was closed"))
 		}
 		ch.closeStream()
-	}
-	if cs.conn != nil {
-		cs.conn.Close()
-	}
-	if cs.cancelDial != nil {
-		cs.cancelDial()
 	}
 	if cs.expiry != nil {
 		cs.expiry.Stop()

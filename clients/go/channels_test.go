@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -84,9 +82,8 @@ func (f *fakeServer) endAfterOperations(count int, end func() error) {
 }
 
 func TestEachOperationHasTheSameFieldAsItsResult(t *testing.T) {
-	results := new(quoratepb.ChannelReply).ProtoReflect().Descriptor().Fields()
 	for request, operation := range operations {
-		name := string(results.ByNumber(operation.field).Message().Name())
+		name := string(operation.result.Message().Name())
 		if strings.TrimSuffix(name, "Response") != strings.TrimSuffix(string(request.Name()), "Request") {
 			t.Errorf("%s: %s", request.Name(), name)
 		}
@@ -122,7 +119,7 @@ func TestSlowCallsDelayNoCallsOfOtherKinds(t *testing.T) {
 			t.Errorf("a local read waited for %v", took)
 		}
 		expectCount(t, "Channels", &server.channels, 3)
-		expectCount(t, "sockets", &network.dialed, 2)
+		expectCount(t, "sockets", &network.dialed, 1)
 	})
 }
 
@@ -237,17 +234,20 @@ func TestResultOfAnotherTypeViolatesTheProtocol(t *testing.T) {
 	})
 }
 
-func TestTruncatedResponsesAreRejected(t *testing.T) {
-	server := &fakeServer{get: echoPath}
-	get := &quoratepb.ChannelOperation{Id: 7, Operation: &quoratepb.ChannelOperation_Get{Get: &getRequest{Path: "/a"}}}
-	message, _ := proto.Marshal(server.answer(t.Context(), get))
-	for length := range len(message) + 1 {
-		_, replies, err := parseResponse(message[:length], nil)
-		expected := proto.Unmarshal(message[:length], &quoratepb.ChannelResponse{})
-		if (err == nil) != (expected == nil) || (len(replies) == 1) != (length == len(message)) {
-			t.Errorf("%d bytes: %v, %v", length, replies, err)
-		}
+func TestMalformedResponseViolatesTheProtocol(t *testing.T) {
+	server := &fakeServer{}
+	server.channel = func(stream channelServer) error {
+		server.answerProbe(stream)
+		stream.Recv()
+		malformed := &quoratepb.ChannelResponse{}
+		malformed.ProtoReflect().SetUnknown([]byte{0xff})
+		stream.Send(malformed)
+		return server.serveChannel(stream)
 	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		_, err := client.Create(t.Context(), "/a", nil)
+		expectError(t, err, ErrProtocol, true)
+	})
 }
 
 func TestIdleChannelIsClosed(t *testing.T) {
@@ -262,7 +262,7 @@ func TestIdleChannelIsClosed(t *testing.T) {
 		expectCount(t, "open Channels", &server.openChannels, 0)
 		expectGet(t, client, "Channel", 0)
 		expectCount(t, "Channels", &server.channels, 2)
-		expectCount(t, "sockets", &network.dialed, 2)
+		expectCount(t, "sockets", &network.dialed, 1)
 	})
 }
 
@@ -488,7 +488,7 @@ func TestShortCallsLeaveServerThatRepliesDeadlineExceeded(t *testing.T) {
 		return nil, errorAt(ErrDeadlineExceeded, 1)
 	}}
 	inMemory(t, server, Config{Timeout: 3 * time.Second}, func(t *testing.T, client *Client, network *fakeNetwork) {
-		for _, sockets := range []int32{2, 2, 0} {
+		for _, sockets := range []int32{1, 1, 0} {
 			_, err := client.Get(t.Context(), "/a")
 			expectError(t, err, ErrDeadlineExceeded, false)
 			expectCount(t, "sockets", &network.open, sockets)
@@ -528,7 +528,7 @@ func TestCallsAreUnaryUntilAProbeHasItsReply(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				expectGet(t, client, "Channel", 0)
-				expectCount(t, "sockets", &network.dialed, 2)
+				expectCount(t, "sockets", &network.dialed, 1)
 			})
 		})
 	}
@@ -569,7 +569,7 @@ func TestChannelThroughAProxyCarriesLessThanAMegabyte(t *testing.T) {
 			}
 			expectCount(t, "Channels", &server.channels, channels)
 			expectCount(t, "open Channels", &server.openChannels, 1)
-			expectCount(t, "sockets", &network.dialed, 2)
+			expectCount(t, "sockets", &network.dialed, 1)
 		})
 	}
 }
@@ -582,56 +582,25 @@ func TestCutChannelIsReplacedOnTheSameConnection(t *testing.T) {
 			_, err := client.Create(t.Context(), "/a", nil)
 			expectError(t, err, ErrNoAuth, true)
 			expectCount(t, "Channels", &server.channels, 2)
-			expectCount(t, "sockets", &network.dialed, 2)
+			expectCount(t, "sockets", &network.dialed, 1)
 		})
 	}
 }
 
-// Sessions and watches do not stay with a server that calls have left.
-func TestSocketsLeaveAServerTogether(t *testing.T) {
+func TestSessionAndCallsShareTheNextSocket(t *testing.T) {
 	server := &fakeServer{}
 	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
 		session := openTestSession(t, client)
 		defer session.Close()
 		server.get = func(ctx context.Context, r *getRequest) (*getResponse, error) {
-			if network.dialed.Load() == 2 {
+			if network.dialed.Load() == 1 {
 				network.breakNewest()
 			}
 			return echoPath(ctx, r)
 		}
 		mustGet(t, client, "/a")
 		time.Sleep(time.Second)
-		expectCount(t, "sockets", &network.dialed, 4)
-		expectCount(t, "open sockets", &network.open, 2)
-	})
-}
-
-// Proxies close sockets without streams. That is no reason to interrupt the sessions and watches on the other one.
-func TestSocketThatClosesBetweenCallsIsReplacedAlone(t *testing.T) {
-	inMemory(t, &fakeServer{get: getTransport}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
-		expectGet(t, client, "Channel", 0)
-		network.breakNewest()
-		time.Sleep(time.Second)
-		expectGet(t, client, "Channel", 0)
-		expectCount(t, "sockets", &network.dialed, 3)
-		expectCount(t, "open sockets", &network.open, 2)
-	})
-}
-
-func TestCallsAreUnaryIfTheSecondSocketIsRejected(t *testing.T) {
-	inMemory(t, &fakeServer{get: getTransport}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
-		connectWithoutCall(t, client)
-		listener := network.listen(t, testAddress)
-		go func() {
-			for socket, err := listener.Accept(); err == nil; socket, err = listener.Accept() {
-				var frames bytes.Buffer
-				framer := http2.NewFramer(&frames, nil)
-				framer.WriteSettings()
-				framer.WriteGoAway(0, http2.ErrCodeNo, nil)
-				frames.WriteTo(socket)
-			}
-		}()
-		expectGet(t, client, "Get", 0)
+		expectCount(t, "sockets", &network.dialed, 2)
 		expectCount(t, "open sockets", &network.open, 1)
 	})
 }

@@ -59,11 +59,10 @@ func (c *Client) Close() error {
 
 // core is the state that a client shares with its sessions.
 type core struct {
-	log         *slog.Logger
-	authorizer  *authorizer
-	observed    *observedState
-	pool        *pool
-	unusedCalls callPool
+	log        *slog.Logger
+	authorizer *authorizer
+	observed   *observedState
+	pool       *pool
 	// timeout is the time limit of calls whose context has no deadline.
 	timeout time.Duration
 	// stallTimeout is the time without a reply after which the client leaves a server.

@@ -5,11 +5,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 )
 
-// connection is a connection to one server. It has two sockets, which the client leaves together: one of the gRPC
-// library, for sessions, watches, trees and unary calls, and one for Channels.
+// connection is a socket to one server, for calls, sessions, watches and trees.
 type connection struct {
 	server   address
 	grpc     *grpc.ClientConn
@@ -32,10 +30,10 @@ type connection struct {
 }
 
 // isBroken tells whether new streams would fail.
-func (c *connection) isBroken() bool { return c.grpc.GetState() != connectivity.Ready }
+func (c *connection) isBroken() bool { return c.channels.isBroken() }
 
-// close closes both sockets, and ends the calls and streams on them.
+// close closes the socket, and ends the calls and streams on it.
 func (c *connection) close() {
-	c.grpc.Close()
 	c.channels.close()
+	c.grpc.Close()
 }

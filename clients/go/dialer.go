@@ -21,13 +21,21 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/quorate/quorate/clients/go/internal/wire"
 )
 
-// connectTimeout is the time limit of a connection attempt to one IP address.
-const connectTimeout = 2 * time.Second
+const (
+	// connectTimeout is the time limit of a connection attempt to one IP address.
+	connectTimeout = 2 * time.Second
+
+	// messageBytesMax is the maximum size of a received message. The data of a znode has at most 1 MiB, or up to 16 MiB
+	// if the servers' settings allow it.
+	messageBytesMax = 64 << 20
+
+	// The flow-control windows. That of a stream limits the data that waits for a slow reader; a larger message that
+	// is being read extends it. At a distance of 150 ms, it allows 7 MB/s.
+	streamWindowBytes     = 1 << 20
+	connectionWindowBytes = 16 << 20
+)
 
 // dialer opens connections to the servers of an ensemble.
 type dialer struct {
@@ -110,9 +118,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 		return nil, err
 	}
 	if err = checkResponds(ctx, server, client); err == nil {
-		err = d.checkTenants(ctx, func(ctx context.Context, method string, request, reply proto.Message) error {
-			return client.Invoke(ctx, method, request, reply)
-		})
+		err = d.checkTenants(ctx, client)
 	}
 	if err != nil {
 		client.Close()
@@ -123,33 +129,9 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	client.WaitForStateChange(ctx, connectivity.Connecting)
 	c := &connection{server: server, grpc: client}
 	c.inUse, c.leave = context.WithCancel(context.Background())
-	c.channels.log, c.channels.metadata = d.log, d.authorizer.metadata
-	c.channels.dial = func(ctx context.Context) (*wire.Conn, error) { return d.connectChannels(ctx, server, route) }
+	c.channels.log, c.channels.grpc, c.channels.authorizer = d.log, client, d.authorizer
+	go c.channels.retireWhenBroken()
 	return c, nil
-}
-
-// connectChannels opens a socket for Channels. It checks the server again, because a load balancer can pass each socket
-// to another one.
-func (d *dialer) connectChannels(ctx context.Context, server address, route route) (*wire.Conn, error) {
-	config, err := d.tlsConfig(server)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	socket, err := route(ctx)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := wire.Connect(ctx, socket, config, server.authority(config))
-	if err != nil {
-		return nil, err
-	}
-	if err := d.checkTenants(ctx, conn.Invoke); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
 }
 
 // tlsConfig returns the settings for a socket to a server; nil without TLS.
@@ -174,7 +156,7 @@ func newGRPCClient(socket net.Conn, config *tls.Config, authority string) (*grpc
 	return grpc.NewClient("passthrough:///quorate",
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 			if isUsed.Swap(true) {
-				return nil, wire.ErrBroken
+				return nil, errors.New("the connection broke")
 			}
 			return socket, nil
 		}),
@@ -183,10 +165,13 @@ func newGRPCClient(socket net.Conn, config *tls.Config, authority string) (*grpc
 		grpc.WithTransportCredentials(transport),
 		// Otherwise the library closes connections without calls after half an hour.
 		grpc.WithIdleTimeout(0),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(wire.MessageBytesMax)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
+		// With windows that adapt, the library would send a ping for each reply.
+		grpc.WithStaticStreamWindowSize(streamWindowBytes),
+		grpc.WithStaticConnWindowSize(connectionWindowBytes),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(),
-		grpc.WithUserAgent(wire.UserAgent))
+		grpc.WithUserAgent("quorate-go"))
 }
 
 // checkInTime fails if the time of a connection attempt is over.
@@ -216,15 +201,14 @@ func checkResponds(ctx context.Context, server address, client *grpc.ClientConn)
 const tenantSymbol = "quorate.v1.WhoAmIResponse.token_expires_ms"
 
 // checkTenants checks that the server does not ignore the chosen tenant, as servers of the first release do.
-func (d *dialer) checkTenants(ctx context.Context,
-	invoke func(ctx context.Context, method string, request, reply proto.Message) error) error {
+func (d *dialer) checkTenants(ctx context.Context, client *grpc.ClientConn) error {
 	if d.authorizer.tenant == "" {
 		return nil
 	}
 	symbol := &grpc_reflection_v1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: tenantSymbol}
 	request := &grpc_reflection_v1.ServerReflectionRequest{MessageRequest: symbol}
 	reply := &grpc_reflection_v1.ServerReflectionResponse{}
-	err := invoke(ctx, grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName, request, reply)
+	err := client.Invoke(ctx, grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName, request, reply)
 	switch code := codes.Code(reply.GetErrorResponse().GetErrorCode()); {
 	case code == codes.NotFound || status.Code(err) == codes.NotFound:
 		return errors.New("the server ignores tenants: update it")

@@ -72,10 +72,6 @@ func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
 			_, port, _ := net.SplitHostPort(server.address)
 			client := connect(t, Config{Addresses: []string{fmt.Sprintf(test.address, port)}, TLS: test.tls})
 			mustGet(t, client, "/a")
-			// A unary call uses the other socket.
-			if _, err := client.Get(metadata.AppendToOutgoingContext(t.Context(), "a", "b"), "/a"); err != nil {
-				t.Error(err)
-			}
 			await(t, "a Channel", func() bool { return server.channels.Load() > 0 })
 		})
 	}
@@ -93,25 +89,8 @@ func TestEachIPAddressOfANameHasItsOwnTime(t *testing.T) {
 			t.Errorf("connected after %v", took)
 		}
 		synctest.Wait()
-		if server.channels.Load() != 1 || network.open.Load() != 2 {
+		if server.channels.Load() != 1 || network.open.Load() != 1 {
 			t.Errorf("%d Channels, %d sockets", server.channels.Load(), network.open.Load())
-		}
-	})
-}
-
-// A load balancer passes the second socket to a server of the first release.
-func TestServerOfTheChannelsIsChecked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network := newFakeNetwork()
-		current, old := &fakeServer{get: echoPath}, &fakeServer{get: echoPath, ignoresTenants: true}
-		current.serve(t, network.listen(t, testAddress))
-		client := network.connect(t, Config{Tenant: "shop"})
-		connectWithoutCall(t, client)
-		old.serve(t, network.listen(t, testAddress))
-		mustGet(t, client, "/a")
-		synctest.Wait()
-		if old.channels.Load() != 0 || network.dialed.Load() != 2 || network.open.Load() != 1 {
-			t.Errorf("%d Channels, %d of %d sockets", old.channels.Load(), network.open.Load(), network.dialed.Load())
 		}
 	})
 }

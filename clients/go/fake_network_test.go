@@ -111,7 +111,7 @@ func (n *fakeNetwork) listen(t *testing.T, address string) net.Listener {
 	return listener
 }
 
-// breakNewest breaks the newest socket: that of the Channels, after a call on a new connection.
+// breakNewest breaks the newest socket.
 func (n *fakeNetwork) breakNewest() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -158,7 +158,7 @@ var testCertificate = sync.OnceValues(func() (tls.Certificate, string) {
 	return server.TLS.Certificates[0], string(pem.EncodeToMemory(block))
 })
 
-// connectWithoutCall opens the first socket of a connection.
+// connectWithoutCall opens a connection.
 func connectWithoutCall(t *testing.T, client *Client) {
 	t.Helper()
 	connection, err := client.pool.calls.acquire(t.Context())

@@ -59,7 +59,7 @@ func TestReconnectionsLeakNothing(t *testing.T) {
 			dialed := network.dialed.Load()
 			breaks <- struct{}{}
 			mustGet(t, client, "/a")
-			if _, err := client.Create(t.Context(), "/a", nil); err != nil || network.dialed.Load() != dialed+2 {
+			if _, err := client.Create(t.Context(), "/a", nil); err != nil || network.dialed.Load() != dialed+1 {
 				t.Fatalf("%d new sockets, %v", network.dialed.Load()-dialed, err)
 			}
 			// The session has its next stream by then.
@@ -81,7 +81,7 @@ func TestCallsLeakNothing(t *testing.T) {
 			}
 			calls.Wait()
 		})
-		expectCount(t, "sockets", &network.dialed, 2)
+		expectCount(t, "sockets", &network.dialed, 1)
 	})
 }
 

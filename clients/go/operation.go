@@ -18,17 +18,16 @@ type response interface {
 
 // operation tells how requests of one type travel: on a Channel, and as a unary RPC.
 type operation struct {
-	// field is the number of the request in ChannelOperation, and of its result in ChannelReply.
-	field protowire.Number
+	// result is the field of the result in ChannelReply. The request has the same number in ChannelOperation.
+	result protoreflect.FieldDescriptor
 	// method is the full name of the RPC.
 	method string
 }
 
 // operations has the operation for each type of request that has both a field in ChannelOperation and an RPC.
-// resultFields has the fields of these operations.
-var operations, resultFields = describeOperations()
+var operations = describeOperations()
 
-func describeOperations() (map[protoreflect.MessageDescriptor]operation, map[protowire.Number]bool) {
+func describeOperations() map[protoreflect.MessageDescriptor]operation {
 	methods := make(map[protoreflect.MessageDescriptor]string)
 	for _, service := range []protoreflect.ServiceDescriptor{
 		quoratepb.File_quorate_v1_znode_proto.Services().ByName("ZnodeService"),
@@ -40,17 +39,39 @@ func describeOperations() (map[protoreflect.MessageDescriptor]operation, map[pro
 		}
 	}
 	requests := new(quoratepb.ChannelOperation).ProtoReflect().Descriptor().Fields()
-	described, fields := make(map[protoreflect.MessageDescriptor]operation), make(map[protowire.Number]bool)
+	results := new(quoratepb.ChannelReply).ProtoReflect().Descriptor().Fields()
+	described := make(map[protoreflect.MessageDescriptor]operation)
 	for i := range requests.Len() {
 		field := requests.Get(i)
 		if method, hasRPC := methods[field.Message()]; hasRPC {
-			described[field.Message()] = operation{field.Number(), method}
-			fields[field.Number()] = true
+			described[field.Message()] = operation{results.ByNumber(field.Number()), method}
 		}
 	}
-	return described, fields
+	return described
 }
 
 func operationOf(request proto.Message) operation {
 	return operations[request.ProtoReflect().Descriptor()]
+}
+
+// encode returns a request as a field of ChannelOperation.
+func (o operation) encode(request proto.Message) ([]byte, error) {
+	size := proto.Size(request)
+	field := make([]byte, 0, overheadBytesMax+size)
+	field = protowire.AppendVarint(protowire.AppendTag(field, o.result.Number(), protowire.BytesType), uint64(size))
+	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(field, request)
+}
+
+// readResult copies the result in a reply to the response, or returns the error in its place.
+func (o operation) readResult(reply *quoratepb.ChannelReply, response response) *Error {
+	if failed := reply.GetError(); failed != nil {
+		return errorOfReply(failed, reply.Zxid)
+	}
+	result := reply.ProtoReflect().Get(o.result).Message()
+	if !result.IsValid() {
+		return newError(ErrProtocol, "cannot read the server's result: it has an unexpected type")
+	}
+	proto.Reset(response)
+	proto.Merge(response, result.Interface())
+	return nil
 }

@@ -100,11 +100,11 @@ func TestReachableServerNeedsNoProxy(t *testing.T) {
 	})
 }
 
-func TestBothSocketsUseTheProxyAfterOneDirectAttempt(t *testing.T) {
+func TestProxyIsUsedAfterOneDirectAttempt(t *testing.T) {
 	testBehindProxy(t, "http://alice:secret@proxy.test:3128", func(t *testing.T, b *behindProxy) {
 		b.drop(testAddress)
 		took := timeOf(func() { mustGet(t, b.client, "/a") })
-		if took != connectTimeout || b.tunnels.Load() != 2 || b.server.channels.Load() != 1 {
+		if took != connectTimeout || b.tunnels.Load() != 1 || b.server.channels.Load() != 1 {
 			t.Errorf("%d tunnels and %d Channels after %v", b.tunnels.Load(), b.server.channels.Load(), took)
 		}
 	})
@@ -126,7 +126,7 @@ func TestErrorNamesTheProxyWithoutItsPassword(t *testing.T) {
 
 func TestPasswordForAProxyWithTLSIsSentOnlyWithTLS(t *testing.T) {
 	// The second proxy has a certificate for another name, and the third one has no TLS.
-	for host, tunnels := range map[string]int32{certifiedName: 2, "other.test": 0, "proxy.test:3128": 0} {
+	for host, tunnels := range map[string]int32{certifiedName: 1, "other.test": 0, "proxy.test:3128": 0} {
 		testBehindProxy(t, "https://alice:secret@"+host, func(t *testing.T, b *behindProxy) {
 			b.hosts["other.test"] = []string{certifiedName}
 			_, err := b.client.Get(t.Context(), "/a")

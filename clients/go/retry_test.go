@@ -321,7 +321,7 @@ func TestClosedClientLeavesNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	goroutines := regexp.MustCompile(`go\.\(\*(Session|keepAliveStream|CachedZnodes)\)\.\w+|NewHTTP2Client|wire\.`)
+	goroutines := regexp.MustCompile(`go\.\(\*(Session|keepAliveStream|CachedZnodes)\)\.\w+|NewHTTP2Client|channelRPC|retireWhenBroken`)
 	running := func() []string {
 		stacks := make([]byte, 4<<20)
 		return goroutines.FindAllString(string(stacks[:runtime.Stack(stacks, true)]), -1)

@@ -177,8 +177,8 @@ func (a *authorizer) forServer(ctx context.Context, server address) (string, *Er
 	return token, err
 }
 
-// metadata returns the names and values that carry the token and the tenant.
-func (a *authorizer) metadata(token string) []string {
+// authorize returns the context for an RPC, with the token and the tenant.
+func (a *authorizer) authorize(ctx context.Context, token string) context.Context {
 	var pairs []string
 	if token != "" {
 		pairs = append(pairs, "authorization", "Bearer "+token)
@@ -186,12 +186,7 @@ func (a *authorizer) metadata(token string) []string {
 	if a.tenant != "" {
 		pairs = append(pairs, "quorate-tenant", a.tenant)
 	}
-	return pairs
-}
-
-// authorize returns the context for an RPC of the gRPC library, with the token and the tenant.
-func (a *authorizer) authorize(ctx context.Context, token string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, a.metadata(token)...)
+	return metadata.AppendToOutgoingContext(ctx, pairs...)
 }
 
 // parseToken removes white space around a token, and the byte order mark that editors on Windows put before it. Its
