@@ -12,6 +12,7 @@ import { errorOfMessage, errorOfStatus, QuorateError, UNDECIDED } from "./errors
 import type { Error as WireError } from "./proto/quorate/v1/common_pb.js";
 import type { Silence } from "./silence.js";
 import type { Header, Request, SentOptions } from "./transport.js";
+import { toBytes } from "./wire.js";
 
 /** The longest time that the header `grpc-timeout` can express in ms. */
 const SENT_TIMEOUT_MAX_MS = 99_999_999;
@@ -65,6 +66,17 @@ export class Attempt {
   /** Time at which the server counts as stopped. A server that still answers earlier calls is only busy. */
   get stallsAt(): number {
     return Math.max(this.startedAt, this.channel?.repliedAt ?? 0) + this.call.stallTimeoutMs;
+  }
+
+  /** Returns the request with the options of this attempt. Two encoded messages in a row are read as one. */
+  encode(): Uint8Array {
+    const { call, options } = this;
+    if (!options) return call.message;
+    const encodedOptions = toBytes(call.method.input, { options });
+    const request = new Uint8Array(call.message.length + encodedOptions.length);
+    request.set(call.message);
+    request.set(encodedOptions, call.message.length);
+    return request;
   }
 
   /** Returns the time limit for the server. */

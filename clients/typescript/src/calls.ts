@@ -5,7 +5,6 @@ import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 
 import { runWithin, sleep } from "./abort.js";
 import { Call } from "./call.js";
-import { encodeRequest } from "./codec/requests.js";
 import type { Core } from "./core.js";
 import { copyError, QuorateError } from "./errors.js";
 import type { State } from "./freshness.js";
@@ -15,7 +14,7 @@ import type { RequestIds } from "./request-ids.js";
 import { Retries } from "./retry.js";
 import { openStream } from "./stream.js";
 import type { CallKind, SentOptions, SessionCredential } from "./transport.js";
-import { toWireEnum } from "./wire.js";
+import { toBytes, toWireEnum } from "./wire.js";
 
 export class Calls {
   constructor(
@@ -64,7 +63,7 @@ export class Calls {
     options?: SentOptions,
     requestIds?: RequestIds,
   ): Promise<MessageShape<O>> {
-    const message = encodeRequest(method.input, init);
+    const message = toBytes(method.input, init);
     const { core, sessionClosed } = this;
     const plan = { method, kind, message, options, requestIds, timeoutMs, signal, sessionClosed };
     try {

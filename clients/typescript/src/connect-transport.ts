@@ -6,7 +6,6 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ConnectError, type Transport as Connect } from "@connectrpc/connect";
 
 import type { Attempt } from "./attempt.js";
-import { encodeUnaryRequest } from "./codec/requests.js";
 import type { Reply, Transport } from "./transport.js";
 
 export class ConnectTransport implements Transport {
@@ -14,7 +13,7 @@ export class ConnectTransport implements Transport {
 
   send(attempt: Attempt): void {
     const { method } = attempt.call;
-    const request = fromBinary(method.input, encodeUnaryRequest(attempt));
+    const request = fromBinary(method.input, attempt.encode());
     const controller = new AbortController();
     attempt.isSent = true;
     attempt.withdraw = () => controller.abort();

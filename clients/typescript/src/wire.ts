@@ -14,7 +14,10 @@ import { type AclEntry, Child, type CreateMode, type Data, type Stat, TreeZnode,
 
 const encoder = new TextEncoder();
 
-/** Encodes a message with the generated codec, and rejects values that its fields cannot have. */
+/** Memory besides its own that the data of a znode may keep in use: the rest of a reply, but no long batch. */
+const RETAINED_BYTES_MAX = 512;
+
+/** Encodes a message, and rejects values that its fields cannot have. */
 export function toBytes<M extends DescMessage>(schema: M, init: MessageInitShape<M>): Uint8Array {
   try {
     return toBinary(schema, create(schema, init));
@@ -41,6 +44,13 @@ export function toWireData(data: Data): Uint8Array | undefined {
   // `instanceof` would reject the arrays of other realms, for example those of test runners.
   if (ArrayBuffer.isView(data) && data.BYTES_PER_ELEMENT === 1) return data;
   throw new QuorateError("BAD_ARGUMENTS", "data must be text, a Uint8Array, or null");
+}
+
+/** Decoded data is a view of its message. It is copied if the view would keep much else in memory. */
+function fromWireData(data: Uint8Array | undefined): Uint8Array | null {
+  if (!data) return null;
+  const view = new Uint8Array(data.buffer, data.byteOffset, data.length);
+  return data.buffer.byteLength - data.length <= RETAINED_BYTES_MAX ? view : view.slice();
 }
 
 /** An absent ACL stands for the default one, which differs from an empty one. */
@@ -70,11 +80,11 @@ export function fromWireStat(stat: WireStat | undefined): Stat {
 }
 
 export function fromWireZnode(path: string, reply: GetResponse): Znode {
-  return new Znode(path, reply.data ?? null, fromWireStat(reply.stat));
+  return new Znode(path, fromWireData(reply.data), fromWireStat(reply.stat));
 }
 
 export function fromWireChild({ name, data, stat }: WireChild): Child {
-  return new Child(name, data ?? null, stat && fromWireStat(stat));
+  return new Child(name, fromWireData(data), stat && fromWireStat(stat));
 }
 
 export function fromWireTree({ path, data, stat, mode, ttlMs, acl }: TreeNode): TreeZnode {
@@ -82,7 +92,7 @@ export function fromWireTree({ path, data, stat, mode, ttlMs, acl }: TreeNode): 
   const kind = name && name !== "UNSPECIFIED" ? (name.toLowerCase() as CreateMode) : "persistent";
   return new TreeZnode(
     path,
-    data ?? null,
+    fromWireData(data),
     fromWireStat(stat),
     kind,
     Number(ttlMs) || undefined,

@@ -6,18 +6,19 @@
 
 import { nextTick } from "node:process";
 
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import type { Attempt } from "../attempt.js";
-import { type ChannelReply, decodeChannelResponse, ERROR_FIELD } from "../codec/replies.js";
-import { OPERATION_FIELDS, OPERATION_OVERHEAD_MAX_BYTES, writeOperation, writeProbe } from "../codec/requests.js";
-import { Writer } from "../codec/writer.js";
 import { readErrorDetails } from "../error-details.js";
 import type { Freshness } from "../freshness.js";
-import { ErrorReason, type Error as WireError } from "../proto/quorate/v1/common_pb.js";
+import { ErrorReason } from "../proto/quorate/v1/common_pb.js";
+import { ChannelOperationSchema, ChannelRequestSchema, ChannelResponseSchema } from "../proto/quorate/v1/session_pb.js";
+import type { ChannelOperation, ChannelReply } from "../proto/quorate/v1/session_pb.js";
 import { Queue } from "../queue.js";
 import { type Header, SHARED_BYTES_MAX } from "../transport.js";
-import { fillPrefix, PREFIX_BYTES } from "./framing.js";
+import { frame } from "./framing.js";
 import type { Rpc } from "./rpc.js";
 
 /** The servers' limit for the operations in one message. */
@@ -49,7 +50,16 @@ export interface ChannelOwner {
   onProbe(isPassed: boolean): void;
 }
 
-const writer = new Writer();
+/** Upper bound of what a call adds to a stream besides its request: its id, its time limit, and a message's prefix. */
+const ENVELOPE_MAX_BYTES = 32;
+
+/** Upper bound of the options of a request. */
+const OPTIONS_MAX_BYTES = 128;
+
+/** For each type of request, its field in `ChannelOperation`. The result has the same name in `ChannelReply`. */
+const FIELDS = new Map(ChannelOperationSchema.fields.map((field) => [field.message, field]));
+
+const fieldOf = ({ call }: Attempt) => FIELDS.get(call.method.input)!;
 
 const isLarge = ({ call }: Attempt) => call.message.length > SHARED_BYTES_MAX;
 
@@ -87,9 +97,7 @@ export class Channel {
       (status) => this.#onEnd(status ?? new ConnectError("the server ended the Channel", Code.Unavailable)),
     );
     rpc.stream.on("drain", this.flush);
-    writer.skip(PREFIX_BYTES);
-    writeProbe(writer);
-    this.#write();
+    this.#write([create(ChannelOperationSchema)]);
     this.#setTimer(PROBE_TIMEOUT_MS, () => this.#giveUpProbe());
   }
 
@@ -142,7 +150,8 @@ export class Channel {
 
   #sendBatch(): void {
     const now = performance.now();
-    for (let count = 0; count < BATCH_OPERATIONS_MAX && writer.length < BATCH_BYTES_MAX; count++) {
+    const [operations, sentBefore] = [[] as ChannelOperation[], this.#sentBytes];
+    while (operations.length < BATCH_OPERATIONS_MAX && this.#sentBytes - sentBefore < BATCH_BYTES_MAX) {
       const attempt = this.#nextToSend();
       if (!attempt) break;
       if (!this.#canCarry(attempt)) {
@@ -151,14 +160,15 @@ export class Channel {
       }
       const id = ++this.#lastSentId;
       this.#isLastSentLarge = isLarge(attempt);
-      if (count === 0) writer.skip(PREFIX_BYTES);
-      writeOperation(writer, id, attempt.timeoutMs(now), attempt);
+      const request = attempt.encode();
+      this.#sentBytes += ENVELOPE_MAX_BYTES + request.length;
+      operations.push(toOperation(id, attempt.timeoutMs(now), fieldOf(attempt).number, request));
       this.#waiting.shift();
       attempt.isSent = true;
       attempt.withdraw = this.#enqueue(this.#sent, { id, attempt });
     }
     this.#usedAt = now;
-    if (writer.length > 0) this.#write();
+    if (operations.length > 0) this.#write(operations);
   }
 
   /** Adds an item to a queue. Returns a function that withdraws it, after which the Channel may be drained. */
@@ -171,19 +181,18 @@ export class Channel {
   }
 
   #canCarry({ token, call }: Attempt): boolean {
-    const bytes = this.#sentBytes + writer.length + PREFIX_BYTES + OPERATION_OVERHEAD_MAX_BYTES + call.message.length;
+    const bytes = this.#sentBytes + ENVELOPE_MAX_BYTES + OPTIONS_MAX_BYTES + call.message.length;
     return token === this.token && (bytes <= this.#sentBytesMax || this.#lastSentId === 0);
   }
 
-  #write(): void {
-    const message = fillPrefix(writer.finish());
-    this.#sentBytes += message.length;
-    this.rpc.stream.write(message);
+  #write(operations: ChannelOperation[]): void {
+    this.rpc.stream.write(frame(toBinary(ChannelRequestSchema, create(ChannelRequestSchema, { operations }))));
   }
 
   #onMessage(message: Buffer): void {
     if (this.hasEnded) return;
-    const { header, replies } = decodeChannelResponse(message);
+    const { header, items } = fromBinary(ChannelResponseSchema, message);
+    const replies = items.flatMap(({ item }) => (item.case === "reply" ? item.value : []));
     const now = performance.now();
     if (header) {
       for (const { zxid } of replies) if (zxid > header.zxid) header.zxid = zxid;
@@ -196,12 +205,13 @@ export class Channel {
     if (this.#waiting.first || this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
   }
 
-  #onReply({ id, zxid, field, result }: ChannelReply, header: Header | undefined, now: number): void {
+  #onReply(reply: ChannelReply, header: Header | undefined, now: number): void {
+    const [id, result] = [Number(reply.id), reply.result];
     if (id !== ++this.#lastAnsweredId || id > this.#lastSentId) throw new Error("the replies are out of order");
     if (this.#sent.first?.id !== id) return;
     const { attempt } = this.#sent.shift()!;
-    if (field === ERROR_FIELD) attempt.onErrorReply(result as WireError, zxid, now);
-    else if (field === OPERATION_FIELDS.get(attempt.call.method.input)) attempt.onReply(result, header, now);
+    if (result.case === "error") attempt.onErrorReply(result.value, reply.zxid, now);
+    else if (result.case === fieldOf(attempt).localName) attempt.onReply(result.value, header, now);
     else attempt.onStatus(new ConnectError("the server sent a reply of the wrong type", Code.DataLoss));
   }
 
@@ -270,9 +280,17 @@ export class Channel {
   }
 }
 
+/** The request is encoded already. The library writes a field that it does not know as it is. */
+function toOperation(id: number, timeoutMs: number, field: number, request: Uint8Array): ChannelOperation {
+  const operation = create(ChannelOperationSchema, { id: BigInt(id), timeoutMs });
+  const data = new BinaryWriter().bytes(request).finish();
+  operation.$unknown = [{ no: field, wireType: WireType.LengthDelimited, data }];
+  return operation;
+}
+
 /** A server whose disk hangs, or that has lost its leader, still rejects calls for these two reasons. */
-function showsProgress({ field, result }: ChannelReply): boolean {
-  if (field !== ERROR_FIELD) return true;
-  const { reason } = result as WireError;
+function showsProgress({ result }: ChannelReply): boolean {
+  if (result.case !== "error") return true;
+  const { reason } = result.value;
   return reason !== ErrorReason.UNAVAILABLE && reason !== ErrorReason.DEADLINE_EXCEEDED;
 }

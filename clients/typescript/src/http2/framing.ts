@@ -10,14 +10,8 @@ const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 export function frame(message: Uint8Array): Uint8Array {
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   framed.set(message, PREFIX_BYTES);
-  return fillPrefix(framed);
-}
-
-/** Writes the prefix into the space before a message. */
-export function fillPrefix(framed: Uint8Array): Uint8Array {
-  const length = framed.length - PREFIX_BYTES;
   framed[0] = 0;
-  for (let index = 1; index < PREFIX_BYTES; index++) framed[index] = length >>> (32 - 8 * index);
+  framed.writeUInt32BE(message.length, 1);
   return framed;
 }
 

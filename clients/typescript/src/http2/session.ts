@@ -8,7 +8,6 @@ import type { MessageShape } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import type { Attempt } from "../attempt.js";
-import { encodeUnaryRequest } from "../codec/requests.js";
 import type { Reply } from "../transport.js";
 import { frame } from "./framing.js";
 import { Rpc } from "./rpc.js";
@@ -54,7 +53,7 @@ export class GrpcSession {
         else attempt.onStatus(status ?? new ConnectError("the reply has no message", Code.Internal));
       },
     );
-    rpc.stream.end(frame(encodeUnaryRequest(attempt)));
+    rpc.stream.end(frame(attempt.encode()));
   }
 
   /** See `Transport.stream`. */
