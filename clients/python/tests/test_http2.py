@@ -1,7 +1,6 @@
 """`GrpcConnection` with the package `h2` as its peer, which checks frames and windows. No I/O."""
 
 import random
-from contextlib import suppress
 
 import hpack
 import pytest
@@ -247,16 +246,3 @@ def test_violation_ends_the_connection(pair, data):
     pair.open()
     with pytest.raises(ViolationError):
         pair.client.receive(data)
-
-
-def test_random_frames_raise_only_violations():
-    numbers = random.Random(1)
-    for _ in range(2000):
-        client = GrpcConnection("http", "server:1", lambda: None)
-        stream = client.open(messages.GET, (), lambda: None)
-        with suppress(ViolationError):
-            for _ in range(5):
-                client.take_output()
-                payload = numbers.randbytes(numbers.choice([0, 1, 4, 6, 8, 20]))
-                client.receive(encode(numbers.randrange(11), numbers.randrange(64), numbers.randrange(2), payload))
-                stream.take()

@@ -94,6 +94,10 @@ final class FakePeer implements AutoCloseable {
     return frames.stream().filter(frame -> frame.type == type).toList();
   }
 
+  void endOutput() throws IOException {
+    socket.shutdownOutput();
+  }
+
   void awaitClose() throws IOException {
     input.readAllBytes();
   }

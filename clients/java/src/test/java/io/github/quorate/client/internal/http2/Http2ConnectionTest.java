@@ -4,6 +4,7 @@ import static io.github.quorate.client.internal.http2.FakePeer.frame;
 import static io.github.quorate.client.internal.http2.FakePeer.message;
 import static io.github.quorate.client.internal.http2.FakePeer.number;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -21,14 +22,19 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -341,6 +347,51 @@ class Http2ConnectionTest {
   @Test
   void pingsOfAPeerThatReadsNothingEndTheConnection() {
     assertClientEndsFlood(frame(Frames.PING, 0, 0, new byte[Frames.PAYLOAD_BYTES_MAX]));
+  }
+
+  @Test
+  void undamagedResponseOfTheFuzzerIsUnderstood() throws Exception {
+    assertEquals(
+        List.of("2 OK", "0 NOT_FOUND", "0 CANCELLED", "0 UNAVAILABLE"),
+        outcomeOf(ResponseFuzzer.encode(ResponseFuzzer.validResponse())));
+  }
+
+  /** QUORATE_TEST_SCALE multiplies the seeds. */
+  @Test
+  @Timeout(3_600)
+  void damagedResponsesEndEveryCall() throws Exception {
+    int scale = Integer.parseInt(System.getenv().getOrDefault("QUORATE_TEST_SCALE", "1"));
+    Set<List<String>> outcomes = new HashSet<>();
+    for (int seed = 0; seed < 1_000 * scale; seed++) {
+      byte[] response = new ResponseFuzzer(seed).damagedResponse();
+      outcomes.add(assertDoesNotThrow(() -> outcomeOf(response), "seed " + seed));
+      close();
+      connect();
+    }
+    assertTrue(outcomes.size() > 20, "the damage is not varied: " + outcomes);
+  }
+
+  /** Answers four calls, and ends the connection. Returns their numbers of messages, and codes. */
+  private List<String> outcomeOf(byte[] response) throws Exception {
+    List<Call> calls = List.of(new Call(1, 9), new Call(1, 9), new Call(1, 9), new Call(1, 9));
+    peer.receiveAll(Frames.HEADERS);
+    peer.send(response);
+    peer.endOutput();
+    List<String> outcome = new ArrayList<>();
+    for (Call call : calls) {
+      Status status = call.status.get(10, TimeUnit.SECONDS);
+      // A field beyond the end of its frame is noticed by the frame's buffer.
+      Throwable cause = status.getCause();
+      assertTrue(
+          cause == null
+              || cause instanceof IOException
+              || cause instanceof BufferUnderflowException
+              || cause instanceof IndexOutOfBoundsException
+              || cause instanceof IllegalArgumentException,
+          status::toString);
+      outcome.add(call.messages.size() + " " + status.getCode());
+    }
+    return outcome;
   }
 
   private void assertClientEndsFlood(byte[] frame) {
