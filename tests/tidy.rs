@@ -9,50 +9,35 @@ use quorate_tests::harness::cargo;
 use regex::Regex;
 use serde_json::Value;
 
-/// The crates of this repository that each published crate may use, except in tests.
-const IMPORTS: &[(&str, &[&str])] = &[
-    ("quorate-types", &[]),
-    ("quorate-jute", &["quorate-types"]),
-    ("quorate-kerberos", &[]),
-    ("quorate-zab", &["quorate-types"]),
-    ("quorate-tree", &["quorate-types"]),
-    ("quorate-replica", &["quorate-types", "quorate-zab", "quorate-tree"]),
-    ("quorate-storage", &["quorate-types"]),
-    ("quorate-proto", &[]),
-    ("quorate-text", &[]),
-    ("quorate-client", &["quorate-proto", "quorate-text"]),
-    ("quorate-json", &["quorate-client"]),
-    ("quorate-cli", &["quorate-client", "quorate-json", "quorate-text"]),
-    ("quorate-gateway", &["quorate-client", "quorate-json"]),
-    (
-        "quorate-server",
-        &[
-            "quorate-types",
-            "quorate-jute",
-            "quorate-zab",
-            "quorate-tree",
-            "quorate-replica",
-            "quorate-storage",
-            "quorate-kerberos",
-            "quorate-proto",
-            "quorate-text",
-        ],
-    ),
+/// The crates of this repository that each published crate may use, except in tests. Names are without `quorate-`.
+const IMPORTS: &[(&str, &str)] = &[
+    // Used by the server and by clients.
+    ("proto", ""),
+    ("text", ""),
+    // The server, from the bottom up.
+    ("types", ""),
+    ("kerberos", ""),
+    ("jute", "types"),
+    ("zab", "types"),
+    ("tree", "types"),
+    ("storage", "types"),
+    ("replica", "types zab tree"),
+    ("net", "types text"),
+    ("auth", "net types tree storage kerberos text"),
+    ("peers", "net types zab storage replica proto"),
+    ("runtime", "net auth peers types zab tree storage replica proto"),
+    ("grpc", "runtime net auth types tree storage replica proto"),
+    ("takeover", "runtime net auth peers types jute tree replica"),
+    ("zookeeper", "takeover runtime net auth peers types jute tree storage replica proto"),
+    ("server", "grpc zookeeper takeover runtime net auth peers types jute zab storage replica proto text"),
+    // Clients, which know nothing of the server.
+    ("client", "proto text"),
+    ("json", "client"),
+    ("cli", "client json text"),
+    ("gateway", "client json"),
     (
         "quorate",
-        &[
-            "quorate-types",
-            "quorate-jute",
-            "quorate-zab",
-            "quorate-tree",
-            "quorate-replica",
-            "quorate-storage",
-            "quorate-server",
-            "quorate-client",
-            "quorate-cli",
-            "quorate-gateway",
-            "quorate-text",
-        ],
+        "server grpc zookeeper takeover runtime net auth peers types jute zab tree storage replica client cli gateway text",
     ),
 ];
 
@@ -67,6 +52,7 @@ const FORBIDDEN_LIBRARIES: &[(&str, &[&str])] = &[
     ("quorate-tree", &["tokio", "tonic", "prost", "axum", "rand", "getrandom", "tracing"]),
     ("quorate-replica", &["tokio", "tonic", "prost", "axum", "rand", "getrandom", "tracing"]),
     ("quorate-storage", &["tokio", "tonic", "prost", "axum"]),
+    ("quorate-runtime", &["tonic", "axum", "hyper", "clap"]),
     ("quorate-gateway", &["tonic", "prost"]),
 ];
 
@@ -86,15 +72,17 @@ struct SourceFile {
 #[test]
 fn crates_use_only_allowed_crates() {
     let packages = packages();
+    let short = |name: &str| name.trim_start_matches("quorate-").to_owned();
     for package in &packages {
         if !package.is_published {
             continue;
         }
-        let allowed = IMPORTS.iter().find(|(name, _)| *name == package.name).map(|(_, allowed)| *allowed);
+        let allowed = IMPORTS.iter().find(|(name, _)| *name == short(&package.name)).map(|(_, allowed)| *allowed);
         let allowed = allowed.unwrap_or_else(|| panic!("{} is not in `IMPORTS`", package.name));
         for used in dependencies(package) {
             let is_in_repository = packages.iter().any(|other| other.name == used);
-            assert!(!is_in_repository || allowed.contains(&used.as_str()), "{} must not use {used}", package.name);
+            let is_allowed = allowed.split(' ').any(|name| name == short(&used));
+            assert!(!is_in_repository || is_allowed, "{} must not use {used}", package.name);
         }
     }
     let published = packages.iter().filter(|package| package.is_published).count();

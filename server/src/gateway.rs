@@ -15,11 +15,11 @@ use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 use quorate_client::Client;
 use quorate_gateway::{Exposition, Handshake, Origins};
+use quorate_net::connections::descriptors::Descriptors;
+use quorate_net::connections::{listener, time_shared};
+use quorate_net::tls::{Acceptor, Expiries};
+use quorate_runtime::telemetry::process_metrics;
 use quorate_server::config::{self, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings};
-use quorate_server::connections::descriptors::Descriptors;
-use quorate_server::connections::{listener, time_shared};
-use quorate_server::telemetry::process_metrics;
-use quorate_server::tls::{Acceptor, Expiries};
 use serde::Serialize;
 use tokio::net::TcpListener;
 
@@ -229,7 +229,7 @@ pub(crate) async fn serve(
             async move { tls.accept(stream).await.map_err(std::io::Error::other) }
         }
     };
-    let handshake = Handshake::tls(accept, quorate_server::tls::is_bare);
+    let handshake = Handshake::tls(accept, quorate_net::tls::is_bare);
     let config = quorate_gateway::Config { handshake: Some(handshake), ..config };
     tokio::join!(quorate_gateway::serve(listener, router, &config), tls.keep_fresh(config.shutdown.cancelled()));
 }

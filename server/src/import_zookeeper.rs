@@ -19,9 +19,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_cli::{Failure, Global, Printer, with_exit_codes};
-use quorate_server::config::{self, ZooKeeperId};
-use quorate_server::zookeeper_state::conversion::{self, RefusedZnode};
+use quorate_peers::ZooKeeperId;
+use quorate_server::config;
 use quorate_storage::layout::META;
+use quorate_takeover::state::conversion::{self, RefusedZnode};
 use quorate_types::{ClusterId, ServerId, Zxid};
 
 use self::data_dir::ServerIdentity;

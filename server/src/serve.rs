@@ -14,11 +14,11 @@ use anyhow::Context;
 use quorate_cli::print_message;
 use quorate_client::Client;
 use quorate_gateway::{Exposition, Origins};
+use quorate_net::connections::{listener, time_shared};
+use quorate_net::tls::Acceptor;
 use quorate_server::admin;
 use quorate_server::config::{Config, ConfigError, PrintAddresses, Settings, set_aside_command};
-use quorate_server::connections::{listener, time_shared};
 use quorate_server::server::{Failure, LocalConnector, Server};
-use quorate_server::tls::Acceptor;
 
 pub(crate) use self::addresses::example_address;
 use self::addresses::{Addresses, print_addresses};
@@ -233,7 +233,7 @@ async fn run_once(
 }
 
 fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
-    let inbox = server.inbox().clone();
+    let (inbox, metrics) = (server.handles().inbox.clone(), server.handles().metrics.clone());
     quorate_gateway::Config {
         // A server that is open to other hosts accepts any host name. Web pages of other origins are still rejected.
         origins: match config.allow_remote {
@@ -254,7 +254,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         drain_timeout: HTTP_DRAIN_TIMEOUT,
         spawn: time_shared::spawn,
         grpc_port: Some(server.grpc_address().port()),
-        exposition: Some(Exposition::new(move || admin::metrics(inbox.clone()))),
+        exposition: Some(Exposition::new(move || admin::metrics(inbox.clone(), metrics.clone()))),
         ..quorate_gateway::Config::default()
     }
 }

@@ -1,5 +1,6 @@
 //! `Telemetry`: logging of servers and gateways; with the feature `otel` also traces.
 
+mod log_filter;
 #[cfg(feature = "otel")]
 mod otlp;
 
@@ -8,10 +9,10 @@ use std::io::IsTerminal;
 use anyhow::Context as _;
 use quorate_server::config::LogFormat;
 use tracing::Subscriber;
+use tracing_subscriber::Layer;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{EnvFilter, Layer};
 
 /// Must be stopped before the process ends, so that the last spans are sent.
 pub(crate) struct Telemetry {
@@ -26,11 +27,9 @@ impl Telemetry {
     /// If `level` or `collector` is invalid.
     #[cfg_attr(not(feature = "otel"), expect(unused_variables, reason = "only the feature `otel` uses `collector`"))]
     pub(crate) fn start(level: &str, format: LogFormat, collector: Option<&str>) -> anyhow::Result<Telemetry> {
-        let filter = EnvFilter::try_new(level).with_context(|| {
+        let filter = log_filter::parse(level).with_context(|| {
             format!("log cannot be {level:?} (use a level such as info, or a list such as info,quorate=debug)")
         })?;
-        // The messages of the TLS library have the contents of handshakes. The servers report failures themselves.
-        let filter = filter.add_directive("rustls=off".parse().expect("a valid directive"));
         #[cfg(feature = "otel")]
         if let Some(collector) = otlp::choose_collector(collector) {
             let spans = otlp::SpanSender::new(&collector)?;

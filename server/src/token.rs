@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
+use quorate_auth::{self as auth, Authenticator, TokenContent, TokenRequest, VerificationBudget, VerifiedToken};
 use quorate_cli::{Failure, Global, Printer, print_message, rfc3339, with_exit_codes};
 use quorate_client::Client;
-use quorate_server::auth::{self, Authenticator, TokenContent, TokenRequest, VerificationBudget, VerifiedToken};
 use quorate_server::config::LogFormat;
 use serde::Serialize;
 use serde_json::Value;

@@ -61,7 +61,7 @@ async fn take_over_and_give_back(version: Option<&'static str>) {
     let rehearsal = load.gap_during(async { assert_eq!(fleet.takeover(&["--rehearse"]).await["phase"], "following") });
     let rehearsal = rehearsal.await;
 
-    // ZooKeeper's leader does not commit the marker in time.
+    // ZooKeeper's leader does not commit the sentinel in time.
     fleet.wait_until_ready().await;
     let leader = fleet.zookeeper[fleet.zookeeper_leader().await].pid();
     let abort = load.gap_during(async {

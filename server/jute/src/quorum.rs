@@ -48,7 +48,7 @@ pub enum ToLeader {
     /// Answers [`FromLeader::Ping`], and keeps no session alive.
     Ping(Zxid),
     /// A request in a session that does not exist. The leader commits it as a failed txn of this session.
-    Marker(SessionId),
+    Sentinel(SessionId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl ToLeader {
             }
             ToLeader::Ack(zxid) => (ACK, zxid),
             ToLeader::Ping(zxid) => (PING, zxid),
-            ToLeader::Marker(session) => {
+            ToLeader::Sentinel(session) => {
                 // The session, an xid, and the deletion of the root, which would fail in any session.
                 data.put_u64(session.0);
                 data.put_i32(1);

@@ -1,4 +1,4 @@
-//! The deterministic core of one server: agreement, replicated state, sessions, watches and the request pipeline,
+//! The deterministic part of one server: agreement, replicated state, sessions, watches and the request pipeline,
 //! without I/O and without a clock.
 //!
 //! [`Replica::step`] handles one [`Input`] at a given time, and appends the resulting [`Effects`]. The driver calls it

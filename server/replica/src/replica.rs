@@ -1,4 +1,4 @@
-//! `Replica`: the deterministic core of one server, composed of its components.
+//! `Replica`: the deterministic part of one server, composed of its components.
 //!
 //! A component owns its state and changes no other component. It works with the shared [`Context`], which also collects
 //! the work for other components; `Replica::settle` handles that work until none is left. `requests` passes client
@@ -40,7 +40,7 @@ use crate::watch::Watches;
 use crate::work_budget::WorkBudget;
 use crate::{limits, writes};
 
-/// The deterministic core of one server.
+/// The deterministic part of one server.
 ///
 /// In each turn, the driver calls [`Replica::step`] for each input, then [`Replica::flush`] once, then carries out the
 /// [effects](Replica::effects_mut). The replica controls the driver:

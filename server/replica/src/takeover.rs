@@ -6,10 +6,10 @@
 //! | --- | --- |
 //! | `Begin(Closing)` | the leader, for an operator |
 //! | `CloseRelays` | each relaying server, once its relays are closed |
-//! | a marker through ZooKeeper's quorum, and `Follow` for all txns up to it | the leader's connection with ZooKeeper |
+//! | a sentinel through ZooKeeper's quorum, and `Follow` for all txns up to it | the leader's connection with ZooKeeper |
 //! | `Begin(Leading)`, or `Begin(Following)` to abort | the leader |
 //!
-//! Every write that a client knows of was committed before its relay closed, hence before the marker. A leader that
+//! Every write that a client knows of was committed before its relay closed, hence before the sentinel. A leader that
 //! finds the phase `Closing` without having begun it aborts.
 
 mod readiness;
@@ -63,7 +63,7 @@ enum Goal {
 enum Progress {
     Requested,
     Closing,
-    MarkerReturned,
+    SentinelReturned,
     /// With the reason.
     Aborted(String),
 }
@@ -166,10 +166,10 @@ impl TakeoverControl {
             (TakeoverRequest::Relays(report), _) => self.readiness.on_relays(&report, cx),
             // A former leader may report until it has closed its connection.
             (TakeoverRequest::Source(source), _) if requester.local().is_some() => self.readiness.on_source(source, cx),
-            (TakeoverRequest::Marker { closing }, Some(Command { goal: Goal::Switch(_, progress), .. }))
-                if *progress == Progress::Closing && takeover.awaits_marker() && takeover.since == closing =>
+            (TakeoverRequest::Sentinel { closing }, Some(Command { goal: Goal::Switch(_, progress), .. }))
+                if *progress == Progress::Closing && takeover.awaits_sentinel() && takeover.since == closing =>
             {
-                *progress = Progress::MarkerReturned;
+                *progress = Progress::SentinelReturned;
             }
             _ => {}
         }
@@ -269,14 +269,15 @@ fn advance_switch(
     switch.stopped.retain(|server| cx.agreement.zab.connection_with(*server).is_none());
     switch.stopped.retain(|server| !propose(TakeoverStep::CloseRelays { server: *server, closing }, cx));
     let limit_ms = if switch.abort_after_ms == 0 { SWITCH_MS } else { switch.abort_after_ms.into() };
-    let is_complete = *progress == Progress::MarkerReturned || switch.is_without_zookeeper && takeover.awaits_marker();
+    let is_complete =
+        *progress == Progress::SentinelReturned || switch.is_without_zookeeper && takeover.awaits_sentinel();
     let abort_reason = match progress {
         Progress::Aborted(reason) => Some(core::mem::take(reason)),
         _ if is_complete => readiness::flaw_of_copy(switch, takeover),
         _ if elapsed_ms < limit_ms => return None,
-        _ if takeover.awaits_marker() => {
-            Some(format!("ZooKeeper has not committed the marker within {limit_ms} ms; try again, or allow more time"))
-        }
+        _ if takeover.awaits_sentinel() => Some(format!(
+            "ZooKeeper has not committed the sentinel within {limit_ms} ms; try again, or allow more time"
+        )),
         _ => Some(format!(
             "the relays of server {} were not closed within {limit_ms} ms; try again, or allow more time",
             list(takeover.relaying.iter())

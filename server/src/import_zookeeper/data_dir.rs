@@ -5,7 +5,7 @@ use std::path::Path;
 use bytes::Bytes;
 use indicatif::ProgressBar;
 use quorate_cli::Failure;
-use quorate_server::runtime::durable;
+use quorate_runtime::durable;
 use quorate_storage::{Bootstrap, Options, RealDisk, Salt, SnapshotFooter, SnapshotHeader};
 use quorate_tree::{CHUNK_BYTES_MAX, SnapshotEncoder, Tree};
 use quorate_types::{ClusterId, Epoch, LogPosition, ServerId, Zxid};

@@ -6,7 +6,7 @@ use std::io::Read;
 use indicatif::ProgressBar;
 use quorate_cli::Failure;
 use quorate_jute::disk::{LogDecoder, SnapshotDecoder, SnapshotPart, TreeDigest, Txn};
-use quorate_server::zookeeper_state::{DIGEST_VERSION, State};
+use quorate_takeover::state::{DIGEST_VERSION, State};
 use quorate_types::{Epoch, Zxid};
 
 use super::decompression::decompress;

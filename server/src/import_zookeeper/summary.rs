@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_cli::{Failure, Printer};
-use quorate_server::zookeeper_state::conversion::RefusedZnode;
+use quorate_takeover::state::conversion::RefusedZnode;
 use quorate_tree::Tree;
 use quorate_types::Zxid;
 use serde::Serialize;

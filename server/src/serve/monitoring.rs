@@ -7,21 +7,19 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
-use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{CONNECTION, CONTENT_TYPE};
 use axum::http::{HeaderValue, StatusCode, Version};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing;
+use axum::{Router, routing};
 use quorate_client::Client;
 use quorate_gateway::{Exposition, Origins};
+use quorate_net::connections::listener;
 use quorate_server::admin;
 use quorate_server::config::Config;
-use quorate_server::connections::listener;
-use quorate_server::grpc;
 use quorate_server::server::Server;
-use quorate_server::zookeeper::Api;
+use quorate_zookeeper::Api;
 use tokio::net::{TcpListener, TcpSocket};
 
 /// Maximum number of connections of each listener. The process reserves file descriptors for them.
@@ -89,7 +87,7 @@ impl Listeners {
         client: &Client,
         gateway: &quorate_gateway::Config,
     ) -> impl Future<Output = ()> + use<> {
-        let inbox = server.inbox().clone();
+        let (inbox, metrics) = (server.handles().inbox.clone(), server.handles().metrics.clone());
         let config = quorate_gateway::Config {
             // The host name in the probes of a kubelet is the address of the pod.
             origins: Origins::Any,
@@ -100,7 +98,7 @@ impl Listeners {
             header_timeout: HEADER_TIMEOUT,
             idle_timeout: IDLE_TIMEOUT,
             shared_connections: quorate_gateway::Config::default().shared_connections,
-            exposition: Some(Exposition::new(move || admin::metrics_without_tenants(inbox.clone()))),
+            exposition: Some(Exposition::new(move || admin::metrics_without_tenants(inbox.clone(), metrics.clone()))),
             ..gateway.clone()
         };
         let health = self.health.map(|listener| (listener, health_routes(server, client.clone(), config.clone())));
@@ -125,7 +123,7 @@ async fn serve_routes(listening: Option<(TcpListener, Router)>, config: &quorate
 
 fn health_routes(server: &Server, client: Client, config: quorate_gateway::Config) -> Router {
     let http = quorate_gateway::router(client, config).layer(middleware::from_fn(serve_health_path));
-    http.merge(grpc::health_routes(server.inbox().clone()))
+    http.merge(quorate_grpc::health_routes(server.handles().published.clone()))
 }
 
 /// Serves only [`HEALTH_PATHS`]. Closes the HTTP/1 connection after a probe: idle connections of many load balancers

@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use quorate_cli::print_message;
-use quorate_server::zookeeper::Api;
+use quorate_zookeeper::Api;
 
 /// Environment variable with the path of the service manager's socket. An `@` stands for the first byte of an abstract
 /// address.

@@ -5,10 +5,9 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_auth::{SaslClient, SaslLogin, SaslPort};
 use quorate_cli::print_message;
-use quorate_server::auth::SaslLogin;
 use quorate_server::config::jaas_path;
-use quorate_server::zookeeper::{SaslClient, SaslPort};
 use tokio::time::timeout;
 
 use super::connection::{Connection, SaslReply};

@@ -37,8 +37,8 @@ pub(super) fn read(options: &str, file: Option<&Path>) -> Result<Properties, Str
 
 #[cfg(test)]
 mod tests {
+    use quorate_net::tls::{Password, Store};
     use quorate_server::config::find_store;
-    use quorate_server::tls::{Password, Store};
 
     use super::*;
 

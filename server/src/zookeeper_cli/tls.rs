@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_cli::Global;
+use quorate_net::tls::Store;
 use quorate_server::config::find_store;
-use quorate_server::tls::Store;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, RootCertStore};
 use tokio::net::TcpStream;

@@ -27,6 +27,7 @@ mod real;
 mod reassign;
 mod salt;
 pub mod sim;
+mod small_file;
 pub mod snapshot;
 mod storage;
 
@@ -39,6 +40,7 @@ pub use read_only_log::ReadOnlyLog;
 pub use real::{RealDisk, Volume};
 pub use salt::Salt;
 pub use sim::SimDisk;
+pub use small_file::replace_record;
 pub use snapshot::{
     Damage, SnapshotCopy, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotFramer, SnapshotHeader, SnapshotInfo,
     SnapshotParser, SnapshotPart, SnapshotReader, SnapshotWriter, Snapshots,

@@ -139,7 +139,7 @@ impl Takeover {
 
     /// Whether all relays are closed, so that ZooKeeper has committed every write that a client knows of.
     #[must_use]
-    pub fn awaits_marker(&self) -> bool {
+    pub fn awaits_sentinel(&self) -> bool {
         self.phase == Phase::Closing && self.relaying.is_empty()
     }
 

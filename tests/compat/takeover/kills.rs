@@ -109,7 +109,7 @@ async fn kill_and_restart(victim: Victim, fleet: &mut Fleet, load: &mut Load) ->
     gap
 }
 
-/// Kills a server while the marker is on its way. The takeover may succeed or be aborted.
+/// Kills a server while the sentinel is on its way. The takeover may succeed or be aborted.
 async fn kill_while_closing(victim: Victim, fleet: &mut Fleet, load: &mut Load) -> Duration {
     fleet.wait_until_ready().await;
     let (server, leader) = (find(victim, fleet).await, fleet.zookeeper_leader().await);

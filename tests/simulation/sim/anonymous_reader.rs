@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorate_replica::Delivery;
-use quorate_server::runtime::inbox::ClientItem;
+use quorate_runtime::inbox::ClientItem;
 use quorate_storage::sim::Rng;
 use quorate_types::{Caller, Code, LocalOp, Op, Path, ReadOp, Request, Tag};
 

@@ -7,9 +7,9 @@ use std::task::{Context, Poll, Waker};
 
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, Order};
-use quorate_server::runtime::delivery_queue::{DeliveryQueue, Taken};
-use quorate_server::runtime::inbox::{Batch, ClientItem};
-use quorate_server::runtime::scheduler::Arrived;
+use quorate_runtime::delivery_queue::{DeliveryQueue, Taken};
+use quorate_runtime::inbox::{Batch, ClientItem};
+use quorate_runtime::scheduler::Arrived;
 use quorate_types::{OutboxId, Request, Tag, TenantName};
 
 #[derive(Default)]

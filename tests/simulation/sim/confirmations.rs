@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_server::runtime::durable::{Confirmation, NextConfirmation};
+use quorate_runtime::durable::{Confirmation, NextConfirmation};
 use quorate_storage::SimDisk;
 
 use super::driver::FULL_RETRY_US;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_replica::{Config, DiskInput, DiskOp, Effects, MemberLines, SnapshotOp, SpaceLevel};
-use quorate_server::runtime::durable::{RecoverError, Recovered, recover};
-use quorate_server::runtime::scheduler::Scheduler;
+use quorate_runtime::durable::{RecoverError, Recovered, recover};
+use quorate_runtime::scheduler::Scheduler;
 use quorate_storage::sim::{Crash, Faults};
 use quorate_storage::{Completeness, Disk, OpenError, Options, Salt, SimDisk, Storage};
 use quorate_types::{LogHints, OutboxId, ServerId, Zxid};
@@ -30,7 +30,7 @@ const BLOCKED_MS_MAX: u64 = 30_000;
 pub(crate) fn member_lines(members: &Members) -> MemberLines {
     let address =
         |server: ServerId| MemberAddress { peer: format!("server-{server}:7182"), ..MemberAddress::default() };
-    quorate_server::config::server_lines::format_members(members, |server, _| Some(address(server)))
+    quorate_peers::server_lines::format_members(members, |server, _| Some(address(server)))
 }
 
 impl World {

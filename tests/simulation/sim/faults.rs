@@ -1,6 +1,6 @@
 //! `Fault`: the kinds of faults, their schedule, and their injection.
 
-use quorate_server::runtime::durable::RecoverError;
+use quorate_runtime::durable::RecoverError;
 use quorate_storage::sim::{Faults, Rng};
 use quorate_storage::{Completeness, OpenError, Salt, SimDisk, Storage};
 use quorate_types::ServerId;

@@ -73,7 +73,7 @@ const TENANT_MUTATIONS: &[(&str, &str)] = &[
 const TAKEOVER_MUTATIONS: &[(&str, &str)] = &[
     ("decides-while-following", "an ensemble that follows ZooKeeper accepts writes, and lets sessions expire"),
     ("late-confirmation-counts", "a confirmation of closed relays also counts after its attempt was aborted"),
-    ("leads-without-marker", "a leader takes over once the relays are closed, without ZooKeeper's last txns"),
+    ("leads-without-sentinel", "a leader takes over once the relays are closed, without ZooKeeper's last txns"),
     ("returns-to-old-data", "the way back ends at a ZooKeeper that was started with its old data"),
 ];
 

@@ -1,7 +1,7 @@
 //! Traffic between servers: links, connections, and the messages on them.
 
+use quorate_peers::round_trip;
 use quorate_replica::Input;
-use quorate_server::peers::round_trip;
 use quorate_types::Features;
 use quorate_zab::{ConnectionId, Message, Notification, Origin};
 

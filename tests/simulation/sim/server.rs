@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_replica::{DiskInput, DiskOp, Input, Replica, SnapshotOp, SpaceLevel};
-use quorate_server::runtime::durable::{LogWork, SnapshotWork};
-use quorate_server::runtime::scheduler::Scheduler;
+use quorate_runtime::durable::{LogWork, SnapshotWork};
+use quorate_runtime::scheduler::Scheduler;
 use quorate_storage::{Completeness, Disk, DiskFile, SimDisk};
 use quorate_types::{LogHints, Now, OutboxId, ServerId, Zxid};
 use quorate_zab::ConnectionId;

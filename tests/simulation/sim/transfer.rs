@@ -1,7 +1,7 @@
 //! `Transfer`: sends a snapshot from the disk of a leader to the disk of a learner, chunk by chunk.
 
+use quorate_peers::SnapshotReceiver;
 use quorate_replica::Input;
-use quorate_server::runtime::durable::SnapshotReceiver;
 use quorate_storage::{SimDisk, SnapshotReader};
 use quorate_types::LogPosition;
 use quorate_zab::ConnectionId;

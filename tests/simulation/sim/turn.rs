@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use quorate_replica::{AddressCheck, Delivery, DiskOp, Input, Replica};
-use quorate_server::runtime::inbox::Drained;
-use quorate_server::runtime::scheduler::{Cost, Host, Ticked};
+use quorate_runtime::inbox::Drained;
+use quorate_runtime::scheduler::{Cost, Host, Ticked};
 use quorate_types::{LocalOp, Now, Op, OutboxId, Request, Role, ServerId, Status, Tag, TenantName, TimelineId};
 use quorate_zab::{ConnectionId, PeerOutput};
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_types::{ClusterId, Zxid};
 
 use super::{FileSource, SnapshotCopy, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotWriter, reserve};
-use crate::error::{During, IoError};
+use crate::error::During;
 use crate::layout::{self, DataDir};
 use crate::{Disk, damaged};
 
@@ -107,10 +107,16 @@ impl<D: Disk> SnapshotDir<D> {
     }
 
     /// Removes the generations that this server has set aside as damaged, to free space. To be called only while the
-    /// server follows a leader or leads: the leader then has every acknowledged record. Returns whether there was
-    /// anything to remove.
-    pub fn remove_damaged_generations(&self) -> Result<bool, IoError> {
-        damaged::remove(&self.dir, self.cluster_id)
+    /// server follows a leader or leads: the leader then has every acknowledged record. Returns whether it has removed
+    /// anything.
+    pub fn remove_damaged_generations(&self) -> bool {
+        let removed = damaged::remove(&self.dir, self.cluster_id);
+        match &removed {
+            Ok(true) => tracing::warn!("disk space low: damaged data removed"),
+            Ok(false) => {}
+            Err(error) => tracing::warn!(%error, "cannot remove damaged data"),
+        }
+        removed.unwrap_or(false)
     }
 
     /// Begins to write a snapshot of this server's own state.

@@ -232,10 +232,10 @@ fn start_over_succeeds_on_full_disk() {
     let damaged = |disk: &SimDisk| disk.paths().iter().filter(|path| path.starts_with("damaged-")).count();
     assert!(damaged(&disk) > 1);
     let before = storage.log.free_bytes().unwrap();
-    assert!(storage.snapshots.dir().remove_damaged_generations().unwrap());
+    assert!(storage.snapshots.dir().remove_damaged_generations());
     assert_eq!(damaged(&disk), 0);
     assert!(storage.log.free_bytes().unwrap() > before + 50_000);
-    assert!(!storage.snapshots.dir().remove_damaged_generations().unwrap(), "a damaged generation was left");
+    assert!(!storage.snapshots.dir().remove_damaged_generations(), "a damaged generation was left");
 }
 
 #[test]
@@ -287,7 +287,7 @@ fn damaged_data_of_other_ensemble_is_kept() {
     drop(storage);
     disk.remove("meta").unwrap();
     let (storage, _) = Storage::start_over(disk.clone(), &options(), ClusterId(1), SERVER, SALT).unwrap();
-    assert!(!storage.snapshots.dir().remove_damaged_generations().unwrap());
+    assert!(!storage.snapshots.dir().remove_damaged_generations());
     assert!(disk.paths().iter().any(|path| path.starts_with("damaged-")));
 }
 

@@ -34,7 +34,7 @@ const SWITCH: u8 = 2;
 const BACK: u8 = 3;
 const END: u8 = 4;
 const SOURCE: u8 = 5;
-const MARKER: u8 = 6;
+const SENTINEL: u8 = 6;
 const RELAYS: u8 = 7;
 
 /// Minimum length of a text: its length prefix.
@@ -229,8 +229,8 @@ pub(super) fn put_request(out: &mut Vec<u8>, request: &TakeoverRequest) {
             out.put_u8(SOURCE);
             put_source(out, source);
         }
-        TakeoverRequest::Marker { closing } => {
-            out.put_u8(MARKER);
+        TakeoverRequest::Sentinel { closing } => {
+            out.put_u8(SENTINEL);
             out.put_u64_le(closing.0);
         }
         TakeoverRequest::Relays(RelayReport { relays, sessions }) => {
@@ -255,7 +255,7 @@ pub(super) fn read_request(reader: &mut Reader) -> Result<TakeoverRequest, Decod
         BACK => TakeoverRequest::Back,
         END => TakeoverRequest::End,
         SOURCE => TakeoverRequest::Source(read_source(reader)?),
-        MARKER => TakeoverRequest::Marker { closing: reader.zxid()? },
+        SENTINEL => TakeoverRequest::Sentinel { closing: reader.zxid()? },
         RELAYS => TakeoverRequest::Relays(RelayReport {
             relays: read_relays(reader)?,
             sessions: (0..reader.count(8)?).map(|_| reader.u64().map(SessionId)).collect::<Result<_, _>>()?,
@@ -395,7 +395,7 @@ pub(crate) mod tests {
             TakeoverRequest::Back,
             TakeoverRequest::End,
             TakeoverRequest::Source(source.clone()),
-            TakeoverRequest::Marker { closing: Zxid(6) },
+            TakeoverRequest::Sentinel { closing: Zxid(6) },
             TakeoverRequest::Relays(RelayReport { relays, sessions: vec![SessionId(1), SessionId(2)] }),
         ] {
             check(&request, put_request, read_request);

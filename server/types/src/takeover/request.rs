@@ -18,9 +18,9 @@ pub enum TakeoverRequest {
     End,
     /// From the leader's connection with ZooKeeper.
     Source(Source),
-    /// From the leader's connection with ZooKeeper: the marker has returned, and the state contains it.
-    Marker {
-        /// The beginning of the [`super::Phase::Closing`] in which the marker was sent, after all relays were closed.
+    /// From the leader's connection with ZooKeeper: the sentinel has returned, and the state contains it.
+    Sentinel {
+        /// The beginning of the [`super::Phase::Closing`] in which the sentinel was sent, after all relays were closed.
         closing: Zxid,
     },
     /// From each server with relays.
@@ -43,7 +43,7 @@ pub struct Switch {
     pub stopped: Vec<ServerId>,
     /// Accepts different digests, and clients that bypass the relays, or may.
     pub is_forced: bool,
-    /// Sends no marker, because ZooKeeper is lost. So are its txns that were not followed yet.
+    /// Sends no sentinel, because ZooKeeper is lost. So are its txns that were not followed yet.
     pub is_without_zookeeper: bool,
     /// Time after which the relays open again if the switch is not decided; 0 for the default.
     pub abort_after_ms: u32,

@@ -26,8 +26,8 @@ pub(super) struct Runtime {
     next_report_us: u64,
     /// While a state is loaded: the steps after its beginning.
     load: Option<(Vec<bytes::Bytes>, u128)>,
-    /// The last marker, and the beginning of the phase for which it was sent.
-    marker: Option<(Zxid, Zxid)>,
+    /// The last sentinel, and the beginning of the phase for which it was sent.
+    sentinel: Option<(Zxid, Zxid)>,
 }
 
 impl Runtime {
@@ -70,21 +70,21 @@ impl Runtime {
     }
 
     fn next_steps(&mut self, takeover: &Takeover, zookeeper: &mut ZooKeeper) -> Vec<Op> {
-        if takeover.awaits_marker() && self.marker.is_none_or(|(_, closing)| closing != takeover.since) {
-            self.marker = Some((zookeeper.fail(), takeover.since));
+        if takeover.awaits_sentinel() && self.sentinel.is_none_or(|(_, closing)| closing != takeover.since) {
+            self.sentinel = Some((zookeeper.fail(), takeover.since));
         }
-        let marker = self.marker.filter(|(_, closing)| takeover.awaits_marker() && *closing == takeover.since);
-        match (takeover.followed.and_then(|followed| zookeeper.txns_after(followed)), marker) {
+        let sentinel = self.sentinel.filter(|(_, closing)| takeover.awaits_sentinel() && *closing == takeover.since);
+        match (takeover.followed.and_then(|followed| zookeeper.txns_after(followed)), sentinel) {
             (None, _) => {
                 self.load = Some(zookeeper.snapshot());
                 vec![Update::Restore(Restore::Begin { backup: zookeeper.last() }).into()]
             }
             (_, Some((zxid, closing))) if takeover.followed >= Some(zxid) => {
-                vec![TakeoverRequest::Marker { closing }.into()]
+                vec![TakeoverRequest::Sentinel { closing }.into()]
             }
             (Some(txns), _) => {
                 let txns =
-                    txns.iter().take(BATCH_MAX).take_while(|txn| marker.is_none_or(|(zxid, _)| txn.zxid <= zxid));
+                    txns.iter().take(BATCH_MAX).take_while(|txn| sentinel.is_none_or(|(zxid, _)| txn.zxid <= zxid));
                 txns.map(|txn| Update::Takeover(TakeoverStep::Follow(Box::new(txn.clone()))).into()).collect()
             }
         }

@@ -1,0 +1,374 @@
+//! `Config`: all settings of a server. Flags override the environment, which overrides the file.
+//!
+//! Each setting is one field of [`Settings`]. Its name is the key in the file, the flag (with dashes) and the
+//! environment variable (in capitals, after `QUORATE_`).
+
+mod browsers;
+mod ensemble;
+mod environment;
+mod error;
+mod file;
+mod location;
+mod members;
+mod memory;
+mod settings;
+mod shell;
+mod size;
+mod takeover;
+mod text_list;
+mod tick_limits;
+mod tls;
+mod toml_settings;
+mod volumes;
+mod zoo_cfg;
+mod zookeeper;
+
+use std::ffi::OsString;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_auth::Authenticator;
+use quorate_net::tls::TlsFiles;
+use quorate_replica::outbox::OutboxLimits;
+use quorate_storage::layout;
+use quorate_takeover::TakeoverConfig;
+use quorate_text::nearest::find_nearest;
+use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_MESSAGE_BYTES};
+
+pub use self::browsers::{cors_origins, http_hosts};
+pub use self::ensemble::{Ensemble, cluster_id};
+use self::environment::{check_environment, keys_and_variables};
+pub use self::error::ConfigError;
+use self::location::{DataDirSearch, Location};
+pub use self::location::{LocationError, record_location};
+pub use self::members::MemberList;
+pub use self::settings::{ClientAuth, LogFormat, PrintAddresses, Settings};
+pub use self::shell::{recover_command, set_aside_command};
+pub use self::size::Size;
+pub use self::takeover::TakeoverSettings;
+pub use self::tls::{TlsSettings, requires_client_certificates, tls_files};
+pub use self::zoo_cfg::{GRPC_PORT_OFFSET, UnimportedData, ZooCfgExtras, find_store, jaas_path, java_properties};
+pub use self::zookeeper::{EncryptedAddress, ZooKeeperConfig, ZooKeeperSettings};
+
+/// Default threshold for logging slow requests, in milliseconds.
+pub const SLOW_REQUEST_MS: u64 = 1_000;
+
+/// Value that disables an address.
+const NONE: &str = "none";
+
+/// Default number of attempts to bind an address in use, as in ZooKeeper.
+const BIND_RETRIES: u32 = 3;
+
+/// Complete and validated settings of a server.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Config {
+    pub data_dir: PathBuf,
+    /// `dataDir` and `dataLogDir` of a `zoo.cfg`: directories in which [`record_location`] records where the data is.
+    pub zoo_cfg_dirs: Vec<PathBuf>,
+    /// Previous location of the data, if the data is lost and other servers have copies.
+    pub lost_data: Option<PathBuf>,
+    pub http: SocketAddr,
+    pub grpc: SocketAddr,
+    pub zookeeper: ZooKeeperConfig,
+    pub takeover: TakeoverConfig,
+    /// Address for probes and metrics, without TLS and credentials.
+    pub health: Option<SocketAddr>,
+    /// The HTTP and gRPC APIs use any free port if the configured one is in use.
+    pub port_fallback: bool,
+    /// Warnings about the configuration, for the log.
+    pub warnings: Vec<String>,
+    /// Certificates of the HTTP and gRPC APIs; `None` without TLS.
+    pub tls: Option<TlsFiles>,
+    /// Auth file; `None` if callers need no credentials.
+    pub auth: Option<PathBuf>,
+    /// Clients on other hosts can connect, and only the auth file restricts them. So it must not permit anything
+    /// without credentials, also when it changes.
+    pub requires_credentials: bool,
+    /// Audit log; `-` for the log of the server, `None` for none.
+    pub audit_log: Option<PathBuf>,
+    /// The audit log has all writes.
+    pub audit_writes: bool,
+    /// Threshold for logging a request.
+    pub slow_request: Duration,
+    /// `None` for a standalone server.
+    pub ensemble: Option<Ensemble>,
+    pub stop_with_stdin: bool,
+    /// The HTTP and gRPC APIs may listen on non-loopback addresses: clients are authenticated, or the operator has set
+    /// `insecure`.
+    pub allow_remote: bool,
+    /// Origins whose pages may call the HTTP API and gRPC-Web.
+    pub cors_origins: Vec<String>,
+    /// Host names, besides localhost, by which unauthenticated clients may call the HTTP API.
+    pub http_hosts: Vec<String>,
+    /// Whether the HTTP API refuses all changes.
+    pub http_read_only: bool,
+    /// Whether the HTTP API serves the web console.
+    pub console: bool,
+    /// Attempts to bind an address in use; 0: no limit.
+    pub bind_retries: u32,
+    pub print_addresses: PrintAddresses,
+    /// Filter of log events.
+    pub log: String,
+    pub log_format: LogFormat,
+    /// Collector for spans; always `None` without the feature `otel`.
+    pub otlp_endpoint: Option<String>,
+    /// Maximum number of client connections of each API.
+    pub connections_max: usize,
+    /// Memory of the replicated state, in bytes; 0: no limit.
+    pub memory_limit: u64,
+    /// Memory of the watch history.
+    pub history_bytes: usize,
+    pub enforce_quotas: bool,
+    /// Interval at which empty containers and expired znodes are deleted; `None` for the default.
+    pub expiry_interval_ms: Option<u64>,
+    /// Txns between two snapshots. If this field or one of the next two is `None`, its value follows from the size of
+    /// the volume.
+    pub snapshot_records: Option<u64>,
+    /// Log size between two snapshots.
+    pub snapshot_bytes: Option<u64>,
+    /// Size of one log file.
+    pub segment_bytes: Option<u64>,
+    pub outbox: OutboxLimits,
+    /// Time after which a client that reads none of its data is disconnected.
+    pub read_timeout: Duration,
+}
+
+impl Settings {
+    /// Completes these settings, which come from flags and the environment, with those of the configuration file and
+    /// the defaults. `environment` has the names of all variables, which are checked for misspelt settings.
+    pub fn resolve(self, environment: impl Iterator<Item = OsString>) -> Result<Config, ConfigError> {
+        check_environment(environment)?;
+        let file = match &self.config {
+            Some(path) => file::read(path, &self)?,
+            None => file::read_properties(&self)?,
+        };
+        let settings = self.or(file);
+        // By default, attempts to resolve a host name have no limit, unlike attempts to bind an address: a container's
+        // name may get its address late.
+        let attempts_max = settings.bind_retries.filter(|attempts| *attempts != 0);
+        let keys = settings.zoo_cfg.keys_by_setting.clone();
+        let name = |setting: &'static str| {
+            keys.iter().find(|(translated, _)| *translated == setting).map_or(setting, |(_, key)| *key)
+        };
+        settings.complete().map_err(|error| match error {
+            ConfigError::Unresolved { setting, address, source, .. } => {
+                ConfigError::Unresolved { setting: name(setting), address, attempts_max, source }
+            }
+            ConfigError::Invalid { setting, value, reason } => {
+                ConfigError::Invalid { setting: name(setting), value, reason }
+            }
+            other => other,
+        })
+    }
+
+    /// Adds the defaults, and validates all settings.
+    fn complete(self) -> Result<Config, ConfigError> {
+        use quorate_replica::limits;
+        const MIB: u64 = 1024 * 1024;
+        let tls = tls::tls_files(TlsSettings::from(&self))?;
+        let is_insecure = self.insecure.unwrap_or(false);
+        let authenticator = self.auth.as_deref().map(Authenticator::load).transpose()?;
+        let has_authentication = authenticator.is_some_and(|authenticator| !authenticator.allows_anonymous());
+        // Without TLS, tokens could be read on the network.
+        let has_tokens = has_authentication && tls.is_some();
+        let allow_unauthenticated = is_insecure || tls::requires_client_certificates(tls.as_ref());
+        let allow_remote = allow_unauthenticated || has_tokens;
+        let outbox = OutboxLimits::default();
+        let bytes_or = |size: Option<Size>, default: usize| size.map_or(default, |size| size.0 as usize);
+        let watch_bytes_max = bytes_or(self.watch_bytes, outbox.watch_bytes_max);
+        let outbox_bytes_max = bytes_or(self.outbox_bytes, outbox.bytes_max);
+        let segment_bytes = self.segment_bytes.map(|size| size.0);
+        if let Some(bytes) = segment_bytes {
+            check("segment_bytes", bytes, (MIB..=1024 * MIB).contains(&bytes), "it must be 1MiB to 1GiB")?;
+        }
+        let connections_max = self.connections_max.unwrap_or(20_000);
+        check("connections_max", connections_max, connections_max > 0, "it must be at least 1")?;
+        if let Some(records) = self.snapshot_records {
+            check("snapshot_records", records, records >= 1_000, "it must be at least 1000")?;
+        }
+        let snapshot_bytes = self.snapshot_bytes.map(|size| size.0);
+        if let Some(bytes) = snapshot_bytes {
+            check("snapshot_bytes", bytes, bytes >= MIB, "it must be at least 1MiB")?;
+        }
+        let read_timeout_ms = self.read_timeout_ms.unwrap_or(30_000);
+        let reason = "it must be at least 1000, so that a client has time to read";
+        check("read_timeout_ms", read_timeout_ms, read_timeout_ms >= 1_000, reason)?;
+        let watch_bytes_min = 2 * outbox.low_water_bytes;
+        check("watch_bytes", watch_bytes_max, watch_bytes_max >= watch_bytes_min, "it must be at least 256KiB")?;
+        let reason = "it must be at least twice watch_bytes";
+        check("outbox_bytes", outbox_bytes_max, outbox_bytes_max >= 2 * watch_bytes_max, reason)?;
+        let history_bytes = bytes_or(self.history_bytes, limits::HISTORY_BYTES);
+        let audit_writes = self.audit_writes.unwrap_or(false);
+        check("audit_writes", audit_writes, !audit_writes || self.audit_log.is_some(), "it needs audit_log")?;
+        let ensemble = Ensemble::of(&self)?;
+        let Location { data_dir, lost: lost_data, warning } = self.locate(ensemble.as_ref())?;
+        self.check_imported(&data_dir)?;
+        let ZooCfgExtras {
+            port_fallback,
+            zookeeper_tls,
+            auth_provider,
+            requires_tls13,
+            caller_warning,
+            expiry_interval_ms,
+            mut warnings,
+            auth_file_warnings,
+            data_dirs,
+            ..
+        } = self.zoo_cfg;
+        let allow_remote_zookeeper = is_insecure || self.zoo_cfg.allow_remote;
+        warnings.extend(warning);
+        if self.peer_tls_cert.is_none() && ensemble.as_ref().is_some_and(Ensemble::accepts_certificates_of_any_host) {
+            warnings.extend(caller_warning);
+        }
+        let zookeeper_tls = zookeeper_tls.or_else(|| tls.clone());
+        let http = address("http", self.http.as_deref().unwrap_or("127.0.0.1:7180"), allow_remote)?;
+        let grpc = address("grpc", self.grpc.as_deref().unwrap_or("127.0.0.1:7181"), allow_remote)?;
+        let mut zookeeper =
+            self.zookeeper.complete(zookeeper_tls.as_ref(), allow_remote_zookeeper, has_authentication)?;
+        if let Some(encrypted) = &mut zookeeper.encrypted {
+            encrypted.requires_tls13 = requires_tls13;
+        }
+        if let Some(provider) = auth_provider {
+            let reason = "Quorate cannot load Java classes; set it to x509, which accepts every client certificate of \
+                          ssl.trustStore.location, and restrict clients with ACLs";
+            check("ssl.authProvider", provider, zookeeper.encrypted.is_none(), reason)?;
+            warnings.push("ssl.authProvider has no effect without a port for TLS (secureClientPort)".to_owned());
+        }
+        if self.auth.is_some() {
+            warnings.extend(auth_file_warnings);
+        } else if zookeeper.api.logins.need_tokens() {
+            let warning = "all clients are refused: enforce.auth.schemes requires tokens, and there is no auth file to \
+                           verify them; set quorate.auth";
+            warnings.push(warning.to_owned());
+        }
+        if zookeeper.api.skips_acls {
+            zookeeper.api.skips_acls = self.auth.is_none();
+            let warning = match self.auth {
+                Some(_) => "skipACL has no effect, because there is an auth file: grant the scope `super` in that file",
+                None => "skipACL=yes: ZooKeeper's clients can read and change every znode, regardless of its ACL",
+            };
+            warnings.push(warning.to_owned());
+        }
+        if zookeeper.api.message_bytes_max > HIGHEST_MESSAGE_BYTES {
+            warnings.push(format!(
+                "zookeeper_message_bytes (jute.maxbuffer) exceeds 16 MiB, but a znode has at most {HIGHEST_DATA_BYTES} \
+                 bytes of data"
+            ));
+        }
+        let is_remote = |address: &SocketAddr| !address.ip().is_loopback();
+        let requires_credentials = (!allow_unauthenticated && (is_remote(&http) || is_remote(&grpc)))
+            || zookeeper.encrypted.as_ref().is_some_and(|EncryptedAddress { address, files, .. }| {
+                let allow_unauthenticated = allow_remote_zookeeper || tls::requires_client_certificates(Some(files));
+                !allow_unauthenticated && is_remote(address)
+            });
+        Ok(Config {
+            ensemble,
+            stop_with_stdin: self.stop_with_stdin.unwrap_or(false),
+            data_dir,
+            zoo_cfg_dirs: data_dirs,
+            lost_data,
+            http,
+            grpc,
+            health: monitoring_address("health", self.health.as_deref())?,
+            takeover: self.takeover.complete(&zookeeper)?,
+            zookeeper,
+            port_fallback,
+            warnings,
+            allow_remote,
+            tls,
+            auth: self.auth,
+            requires_credentials,
+            audit_log: self.audit_log,
+            audit_writes,
+            slow_request: slow_request(self.slow_request_ms.unwrap_or(SLOW_REQUEST_MS)),
+            cors_origins: cors_origins(self.cors_origins)?,
+            http_hosts: http_hosts(self.http_hosts)?,
+            http_read_only: self.http_read_only.unwrap_or(false),
+            console: self.console.unwrap_or(true),
+            bind_retries: self.bind_retries.unwrap_or(BIND_RETRIES),
+            print_addresses: self.print_addresses.unwrap_or_default(),
+            log: self.log.unwrap_or_else(|| "info".to_owned()),
+            log_format: self.log_format.unwrap_or_default(),
+            otlp_endpoint: self.otlp_endpoint,
+            connections_max,
+            memory_limit: self.memory_limit.map_or_else(|| memory::state_limit(history_bytes as u64), |size| size.0),
+            history_bytes,
+            enforce_quotas: self.enforce_quotas.unwrap_or(true),
+            expiry_interval_ms,
+            snapshot_records: self.snapshot_records,
+            snapshot_bytes,
+            segment_bytes,
+            outbox: OutboxLimits { bytes_max: outbox_bytes_max, watch_bytes_max, ..outbox },
+            read_timeout: Duration::from_millis(read_timeout_ms),
+        })
+    }
+}
+
+impl Settings {
+    /// Finds the data directory, which may differ from the configured one.
+    fn locate(&self, ensemble: Option<&Ensemble>) -> Result<Location, LocationError> {
+        let configured = self.data_dir.clone().unwrap_or_else(|| PathBuf::from("quorate-data"));
+        let zoo_cfg_dirs = &self.zoo_cfg.data_dirs;
+        let is_derived = zoo_cfg_dirs.iter().any(|dir| dir.join(location::DATA_DIR) == configured);
+        let file_dir = self.config.as_deref().and_then(Path::parent).filter(|_| configured.is_relative());
+        let initialize = self.initialize == Some(true);
+        let missing_volume = volumes::missing_volume(&configured);
+        DataDirSearch { configured, is_derived, zoo_cfg_dirs, file_dir, missing_volume }
+            .locate(initialize, ensemble.is_some_and(Ensemble::has_others))
+    }
+
+    /// Refuses to start with an empty tree while ZooKeeper's data is not imported.
+    fn check_imported(&self, data_dir: &Path) -> Result<(), ConfigError> {
+        let Some(unimported) = &self.zoo_cfg.unimported else { return Ok(()) };
+        if self.leave_zookeeper_data == Some(true) || self.takeover.follows() || data_dir.join(layout::META).exists() {
+            return Ok(());
+        }
+        let cluster_name = self.cluster_name.as_deref().unwrap_or(ensemble::CLUSTER_NAME);
+        let server = self.member.as_ref().and(self.server_id).map(|id| (id, cluster_name));
+        let import = unimported.import_command(data_dir, server);
+        Err(ConfigError::NotImported { dir: unimported.data_dir.clone(), import })
+    }
+}
+
+/// Returns the threshold for logging slow requests; 0 disables the log.
+#[must_use]
+pub fn slow_request(ms: u64) -> Duration {
+    if ms == 0 { Duration::MAX } else { Duration::from_millis(ms) }
+}
+
+fn check(setting: &'static str, value: impl ToString, is_valid: bool, reason: &str) -> Result<(), ConfigError> {
+    if is_valid {
+        return Ok(());
+    }
+    Err(ConfigError::Invalid { setting, value: value.to_string(), reason: reason.to_owned() })
+}
+
+/// Resolves the address of an API. Without `allow_remote`, only loopback addresses are valid.
+pub fn address(setting: &'static str, text: &str, allow_remote: bool) -> Result<SocketAddr, ConfigError> {
+    let address = resolve_address(setting, text)?;
+    let reason = "clients on other hosts could read and change everything without authentication; use a loopback \
+                  address, verify clients with --tls-client-ca, require tokens and use TLS, or set --insecure if the \
+                  network is trusted";
+    check(setting, text, allow_remote || address.ip().is_loopback(), reason)?;
+    Ok(address)
+}
+
+/// Resolves the address of a listener that only shows metrics and the state of the server, so clients on other hosts
+/// need no authentication.
+fn monitoring_address(setting: &'static str, text: Option<&str>) -> Result<Option<SocketAddr>, ConfigError> {
+    text.filter(|text| *text != NONE).map(|text| resolve_address(setting, text)).transpose()
+}
+
+fn resolve_address(setting: &'static str, text: &str) -> Result<SocketAddr, ConfigError> {
+    let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    check(setting, text, has_port, "it must be ADDRESS:PORT")?;
+    let resolved = text
+        .to_socket_addrs()
+        .and_then(|mut addresses| addresses.next().ok_or_else(|| std::io::Error::other("the name has no address")));
+    let unresolved = |source| ConfigError::Unresolved { setting, address: text.to_owned(), attempts_max: None, source };
+    resolved.map_err(unresolved)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,22 @@
+//! Starts the authentication of callers.
+
+use quorate_auth::{AuthFileInfo, Authenticator};
+use quorate_runtime::audit::AuditLog;
+use quorate_runtime::handles::Handles;
+
+use super::StartError;
+use super::tasks::Tasks;
+use crate::config::Config;
+
+pub(super) fn load(config: &Config) -> Result<Authenticator, StartError> {
+    let Some(file) = &config.auth else { return Ok(Authenticator::disabled()) };
+    Authenticator::load_for_server(file, &config.data_dir, config.requires_credentials).map_err(StartError::Auth)
+}
+
+/// Follows the changes of the auth file, and reports them in the metrics and in the audit log.
+pub(super) fn start(authenticator: &Authenticator, Handles { metrics, audit, .. }: &Handles, tasks: &Tasks) {
+    metrics.register(|registry| registry.register_collector(Box::new(AuthFileInfo(authenticator.clone()))));
+    let audit = audit.clone();
+    let on_change = move || audit.iter().for_each(AuditLog::record_auth_file);
+    tasks.tracker.spawn(authenticator.clone().keep_fresh_and_report(tasks.stop.clone().cancelled_owned(), on_change));
+}

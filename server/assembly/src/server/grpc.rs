@@ -1,0 +1,97 @@
+//! Starts the gRPC API, for clients at its port and within the process.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use quorate_auth::Authenticator;
+use quorate_grpc::Api;
+use quorate_net::connections::listener;
+use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
+use quorate_net::tls::Acceptor;
+use quorate_runtime::handles::Handles;
+use quorate_storage::{RealDisk, SnapshotDir};
+use tokio::io::DuplexStream;
+use tokio::net::TcpSocket;
+
+use super::StartError;
+use super::ports::{self, ClientPorts};
+use super::tasks::Tasks;
+use crate::config::Config;
+
+/// Name of the socket in errors.
+const API: &str = "gRPC";
+
+/// A bound socket that does not listen yet.
+pub(super) struct Socket {
+    socket: TcpSocket,
+    tls: Option<Acceptor>,
+}
+
+pub(super) struct Running {
+    pub(super) api: Api,
+    pub(super) address: SocketAddr,
+}
+
+/// Connects clients in this process to the gRPC API.
+#[derive(Clone)]
+pub struct LocalConnector {
+    pub(super) api: Api,
+    pub(super) tasks: Tasks,
+}
+
+impl Socket {
+    pub(super) async fn bind(config: &Config) -> Result<Socket, StartError> {
+        let socket = listener::bind_with_fallback(config.grpc, config.port_fallback, config.bind_retries).await;
+        let socket = socket.map_err(|source| StartError::Bind { api: API, address: config.grpc, source })?;
+        Ok(Socket { socket, tls: load_acceptor(config)? })
+    }
+
+    pub(super) fn start(
+        self,
+        config: &Config,
+        snapshots: SnapshotDir<RealDisk>,
+        handles: &Arc<Handles>,
+        authenticator: &Authenticator,
+        ports: &ClientPorts,
+    ) -> Result<(Running, ListenerSet), StartError> {
+        let listener = listener::listen_with_fallback(self.socket, config.port_fallback);
+        let (listener, address) = ports::with_local_address(API, config.grpc, listener)?;
+        let api =
+            Api::new(Arc::clone(handles), api_config(config), snapshots).with_authenticator(authenticator.clone());
+        self.tls.iter().for_each(|tls| ports.keep_fresh("grpc", tls, &handles.metrics));
+        let (ports, running) = (ports.clone(), Running { api: api.clone(), address });
+        let accept = move |listener| {
+            let (api, tls) = (api.clone(), self.tls.clone());
+            ports.accept(listener, move |stream, connection, stop| {
+                api.serve_socket(tls.clone(), stream, connection, stop)
+            })
+        };
+        Ok((running, ListenerSet::new(listener, CurrentAddress::new(address), accept)))
+    }
+}
+
+impl LocalConnector {
+    /// # Errors
+    /// If the server is stopping.
+    pub fn connect(&self) -> std::io::Result<DuplexStream> {
+        if self.tasks.stop.is_cancelled() {
+            return Err(std::io::ErrorKind::ConnectionRefused.into());
+        }
+        Ok(self.tasks.connect(|io, connection, stop| self.api.serve_local(io, connection, stop)))
+    }
+}
+
+pub(super) fn load_acceptor(config: &Config) -> Result<Option<Acceptor>, StartError> {
+    config.tls.as_ref().map(Acceptor::grpc).transpose().map_err(StartError::ApiTls)
+}
+
+fn api_config(config: &Config) -> quorate_grpc::Config {
+    let members = config.ensemble.iter().flat_map(|ensemble| ensemble.members.iter());
+    quorate_grpc::Config {
+        digests: config.zookeeper.api.digests(),
+        logins: config.zookeeper.api.logins.clone(),
+        member_addresses: members.map(|(server, member)| (server, member.address.clone())).collect(),
+        web_origins: config.cors_origins.clone(),
+        ..quorate_grpc::Config::for_txns(config.zookeeper.write_limits().txn_bytes)
+    }
+}

@@ -1,0 +1,117 @@
+//! Starts the transport between the servers of an ensemble.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use quorate_net::address::join;
+use quorate_net::connections::descriptors::Descriptors;
+use quorate_net::connections::listener_set::ListenerSet;
+use quorate_net::tls::TlsError;
+use quorate_peers::relocation::{Listeners, Relocation};
+use quorate_peers::{Identity, NameCheck, PeerTlsFiles, Peers, server_lines};
+use quorate_replica::Replica;
+use quorate_runtime::handles::Handles;
+use quorate_storage::{RealDisk, SnapshotDir};
+use quorate_types::Features;
+use tokio::net::TcpSocket;
+
+use super::tasks::Tasks;
+use super::{StartError, peer_address, ports, recorded_addresses};
+use crate::config::{Config, Ensemble};
+
+/// Name of the socket in errors.
+const API: &str = "peers";
+
+/// The socket for the other servers, which does not listen yet.
+pub(super) struct Socket<'a> {
+    ensemble: &'a Ensemble,
+    /// A failure is handled after the recovery, because the recovered configuration may have another address.
+    bound: Result<TcpSocket, StartError>,
+}
+
+impl Socket<'_> {
+    /// Returns `None` for a standalone server.
+    pub(super) async fn bind(config: &Config) -> Option<Socket<'_>> {
+        let ensemble = config.ensemble.as_ref()?;
+        Some(Socket { ensemble, bound: ports::bind(API, ensemble.peer, config.bind_retries).await })
+    }
+
+    /// Returns the transport, and the address at which it listens.
+    pub(super) fn start(
+        self,
+        config: &Config,
+        replica: &Replica,
+        snapshots: &SnapshotDir<RealDisk>,
+        descriptors: &Descriptors,
+        Handles { inbox, published, metrics, .. }: &Handles,
+        tasks: &Tasks,
+    ) -> Result<(Peers, SocketAddr), StartError> {
+        let Ensemble { cluster, server, peer, ref members, .. } = *self.ensemble;
+        let socket = self.bound.or_else(|error| peer_address::bind_member_address(replica, server, error))?;
+        let config = quorate_peers::Config {
+            connections_max: descriptors.peers,
+            ..transport_config(config, self.ensemble, replica, tasks)
+        };
+        let (listener, address) = ports::listen(API, peer, socket)?;
+        let peers =
+            Peers::start(config, Identity { cluster, server }, listener, snapshots.clone(), Arc::new(inbox.clone()));
+        let peers = peers.map_err(StartError::PeerTls)?;
+        peers.expiry().into_iter().for_each(|expiry| metrics.certificates.add("peer", expiry));
+        let members = members.iter().map(|(_, member)| member.address.peer.clone()).collect();
+        tasks.spawn_until_stop(peer_address::report_loopback(address, members, Arc::clone(published)));
+        Ok((peers, address))
+    }
+}
+
+fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tasks: &Tasks) -> quorate_peers::Config {
+    // The settings may lack members that `reconfig` has added.
+    let mut addresses = server_lines::parse_addresses(&replica.published_config().unwrap_or_default());
+    addresses.extend(ensemble.members.iter().map(|(server, member)| (server, member.address.clone())));
+    let (last_addresses, record_addresses) = recorded_addresses::last_addresses(config.data_dir.clone());
+    tasks.spawn_until_stop(record_addresses);
+    quorate_peers::Config {
+        tls: ensemble.tls.clone(),
+        recorded_addresses: recorded_addresses::update(&config.data_dir, &addresses, replica.members().into_keys()),
+        last_addresses,
+        features: if config.enforce_quotas { Features::ALL | Features::QUOTA_ENFORCEMENT } else { Features::ALL },
+        ..quorate_peers::Config::new(addresses)
+    }
+}
+
+/// Returns what moves the APIs when `reconfig` changes their addresses; `None` for a standalone server.
+pub(super) fn relocation(config: &Config, grpc: ListenerSet, zookeeper: Option<ListenerSet>) -> Option<Relocation> {
+    let ensemble = config.ensemble.as_ref()?;
+    let mut settings = ensemble.members.get(ensemble.server)?.address.clone();
+    // Only a `zoo.cfg` sets `port_fallback`.
+    let is_zoo_cfg = config.port_fallback;
+    if let Some(port) = zookeeper.as_ref().map(ListenerSet::port)
+        && settings.zookeeper.is_empty()
+        && is_zoo_cfg
+    {
+        // The `server.N` line has no address for clients, so they use `clientPort`.
+        let host = settings.peer.rsplit_once(':').map_or("", |(host, _)| host);
+        settings.zookeeper = join(host, port);
+    }
+    // With a `zoo.cfg`, the HTTP API may have fallen back to a port that is unknown here.
+    let http = Listeners::Fixed(if is_zoo_cfg { 0 } else { config.http.port() });
+    let zookeeper_tls_port = config.zookeeper.encrypted.as_ref().map_or(0, |encrypted| encrypted.address.port());
+    let zookeeper = zookeeper.map_or(Listeners::Fixed(zookeeper_tls_port), Listeners::Movable);
+    Some(Relocation::new(&settings, Listeners::Movable(grpc), http, zookeeper))
+}
+
+pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
+    let files = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref());
+    files.map_or(Ok(()), PeerTlsFiles::check).and_then(|()| check_authorities(config)).map_err(StartError::PeerTls)
+}
+
+/// With an auth file, clients must not be able to join the ensemble as servers. So servers have to check the host names
+/// in each other's certificates, or the certificates of clients must have another authority.
+fn check_authorities(config: &Config) -> Result<(), TlsError> {
+    let Some(servers) = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref()) else { return Ok(()) };
+    if config.auth.is_none() || servers.name_check != NameCheck::Off {
+        return Ok(());
+    }
+    let zookeeper = config.zookeeper.encrypted.as_ref().map(|encrypted| &encrypted.files);
+    let mut clients = config.tls.iter().chain(zookeeper).filter_map(|files| files.clients.as_ref());
+    clients.try_for_each(|clients| servers.check_authorities(&clients.ca))
+}

@@ -1,0 +1,61 @@
+//! Recovers the replica, and starts the disk threads. The driver starts last, when all other parts run.
+
+use std::sync::Arc;
+
+use quorate_replica::Replica;
+use quorate_runtime::audit::AuditLog;
+use quorate_runtime::clock::Clock;
+use quorate_runtime::disk::Disk;
+use quorate_runtime::durable::Recovered;
+use quorate_runtime::handles::{Handles, Options};
+use quorate_runtime::telemetry::metrics::Metrics;
+use quorate_storage::{Meta, RealDisk, SnapshotDir};
+
+use super::disk_limits::DiskLimits;
+use super::tasks::Tasks;
+use super::{StartError, data, member_list};
+use crate::config::Config;
+
+pub(super) struct Running {
+    pub(super) handles: Arc<Handles>,
+    pub(super) replica: Replica,
+    pub(super) disk: Disk,
+    pub(super) snapshots: SnapshotDir<RealDisk>,
+    pub(super) disk_limits: DiskLimits,
+}
+
+pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartError> {
+    let (clock, incarnation) = (Clock::start(), getrandom::u64().map_err(StartError::Random)?);
+    let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, incarnation)?;
+    let handles = create_handles(config, &found.meta, incarnation, clock)?;
+    let mut replica = recovery.finish(clock.now());
+    apply_settings(config, &mut replica)?;
+    handles.published.set_recovered(&replica);
+    let dir = snapshots.dir().clone();
+    let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
+    tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
+    Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
+}
+
+fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) -> Result<Arc<Handles>, StartError> {
+    let (cluster, server, metrics) = (meta.cluster_id, meta.server_id, Arc::new(Metrics::default()));
+    let audit = config.audit_log.as_ref().map(|file| AuditLog::start(file, config.audit_writes, server, &metrics));
+    let audit = audit.transpose().map_err(StartError::Thread)?;
+    metrics.recovery_ended(clock.uptime_ms());
+    let (outbox_limits, slow_ms) = (config.outbox, config.slow_request.as_millis().try_into().unwrap_or(u64::MAX));
+    Ok(Handles::new(Options { cluster, server, incarnation, clock, outbox_limits, metrics, audit, slow_ms }))
+}
+
+/// Compares the recovered state with the settings of the takeover and of the members.
+fn apply_settings(config: &Config, replica: &mut Replica) -> Result<(), StartError> {
+    let path = &config.data_dir;
+    if !config.takeover.follow.is_empty() && replica.tree().takeover().is_none() && !replica.tree().is_unused() {
+        return Err(StartError::NotEmpty { path: path.clone() });
+    }
+    if let Some(ensemble) = config.ensemble.as_ref().filter(|ensemble| ensemble.defines_membership) {
+        let changed = member_list::detect_change(path, &ensemble.founding, replica.configured_members());
+        let changed = changed.map_err(|source| StartError::DataDir { path: path.clone(), source })?;
+        changed.into_iter().for_each(|list| replica.announce_member_list(list));
+    }
+    Ok(())
+}

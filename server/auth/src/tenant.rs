@@ -1,0 +1,109 @@
+//! The tenant of a caller: which one the caller uses, and whether it is served.
+//!
+//! A token that was minted for a tenant never acts outside of it, even if the auth file does not say where tokens name
+//! their tenant: see [`IgnoredTenants`].
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use quorate_tree::Tenants;
+use quorate_types::{Scopes, TenantName, TenantState};
+
+use super::{TokenError, VerifiedToken};
+
+/// The scopes that a caller can have in a tenant. The others concern all tenants.
+pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE).union(Scopes::TENANT_ADMIN);
+
+/// Tenants in a token whose caller the auth file puts into no tenant. They are read where `quorate token mint` writes
+/// them. The token is refused if one of them is registered, also if it is suspended or deleted. Otherwise the claim has
+/// another meaning to the issuer.
+#[derive(Debug, Default)]
+pub struct IgnoredTenants {
+    names: Vec<TenantName>,
+    /// Whether none of them was in the latest registry. Later ones are announced by
+    /// [`Authenticator::announce_registry`](super::Authenticator::announce_registry).
+    are_unknown: AtomicBool,
+}
+
+impl IgnoredTenants {
+    pub(super) fn new(names: Vec<TenantName>) -> IgnoredTenants {
+        IgnoredTenants { names, are_unknown: AtomicBool::new(false) }
+    }
+
+    pub(super) fn names(&self) -> &[TenantName] {
+        &self.names
+    }
+
+    fn registered(&self, registry: &Tenants) -> Option<&TenantName> {
+        self.names.iter().find(|name| registry.get(name).is_some())
+    }
+}
+
+impl VerifiedToken {
+    /// Returns an ignored tenant that may be registered, although this server's registry does not have it.
+    pub fn uncertain_tenant(&self) -> Option<&TenantName> {
+        let IgnoredTenants { names, are_unknown } = &self.ignored_tenants;
+        names.first().filter(|_| !are_unknown.load(Ordering::Relaxed))
+    }
+
+    /// Notes that the latest registry has none of the ignored tenants.
+    pub fn end_uncertainty(&self) {
+        self.ignored_tenants.are_unknown.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Returns the scopes that a caller keeps: in a tenant, only [`TENANT_SCOPES`].
+pub fn limit_scopes(scopes: Scopes, tenant: Option<&TenantName>) -> Scopes {
+    if tenant.is_some() { scopes.intersection(TENANT_SCOPES) } else { scopes }
+}
+
+/// Returns the tenant that a caller uses. `tenants` are the caller's own, and `requested` is its choice. With
+/// the scope `super` and no tenant of its own, it can choose any tenant.
+pub fn choose<'a>(
+    tenants: &'a [TenantName],
+    scopes: Scopes,
+    requested: Option<&'a str>,
+) -> Result<Option<&'a str>, TokenError> {
+    match (tenants, requested) {
+        ([], None) => Ok(None),
+        ([], Some(_)) if scopes.contains(Scopes::SUPER) => Ok(requested),
+        ([only], None) => Ok(Some(only.as_str())),
+        (_, None) => Err(TokenError::TenantNotChosen),
+        (_, Some(name)) if tenants.iter().any(|tenant| tenant.as_str() == name) => Ok(requested),
+        (_, Some(_)) => Err(TokenError::OtherTenant),
+    }
+}
+
+/// Whether a caller with these tenants and scopes may still use the tenant that it has chosen before.
+pub fn keeps_choice(tenants: &[TenantName], scopes: Scopes, chosen: Option<&TenantName>) -> bool {
+    let chosen = chosen.map(TenantName::as_str);
+    choose(tenants, scopes, chosen).is_ok_and(|tenant| tenant == chosen)
+}
+
+/// Checks by this server's registry, if it has one, that the tenant is active, and that the token is not revoked.
+pub fn check(
+    registry: Option<&Tenants>,
+    tenant: Option<&TenantName>,
+    token: Option<&VerifiedToken>,
+) -> Result<(), TokenError> {
+    if let Some(name) = tenant {
+        let record = registry.and_then(|registry| registry.get(name));
+        match record.map(|record| record.state) {
+            Some(TenantState::Active) => {}
+            Some(TenantState::Suspended) => return Err(TokenError::TenantSuspended(name.clone())),
+            Some(TenantState::Deleting | TenantState::Deleted) | None => {
+                return Err(TokenError::UnknownTenant(name.clone()));
+            }
+        }
+    }
+    if let Some(token) = token
+        && let Some(name) = registry.and_then(|registry| token.ignored_tenants.registered(registry))
+    {
+        return Err(TokenError::TenantIgnored(name.clone(), token.issuer().to_owned()));
+    }
+    let is_revoked = registry.zip(token).is_some_and(|(registry, token)| {
+        // Revoking the tokens of a tenant does not affect the super user, whose token names no tenant.
+        let tenant = tenant.filter(|_| !token.tenants.is_empty());
+        registry.is_revoked(tenant, token.subject(), token.issued_s)
+    });
+    if is_revoked { Err(TokenError::Revoked) } else { Ok(()) }
+}

@@ -1,0 +1,236 @@
+//! `Issuer`: verifies the tokens of one issuer.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use quorate_net::tls::rotating::FileList;
+use quorate_types::{Identity, Scopes};
+use serde_json::Value;
+
+use super::claims::{check_name, now, numeric_date, roles, scopes, tenants};
+use super::kept_keys::KeptKeys;
+use super::key_set::{Candidate, KeySet, MissingKey};
+use super::remote_keys::RemoteKeys;
+use super::token::{UnverifiedToken, quote};
+use super::verified_tokens::Fingerprint;
+use crate::file::{IssuerSettings, KeySource};
+use crate::tenant::{IgnoredTenants, TENANT_SCOPES};
+use crate::{AuthFileError, LEEWAY, Provider, TokenError, VerifiedToken};
+
+pub(crate) struct Issuer {
+    settings: IssuerSettings,
+    pub(crate) keys: Keys,
+}
+
+/// The public keys of an issuer.
+pub(crate) enum Keys {
+    File(Arc<KeySet>),
+    Remote(Arc<RemoteKeys>),
+}
+
+/// Why a token is refused.
+pub(crate) enum Refusal {
+    Final(TokenError),
+    KeyNotFetched(AwaitedKey),
+}
+
+/// The key of a token that the issuer may have published since the last fetch.
+pub(crate) struct AwaitedKey {
+    keys: Arc<RemoteKeys>,
+    /// Number of fetches that had ended when the key was looked up.
+    ended: u64,
+    /// For callers that do not wait.
+    error: TokenError,
+}
+
+impl AwaitedKey {
+    /// Waits until a further fetch has ended. Returns `false` if the keys cannot be fetched now.
+    pub(crate) async fn wait(&self) -> bool {
+        self.keys.wait(self.ended).await
+    }
+}
+
+impl Refusal {
+    pub(crate) fn into_error(self) -> TokenError {
+        match self {
+            Refusal::Final(error) | Refusal::KeyNotFetched(AwaitedKey { error, .. }) => error,
+        }
+    }
+}
+
+impl From<TokenError> for Refusal {
+    fn from(error: TokenError) -> Refusal {
+        Refusal::Final(error)
+    }
+}
+
+impl From<String> for Refusal {
+    fn from(reason: String) -> Refusal {
+        TokenError::Invalid(reason).into()
+    }
+}
+
+impl Issuer {
+    /// Reads the files of the settings. `earlier` are the keys at the URLs of the previous auth file. At an unchanged
+    /// URL, they stay in use until the first fetch. Fetched keys are kept in `data_dir`, if there is one.
+    pub(crate) fn load<'a>(
+        settings: IssuerSettings,
+        data_dir: Option<&Path>,
+        files: &mut FileList,
+        mut earlier: impl Iterator<Item = &'a Arc<RemoteKeys>>,
+    ) -> Result<Issuer, AuthFileError> {
+        let keys = match &settings.keys {
+            KeySource::File(path) => {
+                files.add(path);
+                Keys::File(Arc::new(KeySet::read(path)?))
+            }
+            KeySource::Remote(location) => {
+                location.ca.iter().for_each(|ca| files.add(ca));
+                let known = earlier.find(|keys| keys.location() == location).and_then(|keys| keys.current());
+                let kept = data_dir.map(|dir| KeptKeys::new(dir, &settings.name));
+                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept)?))
+            }
+        };
+        Ok(Issuer { settings, keys })
+    }
+
+    /// `None` unless people can sign in to the web console at this issuer.
+    pub(crate) fn provider(&self) -> Option<Provider> {
+        let IssuerSettings { name, issuer, console, .. } = &self.settings;
+        let endpoints = match &self.keys {
+            Keys::File(_) => None,
+            Keys::Remote(keys) => keys.endpoints(),
+        };
+        Some(Provider { name: name.clone(), issuer: issuer.clone(), client: console.clone()?, endpoints })
+    }
+
+    pub(crate) fn settings(&self) -> &IssuerSettings {
+        &self.settings
+    }
+
+    /// Whether tokens with this claim `iss` are of this issuer.
+    pub(crate) fn has_issued(&self, issuer: &str) -> bool {
+        self.settings.issuer == issuer
+    }
+
+    /// Returns the current keys; `None` before the first fetch.
+    pub(crate) fn current_keys(&self) -> Option<Arc<KeySet>> {
+        match &self.keys {
+            Keys::File(keys) => Some(Arc::clone(keys)),
+            Keys::Remote(keys) => keys.current(),
+        }
+    }
+
+    /// Verifies a token of this issuer. Also returns the keys on which the result depends.
+    pub(crate) fn verify(
+        &self,
+        token: &str,
+        content: &UnverifiedToken,
+    ) -> Result<(VerifiedToken, Arc<KeySet>), Refusal> {
+        let algorithm = content.algorithm()?;
+        let (keys, ended) = match &self.keys {
+            Keys::File(keys) => (Some(Arc::clone(keys)), 0),
+            Keys::Remote(keys) => keys.snapshot(),
+        };
+        let (name, key_id) = (&self.settings.name, content.key_id()?);
+        // `id` stands for the key that the issuer may have published since the last fetch.
+        let missing_key = |id: &str, reason: String| match &self.keys {
+            Keys::Remote(remote) if !remote.is_missing(Fingerprint::of(id), keys.as_ref()) => {
+                let error = TokenError::KeysUnavailable(name.clone());
+                Refusal::KeyNotFetched(AwaitedKey { keys: Arc::clone(remote), ended, error })
+            }
+            Keys::Remote(_) | Keys::File(_) => reason.into(),
+        };
+        let unknown_id = || format!("issuer {name} has no such key (`kid`)");
+        let Some(known) = &keys else { return Err(missing_key(key_id.unwrap_or(token), unknown_id())) };
+        let Candidate { key, is_named } = known.find(key_id, algorithm).map_err(|missing| match missing {
+            MissingKey::UnknownId => missing_key(key_id.unwrap_or(token), unknown_id()),
+            MissingKey::Ambiguous(count) => {
+                missing_key(token, format!("it names no key (`kid`), and issuer {name} has {count}"))
+            }
+        })?;
+        let wrong_key = |reason: String| match (is_named, key_id) {
+            (true, _) => reason.into(),
+            // `key` is the only known key, and the issuer may have replaced it.
+            (false, Some(_)) => missing_key(token, unknown_id()),
+            (false, None) => missing_key(token, reason),
+        };
+        if key.algorithm != algorithm {
+            return Err(wrong_key(format!("its algorithm is {algorithm:?}, but its key is for {:?}", key.algorithm)));
+        }
+        let (message, signature) = token.rsplit_once('.').unwrap_or_default();
+        let is_signed = jsonwebtoken::crypto::verify(signature, message.as_bytes(), &key.decoding_key(), algorithm);
+        if !is_signed.unwrap_or(false) {
+            return Err(wrong_key(format!("its signature is not of a key of issuer {name}")));
+        }
+        let verified = self.check_claims(&content.claims)?;
+        if verified.remaining().is_zero() {
+            return Err(TokenError::Expired.into());
+        }
+        Ok((verified, Arc::clone(known)))
+    }
+
+    /// Checks the claims of a signed token, except for its issuer and its expiry, and returns what the token proves.
+    fn check_claims(&self, claims: &Value) -> Result<VerifiedToken, String> {
+        let settings = &self.settings;
+        if claims.get("cnf").is_some() {
+            return Err("it is bound to a key of the caller (`cnf`), which this server cannot check".to_owned());
+        }
+        self.check_audience(&claims["aud"])?;
+        if claims.get("nbf").is_some() && numeric_date(claims, "nbf")? > now() + LEEWAY.as_secs() {
+            return Err("it is not valid yet (`nbf`): check the clocks".to_owned());
+        }
+        let (issued, expires) = (numeric_date(claims, "iat")?, numeric_date(claims, "exp")?);
+        if issued > now() + LEEWAY.as_secs() {
+            return Err("it was issued in the future (`iat`): check the clocks".to_owned());
+        }
+        let (lifetime, lifetime_max) = (expires.saturating_sub(issued), settings.lifetime_max.as_secs());
+        if lifetime > lifetime_max {
+            return Err(format!(
+                "it is valid for {lifetime} s; the maximum is {lifetime_max} s: `lifetime_max` of issuer {}",
+                settings.name
+            ));
+        }
+        let subject = claims.get("sub").and_then(Value::as_str).unwrap_or_default();
+        check_name("its subject (`sub`)", subject)?;
+        let roles = roles(claims, &settings.roles_claim, settings.roles.as_deref())?;
+        let identity = |scheme: &str, name: &str| {
+            let id = format!("{}/{name}", settings.name);
+            Identity { scheme: scheme.to_owned(), id }
+        };
+        let roles = roles.into_iter().map(|role| identity("role", role));
+        let tenants = settings.tenant_claim.as_deref().map_or(Ok(Vec::new()), |pointer| tenants(claims, pointer))?;
+        Ok(VerifiedToken {
+            identities: std::iter::once(identity("jwt", subject)).chain(roles).collect(),
+            scopes: scopes(claims, &settings.scope_claim)?.intersection(settings.scopes),
+            tenants,
+            ignored_tenants: IgnoredTenants::default(),
+            issued_s: issued,
+            expires: UNIX_EPOCH + Duration::from_secs(expires),
+        })
+    }
+
+    /// Checks the claim `aud`, which is a text or a list.
+    fn check_audience(&self, audience: &Value) -> Result<(), String> {
+        let expected = &self.settings.audience;
+        let is_expected = |name: &Value| name.as_str().is_some_and(|name| expected.iter().any(|known| known == name));
+        if is_expected(audience) || audience.as_array().is_some_and(|names| names.iter().any(is_expected)) {
+            return Ok(());
+        }
+        Err(format!("its audience (`aud`) is {}, not {}", quote(audience), expected.join(" or ")))
+    }
+
+    /// Called for a token without a tenant. If the issuer has a `tenant_claim`, only operators may have such a token:
+    /// a mistyped `tenant_claim` must not take all callers out of their tenants.
+    pub(crate) fn check_missing_tenant(&self, scopes: Scopes) -> Result<(), String> {
+        match &self.settings.tenant_claim {
+            Some(pointer) if self.settings.requires_tenant() && TENANT_SCOPES.contains(scopes) => Err(format!(
+                "it names no tenant at {pointer}, the `tenant_claim` of issuer {}; only tokens with the scope `super` \
+                 or a `cluster:` scope need none",
+                self.settings.name
+            )),
+            Some(_) | None => Ok(()),
+        }
+    }
+}

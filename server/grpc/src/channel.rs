@@ -1,0 +1,362 @@
+//! `SessionService.Channel`: the handler of pipelined operations and watches. The client gets replies and watch events
+//! in the order in which the replica sent them.
+//!
+//! The replica replies in the order of the operations, so a queue is sufficient to match replies with operations. An
+//! operation that is rejected here enters the same queue, and gets its error after the replies to earlier operations.
+
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_proto::v1;
+use quorate_replica::Delivery;
+use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
+use quorate_runtime::clock::Clock;
+use quorate_runtime::handles::Handles;
+use quorate_runtime::poll_sender::Outgoing;
+use quorate_runtime::published::Published;
+use quorate_runtime::telemetry::slow::LoggedOp;
+use quorate_runtime::telemetry::span::Span;
+use quorate_runtime::telemetry::stage_times::StageTimes;
+use quorate_types::{Code, LocalOp, Reply, Response, Tag, TenantName, WatchId, Zxid};
+
+use super::codec::LIST_ELEMENTS_MAX;
+use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
+use super::error::{self, Idempotency};
+use super::exchange::{Flow, StreamHandler};
+use super::options::{self, Call};
+use super::watch_tracker::WatchTracker;
+use super::{keep_alive, session};
+
+/// Tag of the request that attaches the Channel to its session. The tags of operations count from 0.
+const ATTACH: Tag = Tag((1 << 63) - 1);
+
+/// Number of pending operations and unsent items at which a Channel reads no more requests. The last message that it
+/// reads can still have [`LIST_ELEMENTS_MAX`] operations, and the replica closes an outbox with more than
+/// [`WAITING_PER_OUTBOX_MAX`].
+const PENDING_MAX: usize = WAITING_PER_OUTBOX_MAX - LIST_ELEMENTS_MAX;
+
+pub(super) struct Channel {
+    call: Call,
+    attach_state: AttachState,
+    /// Operations without a response, in order.
+    pending: VecDeque<PendingOperation>,
+    /// Number of operations with a response, which is also the tag of the first pending operation.
+    answered: u64,
+    /// Spans of the pending operations whose traces are sampled, in the same order.
+    spans: VecDeque<(Tag, Span)>,
+    watches: WatchTracker,
+    /// Items of the next response.
+    items: Vec<v1::ChannelItem>,
+    clock: Clock,
+    slow_ms: u64,
+    stage_times: Arc<StageTimes>,
+}
+
+/// Progress of the Channel's attachment to a session.
+enum AttachState {
+    /// Before the first message.
+    First,
+    /// Waiting for the session, with the operations of the first message.
+    Attaching(Vec<v1::ChannelOperation>),
+    /// Attached, or without a session.
+    Open,
+}
+
+enum PendingOperation {
+    /// Sent to the replica.
+    Sent {
+        id: u64,
+        context: ReplyContext,
+        idempotency: Idempotency,
+        logged_op: LoggedOp,
+        /// Arrival time, as exact as [`Published::now_ms`].
+        received_ms: u64,
+    },
+    /// Rejected here. The error is sent after the replies to earlier operations.
+    Refused(v1::ChannelItem),
+}
+
+impl Channel {
+    pub(super) fn new(call: Call, handles: &Handles) -> Channel {
+        // The session of a Channel comes from its first message, not from the metadata.
+        let call = Call { session: None, ..call };
+        Channel {
+            call,
+            clock: handles.clock,
+            slow_ms: handles.slow_ms,
+            stage_times: Arc::clone(&handles.stage_times),
+            attach_state: AttachState::First,
+            pending: VecDeque::new(),
+            answered: 0,
+            spans: VecDeque::new(),
+            watches: WatchTracker::default(),
+            items: Vec::new(),
+        }
+    }
+
+    fn attach(&mut self, message: v1::ChannelRequest, outgoing: &mut Outgoing) -> Result<(), Refusal> {
+        let v1::ChannelRequest { attach, operations, token: _ } = message;
+        let Some(session) = attach else {
+            self.attach_state = AttachState::Open;
+            return Ok(());
+        };
+        let credential = options::credential(&session).map_err(|refusal| refusal.within("attach"))?;
+        let parsed = ParsedRequest::new(LocalOp::AttachSession { exclusive: true }, None);
+        let request = Call { session: Some(credential), ..self.call.clone() }.build_request(parsed)?;
+        outgoing.push((ATTACH, request));
+        self.attach_state = AttachState::Attaching(operations);
+        Ok(())
+    }
+
+    fn start_all(&mut self, operations: Vec<v1::ChannelOperation>, published: &Published, outgoing: &mut Outgoing) {
+        outgoing.reserve(operations.len());
+        for operation in operations {
+            self.start(operation, published, outgoing);
+        }
+    }
+
+    /// Sends an operation to the replica, or queues the reason for its rejection.
+    fn start(&mut self, operation: v1::ChannelOperation, published: &Published, outgoing: &mut Outgoing) {
+        use v1::channel_operation::Operation;
+        let v1::ChannelOperation { id, timeout_ms, operation } = operation;
+        let deadline_ms =
+            if timeout_ms == 0 { u64::MAX } else { self.clock.deadline_ms(Duration::from_millis(timeout_ms.into())) };
+        let parsed = match operation {
+            Some(Operation::Get(get)) => convert::get(get),
+            Some(Operation::SetData(set)) => convert::set_data(set),
+            Some(Operation::Create(create)) => convert::create(create),
+            Some(Operation::Delete(delete)) => convert::delete(delete),
+            Some(Operation::Exists(exists)) => convert::exists(exists),
+            Some(Operation::ListChildren(list)) => convert::list_children(list),
+            Some(Operation::GetAcl(get)) => convert::get_acl(get),
+            Some(Operation::SetAcl(set)) => convert::set_acl(set),
+            Some(Operation::Multi(multi)) => convert::multi(multi),
+            Some(Operation::MultiRead(read)) => convert::multi_read(read),
+            Some(Operation::Sync(sync)) => convert::sync(sync),
+            Some(Operation::GetEphemerals(get)) => convert::get_ephemerals(get),
+            Some(Operation::CheckAccess(check)) => convert::check_access(check),
+            Some(Operation::CountDescendants(count)) => convert::count_descendants(count),
+            Some(Operation::Open(open)) => session::open(open),
+            Some(Operation::Close(close)) => session::close(close),
+            Some(Operation::KeepAlive(keep_alive)) => session::touch(keep_alive),
+            Some(Operation::Watch(create)) => return self.start_watch(create, deadline_ms, outgoing),
+            Some(Operation::CancelWatch(cancel)) => {
+                return self.watches.cancel(WatchId(cancel.watch_id), &self.call, outgoing);
+            }
+            None => Err(Refusal::bad("operation", "missing, or unknown to this server")),
+        };
+        let span = parsed.as_ref().ok().and_then(ParsedRequest::span);
+        match parsed.and_then(|parsed| self.call.build_request(parsed)) {
+            Ok(mut request) => {
+                request.deadline_ms = request.deadline_ms.min(deadline_ms);
+                let tag = Tag(self.answered + self.pending.len() as u64);
+                let (context, logged_op) = (ReplyContext::of(&request.op), LoggedOp::of(&request.op));
+                let (idempotency, received_ms) = (Idempotency::of(&request), published.now_ms());
+                self.pending.push_back(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
+                self.spans.extend(span.map(|span| (tag, span)));
+                outgoing.push((tag, request));
+            }
+            Err(refusal) => {
+                // With `Write`, an error with an ambiguous code says `maybe_applied: false`.
+                self.refuse(reply_item(id, Zxid::ZERO, Err(refusal.into()), &ReplyContext::Plain, Idempotency::Write))
+            }
+        }
+    }
+
+    fn start_watch(&mut self, create: v1::WatchCreate, deadline_ms: u64, outgoing: &mut Outgoing) {
+        let id = WatchId(create.watch_id);
+        match convert::create_watch(create).and_then(|parsed| self.call.build_request(parsed)) {
+            Ok(mut request) => {
+                request.deadline_ms = request.deadline_ms.min(deadline_ms);
+                self.watches.create(id, request, outgoing);
+            }
+            Err(refusal) => {
+                if let Some(end) = self.watches.refuse(id, refusal.into(), &self.call, outgoing) {
+                    let end = convert::watch_item(self.tenant(), &[id], end);
+                    self.refuse(item(v1::channel_item::Item::Watch(end)));
+                }
+            }
+        }
+    }
+
+    /// Queues the error for an operation that is rejected here.
+    fn refuse(&mut self, error: v1::ChannelItem) {
+        self.pending.push_back(PendingOperation::Refused(error));
+        self.flush_refused();
+    }
+
+    /// Adds errors to the next response, up to the first operation that still waits for its reply.
+    fn flush_refused(&mut self) {
+        while let Some(PendingOperation::Refused(_)) = self.pending.front() {
+            if let Some(PendingOperation::Refused(error)) = self.pending.pop_front() {
+                self.items.push(error);
+            }
+            self.answered += 1;
+        }
+    }
+
+    fn on_reply(
+        &mut self,
+        tag: Tag,
+        zxid: Zxid,
+        response: Response,
+        published: &Published,
+        outgoing: &mut Outgoing,
+    ) -> Flow {
+        if WatchTracker::is_watch_tag(tag) {
+            if let Some((id, watch_item)) = self.watches.on_reply(tag, response.err(), &self.call, outgoing) {
+                let watch_item = convert::watch_item(self.tenant(), &[id], watch_item);
+                self.items.push(item(v1::channel_item::Item::Watch(watch_item)));
+            }
+            return ControlFlow::Continue(());
+        }
+        match (tag.0 == self.answered, self.pending.pop_front()) {
+            (true, Some(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms })) => {
+                self.answered += 1;
+                let took_ms = published.now_ms().saturating_sub(received_ms);
+                if took_ms >= self.slow_ms {
+                    logged_op.log_slow("channel", Duration::from_millis(took_ms), zxid, &response);
+                }
+                if self.spans.front().is_some_and(|(span_tag, _)| *span_tag == tag)
+                    && let Some((_, span)) = self.spans.pop_front()
+                {
+                    span.end("channel", logged_op.op(), zxid, &response, &self.stage_times);
+                }
+                self.items.push(reply_item(id, zxid, response, &context, idempotency));
+                self.flush_refused();
+                ControlFlow::Continue(())
+            }
+            // A bug in the replica, which has to reply to each operation once, in order.
+            (_, _) => ControlFlow::Break(Err(error::unanswered(&convert::unexpected_reply(), Idempotency::Write))),
+        }
+    }
+
+    fn on_attached(&mut self, zxid: Zxid, response: Response, published: &Published, outgoing: &mut Outgoing) -> Flow {
+        match response {
+            Ok(Reply::Session { id: _, timeout_ms }) => {
+                self.call.is_attached = true;
+                self.items.push(session_item(v1::SessionState::Alive, timeout_ms));
+                if let AttachState::Attaching(operations) = std::mem::replace(&mut self.attach_state, AttachState::Open)
+                {
+                    self.start_all(operations, published, outgoing);
+                }
+                ControlFlow::Continue(())
+            }
+            Ok(_) => ControlFlow::Break(Err(error::plain(&convert::unexpected_reply()))),
+            Err(failed) => ControlFlow::Break(Err(error::status(&failed, zxid, published.header(), Idempotency::Read))),
+        }
+    }
+}
+
+impl StreamHandler for Channel {
+    type In = v1::ChannelRequest;
+    type Out = v1::ChannelResponse;
+
+    fn take_token(message: &mut v1::ChannelRequest) -> Option<String> {
+        message.token.take()
+    }
+
+    /// Client libraries begin with one empty operation, and make unary calls if it gets no reply.
+    fn is_probe(&self, message: &v1::ChannelRequest) -> bool {
+        let is_first = matches!(self.attach_state, AttachState::First) && message.attach.is_none();
+        is_first && matches!(message.operations[..], [v1::ChannelOperation { operation: None, .. }])
+    }
+
+    fn tenant(&self) -> Option<&TenantName> {
+        self.call.caller.tenant.as_ref()
+    }
+
+    fn on_request(&mut self, mut message: v1::ChannelRequest, published: &Published, outgoing: &mut Outgoing) -> Flow {
+        if message.operations.len() > LIST_ELEMENTS_MAX {
+            let detail = format!("{} elements, more than the maximum of {LIST_ELEMENTS_MAX}", message.operations.len());
+            return ControlFlow::Break(Err(error::refused(&Refusal::new("operations", Code::TooLarge, detail))));
+        }
+        let accepted = match self.attach_state {
+            AttachState::First => {
+                // With a session, `attach` keeps the operations until the session is attached.
+                let operations =
+                    if message.attach.is_none() { std::mem::take(&mut message.operations) } else { vec![] };
+                self.attach(message, outgoing).map(|()| operations)
+            }
+            AttachState::Attaching(_) | AttachState::Open if message.attach.is_some() => {
+                Err(Refusal::bad("attach", "only allowed in the first message of a Channel"))
+            }
+            AttachState::Attaching(_) | AttachState::Open => Ok(message.operations),
+        };
+        match accepted {
+            Ok(operations) => {
+                self.start_all(operations, published, outgoing);
+                ControlFlow::Continue(())
+            }
+            Err(refusal) => ControlFlow::Break(Err(error::refused(&refusal))),
+        }
+    }
+
+    fn is_ready(&self) -> bool {
+        // Further operations wait until the session is attached, and must not run if that fails.
+        let is_attaching = matches!(self.attach_state, AttachState::Attaching(_));
+        !is_attaching && self.pending.len() + self.watches.pending() + self.items.len() < PENDING_MAX
+    }
+
+    fn on_delivery(&mut self, delivery: Delivery, published: &Published, outgoing: &mut Outgoing) -> Flow {
+        match delivery {
+            Delivery::Reply { tag: ATTACH, zxid, response } => self.on_attached(zxid, response, published, outgoing),
+            Delivery::Reply { tag, zxid, response } => self.on_reply(tag, zxid, response, published, outgoing),
+            Delivery::Watch { watches, item: mut watch_item } => {
+                self.watches.on_item(&watches, &mut watch_item);
+                let watch_item = convert::watch_item(self.tenant(), &watches, watch_item);
+                self.items.push(item(v1::channel_item::Item::Watch(watch_item)));
+                ControlFlow::Continue(())
+            }
+            Delivery::Session { id: _, end } => {
+                self.items.push(session_item(keep_alive::final_state(end), 0));
+                ControlFlow::Break(Ok(()))
+            }
+            Delivery::Close(failed) => ControlFlow::Break(Err(error::unanswered(&failed, self.pending_idempotency()))),
+            Delivery::Notify { .. } | Delivery::Tree { .. } => {
+                ControlFlow::Break(Err(error::unanswered(&convert::unexpected_reply(), self.pending_idempotency())))
+            }
+        }
+    }
+
+    fn pending_idempotency(&self) -> Idempotency {
+        let pending = self.pending.iter().filter_map(|pending| match pending {
+            PendingOperation::Sent { idempotency, .. } => Some(*idempotency),
+            PendingOperation::Refused(_) => None,
+        });
+        pending.max().unwrap_or(Idempotency::Read)
+    }
+
+    fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::ChannelResponse> {
+        if self.items.is_empty() {
+            return None;
+        }
+        let items = std::mem::take(&mut self.items);
+        Some(v1::ChannelResponse { header: Some(header()), items })
+    }
+
+    fn is_finished(&self) -> bool {
+        !matches!(self.attach_state, AttachState::Attaching(_)) && self.pending.is_empty() && self.watches.is_empty()
+    }
+}
+
+fn item(item: v1::channel_item::Item) -> v1::ChannelItem {
+    v1::ChannelItem { item: Some(item) }
+}
+
+fn reply_item(
+    id: u64,
+    zxid: Zxid,
+    response: Response,
+    context: &ReplyContext,
+    idempotency: Idempotency,
+) -> v1::ChannelItem {
+    let result = Some(convert::channel_result(response, context, idempotency));
+    item(v1::channel_item::Item::Reply(v1::ChannelReply { id, zxid: zxid.0, result }))
+}
+
+fn session_item(state: v1::SessionState, timeout_ms: u32) -> v1::ChannelItem {
+    item(v1::channel_item::Item::Session(v1::KeepAliveResponse { header: None, state: state.into(), timeout_ms }))
+}

@@ -1,0 +1,291 @@
+//! `Exchange`: the state machine of all streams with an outbox. Each RPC with such a stream has a [`StreamHandler`].
+//!
+//! A stream runs in one task, which wakes up when requests or deliveries arrive. The task sends all received requests
+//! to the inbox as one batch, and combines all waiting deliveries into one message. While a client does not read its
+//! responses, HTTP/2 does not poll the stream, so nothing is taken from the outbox, and no further requests are read.
+
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use prost::{Message, Name};
+use quorate_proto::v1;
+use quorate_replica::{Delivery, Order};
+use quorate_runtime::handles::Handles;
+use quorate_runtime::inbox::tenant_traffic::OpenStream;
+use quorate_runtime::inbox::{Closed, DeliveryReceiver};
+use quorate_runtime::poll_sender::{Outgoing, PollSender};
+use quorate_runtime::published::Published;
+use quorate_types::{Code, Error, TenantName};
+use tokio_stream::Stream;
+use tonic::{Status, Streaming};
+
+use super::codec::receive_failure;
+use super::error::{self, Idempotency};
+use super::route::{Router, reply_header};
+use super::stream_credentials::StreamCredentials;
+use super::tenant_view;
+
+/// Maximum number of requests sent to the inbox at once: enough for low overhead, few enough not to delay other
+/// clients.
+const BATCH_REQUESTS_MAX: usize = 1_024;
+
+/// Maximum number of requests that a stream in a tenant sends at once. After each batch, the tasks of other tenants can
+/// run.
+const TENANT_BATCH_REQUESTS_MAX: usize = 256;
+
+/// Target size of a response message, in bytes. A single delivery may be larger.
+const MESSAGE_BYTES: usize = 64 * 1024;
+
+/// Whether the stream continues, or ends, with or without an error.
+pub(super) type Flow = ControlFlow<Result<(), Status>>;
+
+/// The part of a stream that differs between RPCs.
+pub(super) trait StreamHandler: Send + Unpin + 'static {
+    type In: Name + Default + 'static;
+    type Out: Message + 'static;
+
+    /// Whether the stream ends when the caller's token expires or is refused. Otherwise the stream outlives the token.
+    const ENDS_WITH_TOKEN: bool = true;
+
+    /// Takes the newer token out of a message of the client; `None` for a message without one. The message is handled
+    /// afterwards.
+    fn take_token(_: &mut Self::In) -> Option<String> {
+        None
+    }
+
+    /// Whether this message shows that the client can do without the stream: see [`OpenStream::make_optional`].
+    fn is_probe(&self, _: &Self::In) -> bool {
+        false
+    }
+
+    /// The caller's tenant. Deliveries are translated into its view before they are handled, except for the events of
+    /// watches.
+    fn tenant(&self) -> Option<&TenantName>;
+
+    /// Handles a message of the client, and adds the requests for the replica to `outgoing`.
+    fn on_request(&mut self, message: Self::In, published: &Published, outgoing: &mut Outgoing) -> Flow;
+
+    /// Whether another request may be read now.
+    fn is_ready(&self) -> bool {
+        true
+    }
+
+    fn on_delivery(&mut self, delivery: Delivery, published: &Published, outgoing: &mut Outgoing) -> Flow;
+
+    /// Returns the most harmful effect of repeating the requests that have no reply yet.
+    fn pending_idempotency(&self) -> Idempotency {
+        Idempotency::Read
+    }
+
+    /// Returns the next message for the client, if there is output for one.
+    fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<Self::Out>;
+
+    /// Whether the output is complete, provided that the client sends no more requests.
+    fn is_finished(&self) -> bool;
+}
+
+/// The response stream of one call.
+pub(super) struct Exchange<H: StreamHandler> {
+    handler: H,
+    published: Arc<Published>,
+    /// `None` on a server without an auth file.
+    credentials: Option<Box<StreamCredentials>>,
+    /// Counts this stream for the caller's tenant. `None` for a caller without a tenant.
+    open_stream: Option<OpenStream>,
+    /// `None` after the last request.
+    requests: Option<Streaming<H::In>>,
+    outgoing: Outgoing,
+    sender: PollSender,
+    receiver: DeliveryReceiver,
+    deliveries: Vec<Delivery>,
+    /// Set when the stream has to end: its result, to be returned after the remaining output.
+    end: Option<Result<(), Status>>,
+}
+
+impl<H: StreamHandler> Exchange<H> {
+    /// Opens an outbox, and sends the requests in `outgoing` first.
+    ///
+    /// # Errors
+    /// If the caller's tenant has too many open streams.
+    pub(super) fn new(
+        router: &Router,
+        order: Order,
+        credentials: Option<Box<StreamCredentials>>,
+        handler: H,
+        requests: Option<Streaming<H::In>>,
+        outgoing: Outgoing,
+    ) -> Result<Exchange<H>, Status> {
+        let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
+        let open_stream = tenant.map(|tenant| traffic.of(tenant).open_stream()).transpose();
+        let open_stream = open_stream.map_err(|refused| error::plain(&refused))?;
+        let (sender, receiver) = inbox.open_in(tenant, order);
+        receiver.bind(&router.connection);
+        Ok(Exchange {
+            handler,
+            published: Arc::clone(published),
+            credentials,
+            open_stream,
+            requests,
+            outgoing,
+            sender: PollSender::new(sender),
+            receiver,
+            deliveries: Vec::new(),
+            end: None,
+        })
+    }
+
+    /// Reads requests only as fast as the rates of the caller's tenant allow.
+    pub(super) fn with_limited_rates(mut self) -> Exchange<H> {
+        if let Some(open_stream) = &self.open_stream {
+            self.sender.limit_rates(Arc::clone(open_stream.traffic()));
+        }
+        self
+    }
+
+    /// Reads requests and sends them to the inbox, until no more have arrived or the inbox is full.
+    fn poll_requests(&mut self, cx: &mut Context<'_>) {
+        loop {
+            // While earlier requests wait, no others are read: waiting requests could fill the memory.
+            let is_waiting = !self.outgoing.is_empty() || !self.sender.is_idle();
+            let has_more = is_waiting || self.read_requests(cx);
+            match self.sender.poll_send(&mut self.outgoing, cx) {
+                Poll::Pending => return,
+                // The replica has closed the outbox. The last deliveries have the reason.
+                Poll::Ready(Err(Closed)) => {
+                    self.requests = None;
+                    return;
+                }
+                Poll::Ready(Ok(())) if has_more && self.open_stream.is_none() => {}
+                // The stream of a tenant yields after each batch, see `TENANT_BATCH_REQUESTS_MAX`.
+                Poll::Ready(Ok(())) => {
+                    if has_more {
+                        cx.waker().wake_by_ref();
+                    }
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Fills `outgoing`. Returns whether the client may have sent more.
+    fn read_requests(&mut self, cx: &mut Context<'_>) -> bool {
+        let batch_max = if self.open_stream.is_some() { TENANT_BATCH_REQUESTS_MAX } else { BATCH_REQUESTS_MAX };
+        while self.outgoing.len() < batch_max && self.end.is_none() && self.handler.is_ready() {
+            let Some(requests) = &mut self.requests else { return false };
+            let flow = match Pin::new(requests).poll_next(cx) {
+                Poll::Pending => return false,
+                Poll::Ready(None) => {
+                    self.requests = None;
+                    return false;
+                }
+                Poll::Ready(Some(Err(failed))) => Flow::Break(Err(receive_failure(failed))),
+                Poll::Ready(Some(Ok(mut message))) => {
+                    if let Some(credentials) = &mut self.credentials
+                        && let Some(token) = H::take_token(&mut message)
+                        && !credentials.renew(&token)
+                    {
+                        return false;
+                    }
+                    if let Some(open_stream) = &mut self.open_stream
+                        && self.handler.is_probe(&message)
+                        && let Err(refused) = open_stream.make_optional()
+                    {
+                        Flow::Break(Err(error::plain(&refused)))
+                    } else {
+                        self.handler.on_request(message, &self.published, &mut self.outgoing)
+                    }
+                }
+            };
+            let pending = || self.handler.pending_idempotency();
+            let flow = flow.map_break(|end| end.map_err(|status| error::with_unanswered(status, pending())));
+            self.apply(flow);
+        }
+        self.outgoing.len() >= batch_max
+    }
+
+    /// Handles one batch of deliveries.
+    fn poll_deliveries(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let received = ready!(self.receiver.poll_next(cx, &mut self.deliveries, MESSAGE_BYTES));
+        let mut deliveries = std::mem::take(&mut self.deliveries);
+        for mut delivery in deliveries.drain(..) {
+            if let Some(tenant) = self.handler.tenant() {
+                tenant_view::translate(tenant, &mut delivery);
+            }
+            let flow = self.handler.on_delivery(delivery, &self.published, &mut self.outgoing);
+            self.apply(flow);
+            if self.end.is_some() {
+                break;
+            }
+        }
+        self.deliveries = deliveries;
+        if received.is_none() {
+            let detail = "the server has closed this stream; open a new one";
+            let closed = Delivery::Close(Error::new(Code::Unavailable, detail).with_maybe_applied(true));
+            let flow = self.handler.on_delivery(closed, &self.published, &mut self.outgoing);
+            self.apply(flow);
+        }
+        Poll::Ready(())
+    }
+
+    fn apply(&mut self, flow: Flow) {
+        if let Flow::Break(end) = flow {
+            self.end.get_or_insert(end);
+        }
+    }
+
+    /// Whether the client may send no more requests, because its credentials have ended.
+    fn poll_credentials_ended(&mut self, cx: &mut Context<'_>) -> bool {
+        self.credentials.as_mut().is_some_and(|credentials| credentials.poll_ended(cx))
+    }
+
+    /// Ends the stream once its credentials have ended and the output that was ready then is sent.
+    fn end_with_credentials(&mut self, is_idle: bool) {
+        if self.end.is_none()
+            && let Some(credentials) = &mut self.credentials
+            && let Some(cause) = credentials.final_cause(is_idle)
+        {
+            self.end = Some(Err(error::credentials_ended(cause, self.handler.pending_idempotency())));
+        }
+    }
+
+    /// Whether the client has sent its last request and has all responses.
+    fn is_finished(&self) -> bool {
+        self.requests.is_none() && self.outgoing.is_empty() && self.sender.is_idle() && self.handler.is_finished()
+    }
+}
+
+impl<H: StreamHandler> Stream for Exchange<H> {
+    type Item = Result<H::Out, Status>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        loop {
+            if this.end.is_none() && !this.poll_credentials_ended(cx) {
+                this.poll_requests(cx);
+            }
+            let is_idle = this.end.is_none() && this.poll_deliveries(cx).is_pending();
+            this.end_with_credentials(is_idle);
+            if let Some(message) = this.handler.next_response(|| reply_header(&this.published.header())) {
+                return Poll::Ready(Some(Ok(message)));
+            }
+            if is_idle && this.is_finished() {
+                this.end = Some(Ok(()));
+            }
+            match this.end.take() {
+                Some(end) => {
+                    // The error is returned once. Later polls see the end of the stream.
+                    this.end = Some(Ok(()));
+                    return Poll::Ready(end.err().map(Err));
+                }
+                None if is_idle => {
+                    // An idle stream releases its memory.
+                    this.deliveries = Vec::new();
+                    return Poll::Pending;
+                }
+                None => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! `grpc.health.v1`, for load balancers and Kubernetes. A server is SERVING while it can serve writes and is not
+//! amnesiac. Writes need a quorum and disk space. An amnesiac server may have lost records that it had acknowledged.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Response;
+use quorate_net::connections::memory_budget::EXEMPT_BYTES;
+use quorate_runtime::published::Published;
+use tokio_stream::{Stream, StreamExt};
+use tonic::body::Body;
+use tonic::{Request, Status};
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_server::{self, HealthServer};
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
+
+use super::Config;
+use super::route::{IncomingBody, Router};
+
+/// Known services; the empty name is the whole server.
+const SERVICES: &[&str] = &[
+    "",
+    "quorate.v1.ZnodeService",
+    "quorate.v1.SessionService",
+    "quorate.v1.WatchService",
+    "quorate.v1.ClusterService",
+    "quorate.v1.TenantService",
+    "quorate.v1.TakeoverService",
+];
+
+pub(super) async fn serve(router: &Router, request: http::Request<IncomingBody>) -> Response<Body> {
+    let health = Health { published: Arc::clone(&router.handles.published), interval: router.config.health_interval };
+    let mut server = HealthServer::new(health).max_decoding_message_size(EXEMPT_BYTES);
+    match tower::Service::call(&mut server, request).await {
+        Ok(response) => response,
+        Err(never) => match never {},
+    }
+}
+
+/// Returns the service alone, for a listener without the other services.
+pub fn routes(published: Arc<Published>) -> axum::Router {
+    let health = Health { published, interval: Config::default().health_interval };
+    let server = HealthServer::new(health).max_decoding_message_size(EXEMPT_BYTES);
+    axum::Router::new().route_service("/grpc.health.v1.Health/{method}", server)
+}
+
+struct Health {
+    published: Arc<Published>,
+    interval: Duration,
+}
+
+impl Health {
+    fn status(published: &Published) -> ServingStatus {
+        if published.is_serving() { ServingStatus::Serving } else { ServingStatus::NotServing }
+    }
+}
+
+fn response(status: ServingStatus) -> HealthCheckResponse {
+    HealthCheckResponse { status: status.into() }
+}
+
+#[tonic::async_trait]
+impl health_server::Health for Health {
+    type WatchStream = std::pin::Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
+
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<tonic::Response<HealthCheckResponse>, Status> {
+        let service = &request.get_ref().service;
+        if !SERVICES.contains(&service.as_str()) {
+            return Err(Status::not_found(format!("unknown service {service:?}")));
+        }
+        Ok(tonic::Response::new(response(Health::status(&self.published))))
+    }
+
+    async fn watch(&self, request: Request<HealthCheckRequest>) -> Result<tonic::Response<Self::WatchStream>, Status> {
+        let is_known = SERVICES.contains(&request.get_ref().service.as_str());
+        let published = Arc::clone(&self.published);
+        let mut last = None;
+        let ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(self.interval));
+        let changes = ticks.filter_map(move |_| {
+            let now = if is_known { Health::status(&published) } else { ServingStatus::ServiceUnknown };
+            (last.replace(now) != Some(now)).then(|| Ok(response(now)))
+        });
+        Ok(tonic::Response::new(Box::pin(changes)))
+    }
+}

@@ -1,0 +1,180 @@
+//! `Call`: what the requests of a call have in common, and the conversion of `RequestOptions`.
+
+use std::sync::Arc;
+
+use quorate_auth::VerifiedToken;
+use quorate_proto::v1;
+use quorate_runtime::client_origin::ClientOrigin;
+use quorate_runtime::inbox::tenant_traffic::{Cost, TenantTraffic};
+use quorate_types::limits::PATH_BYTES_MAX;
+use quorate_types::{
+    Caller, ClusterId, Code, Consistency, Request, RequestId, SessionId, SessionSecret, TenantName, TimelineClaim,
+    TimelineId, Zxid,
+};
+use tonic::metadata::MetadataMap;
+
+use super::convert::{ParsedRequest, Refusal};
+
+/// A session id, and the secret that proves the ownership of the session.
+pub(super) type Credential = (SessionId, SessionSecret);
+
+/// Header with the session id, in hexadecimal.
+const SESSION_ID: &str = "quorate-session-id";
+
+/// Header with the secret that proves the ownership of the session.
+const SESSION_SECRET: &str = "quorate-session-secret-bin";
+
+/// Length of a `traceparent` (W3C Trace Context).
+const TRACEPARENT_BYTES: usize = 55;
+
+/// Context that all requests of a call share.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) caller: Arc<Caller>,
+    /// Proves the identities of the caller. `None` for a call without a token.
+    pub(super) token: Option<Arc<VerifiedToken>>,
+    /// Refuses requests above the rates of the caller's tenant. `None` without a tenant, and for a stream whose
+    /// requests the server delays instead of refusing them.
+    pub(super) traffic: Option<Arc<TenantTraffic>>,
+    pub(super) origin: ClientOrigin,
+    /// Cluster id that `min_zxid` must have.
+    pub(super) cluster: ClusterId,
+    /// Session of the requests whose options have none.
+    pub(super) session: Option<Credential>,
+    /// Whether the outbox is attached to a session, to which requests without a session then belong.
+    pub(super) is_attached: bool,
+    /// Deadline of the call on the replica's clock; `u64::MAX` for none.
+    pub(super) deadline_ms: u64,
+}
+
+impl Call {
+    /// Reads the session in the metadata of the call.
+    pub(super) fn read_session(&mut self, metadata: &MetadataMap) -> Result<(), Refusal> {
+        let (id, secret) = match (metadata.get(SESSION_ID), metadata.get_bin(SESSION_SECRET)) {
+            (None, None) => return Ok(()),
+            (Some(id), Some(secret)) => (id, secret),
+            (Some(_), None) => return Err(Refusal::bad(SESSION_SECRET, "missing")),
+            (None, Some(_)) => return Err(Refusal::bad(SESSION_ID, "missing")),
+        };
+        let id =
+            id.to_str().ok().and_then(|text| u64::from_str_radix(text.strip_prefix("0x").unwrap_or(text), 16).ok());
+        let Some(id) = id else { return Err(Refusal::bad(SESSION_ID, "not a hexadecimal number")) };
+        let secret = secret.to_bytes().map_err(|_| Refusal::bad(SESSION_SECRET, "not base64"))?;
+        self.session = Some(credential_of(id, &secret)?);
+        Ok(())
+    }
+
+    /// Returns the request for the replica. In the request of a tenant's caller, `/` becomes the root of the tenant.
+    pub(super) fn build_request(&self, parsed: ParsedRequest) -> Result<Request, Refusal> {
+        let ParsedRequest { mut op, options } = parsed;
+        if let Some(tenant) = &self.caller.tenant {
+            tenant.enter(&mut op).map_err(|_| path_too_long(tenant))?;
+        }
+        let mut request = Request {
+            origin: self.origin.of(&op),
+            op,
+            caller: Arc::clone(&self.caller),
+            session: self.session,
+            min_zxid: Zxid::ZERO,
+            timeline: TimelineClaim::AssumedCurrent,
+            consistency: Consistency::Session,
+            request_id: None,
+            deadline_ms: self.deadline_ms,
+        };
+        if let Some(options) = options {
+            self.apply(&mut request, options).map_err(|refusal| refusal.within("options"))?;
+        }
+        if let Some(traffic) = &self.traffic {
+            traffic.admit(Cost::of(&request.op)).map_err(Refusal::of_request)?;
+        }
+        Ok(request)
+    }
+
+    /// Returns the context of a call without credentials.
+    #[cfg(test)]
+    pub(super) fn anonymous() -> Call {
+        Call {
+            caller: Arc::new(Caller::anonymous()),
+            token: None,
+            traffic: None,
+            origin: ClientOrigin::new("grpc", None, false),
+            cluster: ClusterId(1),
+            session: None,
+            is_attached: false,
+            deadline_ms: u64::MAX,
+        }
+    }
+
+    fn is_in_session(&self, request: &Request) -> bool {
+        self.is_attached || request.session.is_some()
+    }
+
+    fn apply(&self, request: &mut Request, options: v1::RequestOptions) -> Result<(), Refusal> {
+        let v1::RequestOptions { min_zxid, consistency, request_id, session, traceparent, timeline_id } = options;
+        if let Some(session) = session {
+            request.session = Some(credential(&session).map_err(|refusal| refusal.within("session"))?);
+        }
+        if traceparent.len() == TRACEPARENT_BYTES {
+            let session = request.session.map(|(id, _)| id);
+            tracing::debug!(traceparent, ?session, "traced request received");
+            if let Some(origin) = &mut request.origin {
+                Arc::make_mut(origin).trace = Some(traceparent);
+            }
+        }
+        if let Some(v1::ZxidBound { cluster_id, zxid }) = &min_zxid {
+            if *cluster_id != self.cluster.0 {
+                let detail = format!("belongs to ensemble {cluster_id:#x}, but this is {:#x}", self.cluster.0);
+                return Err(Refusal::new("min_zxid", Code::ZxidUnknown, detail));
+            }
+            request.min_zxid = Zxid(*zxid);
+        }
+        request.timeline = match timeline_id {
+            None => TimelineClaim::AssumedCurrent,
+            Some(0) => TimelineClaim::WithoutId,
+            Some(id) => TimelineClaim::Id(TimelineId(id)),
+        };
+        let is_in_session = self.is_in_session(request);
+        request.consistency = match v1::Consistency::try_from(consistency) {
+            Ok(v1::Consistency::Unspecified | v1::Consistency::Session) => Consistency::Session,
+            Ok(v1::Consistency::Local) => Consistency::Local,
+            Ok(v1::Consistency::Linearizable) => Consistency::Linearizable,
+            Err(_) => return Err(Refusal::bad("consistency", format!("{consistency} is unknown to this server"))),
+        };
+        request.request_id = request_id
+            .map(|id| request_id_of(&id, is_in_session).map_err(|refusal| refusal.within("request_id")))
+            .transpose()?;
+        Ok(())
+    }
+}
+
+/// Returns the error for a path that exceeds the maximum length below the root of the tenant.
+fn path_too_long(tenant: &TenantName) -> Refusal {
+    let bytes_max = PATH_BYTES_MAX - tenant.root().len();
+    Refusal::new("path", Code::InvalidPath, format!("more than the maximum of {bytes_max} bytes for your tenant"))
+}
+
+fn request_id_of(id: &v1::RequestId, is_in_session: bool) -> Result<RequestId, Refusal> {
+    let v1::RequestId { client_id, sequence, acknowledged_through } = id;
+    let client = match <[u8; 16]>::try_from(client_id.as_ref()) {
+        Ok(client) if !is_in_session => u128::from_be_bytes(client),
+        Ok(_) => return Err(Refusal::bad("client_id", "must be empty within a session, which identifies the client")),
+        Err(_) if is_in_session && client_id.is_empty() => 0,
+        Err(_) => return Err(Refusal::bad("client_id", "must be 16 random bytes, or empty within a session")),
+    };
+    if acknowledged_through >= sequence {
+        return Err(Refusal::bad("acknowledged_through", "must be less than `sequence`"));
+    }
+    Ok(RequestId { client, sequence: *sequence, acknowledged_through: *acknowledged_through })
+}
+
+pub(super) fn credential(session: &v1::SessionCredential) -> Result<Credential, Refusal> {
+    credential_of(session.session_id, &session.secret)
+}
+
+fn credential_of(id: u64, secret: &[u8]) -> Result<Credential, Refusal> {
+    if id == 0 {
+        return Err(Refusal::bad("session_id", "0 is not a session id"));
+    }
+    let secret = <[u8; 16]>::try_from(secret).map_err(|_| Refusal::bad("secret", "must have 16 bytes"))?;
+    Ok((SessionId(id), SessionSecret(secret)))
+}

@@ -1,0 +1,254 @@
+//! `ClusterService.Restore`: verifies a received snapshot file, and sends its content to the leader in steps. Each step
+//! waits for the reply to the previous one, so the client can send no faster than the ensemble commits. In a restore
+//! into a tenant, the last step is repeated for each part of the tenant's znodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use quorate_proto::v1;
+use quorate_proto::v1::restore_request::Part;
+use quorate_runtime::handles::Handles;
+use quorate_storage::{SnapshotFooter, SnapshotHeader, SnapshotParser, SnapshotPart};
+use quorate_tree::strip_timeline;
+use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
+use quorate_types::{
+    Caller, Code, Error, Origin, Path, Reply, Request, Restore, RestoreTarget, TenantName, Update, Zxid,
+};
+use tonic::{Status, Streaming};
+
+use super::codec::receive_failure;
+use super::convert::{self, Refusal};
+use super::error::{self, Idempotency};
+use super::options::Call;
+use super::route;
+
+/// Maximum time without data from the client. The leader has the same timeout.
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// State of one restore.
+struct RestoreUpload {
+    handles: Arc<Handles>,
+    caller: Arc<Caller>,
+    origin: Option<Arc<Origin>>,
+    deadline_ms: u64,
+    force_cluster: bool,
+    /// `None` to restore the whole state.
+    target: Option<RestoreTarget>,
+    parser: SnapshotParser,
+    /// Zxid of the backed-up state, from the header of the file.
+    backup_zxid: Zxid,
+    /// Id of the restore, while it is in progress at the leader.
+    id: Option<Zxid>,
+    /// Number of chunks that the leader has accepted.
+    chunks: u32,
+    /// Whether the beginning of the content was sent.
+    has_sent_content: bool,
+    /// Whether a part of the tenant's znodes may have been replaced.
+    is_replacing: bool,
+    /// Content that has not been sent to the leader.
+    content: BytesMut,
+    footer: Option<SnapshotFooter>,
+    /// Digest of the backup's timeline. The timeline is not restored, so its digest is subtracted from the digest in
+    /// the footer.
+    timeline_digest: u128,
+}
+
+pub(super) async fn restore(
+    handles: Arc<Handles>,
+    call: Call,
+    mut requests: Streaming<v1::RestoreRequest>,
+) -> Result<v1::RestoreResponse, Status> {
+    let mut upload = RestoreUpload {
+        handles,
+        // A caller that has entered a tenant must not replace the whole state by mistake.
+        target: call.caller.tenant.clone().map(target_of),
+        caller: call.caller,
+        origin: call.origin.audited(),
+        deadline_ms: call.deadline_ms,
+        force_cluster: false,
+        parser: SnapshotParser::default(),
+        backup_zxid: Zxid::ZERO,
+        id: None,
+        chunks: 0,
+        has_sent_content: false,
+        is_replacing: false,
+        content: BytesMut::new(),
+        footer: None,
+        timeline_digest: 0,
+    };
+    let restored = upload.run(&mut requests).await;
+    if restored.is_err() {
+        upload.abort().await;
+    }
+    restored
+}
+
+impl RestoreUpload {
+    async fn run(&mut self, requests: &mut Streaming<v1::RestoreRequest>) -> Result<v1::RestoreResponse, Status> {
+        let mut is_first = true;
+        while let Some(request) = next_part(requests).await? {
+            match request.part {
+                Some(Part::Head(head)) if is_first => self.take_head(&head)?,
+                Some(Part::Piece(piece)) => self.take_piece(&piece).await?,
+                Some(Part::Head(_)) => return Err(refused("head", "must be the first part, and occur once")),
+                None => return Err(refused("part", "missing, or unknown to this server")),
+            }
+            is_first = false;
+        }
+        self.parser.finish().map_err(damaged)?;
+        let (Some(id), Some(footer)) = (self.id, self.footer.take()) else { return Err(refused("part", "missing")) };
+        self.send_rest().await?;
+        let digest = footer.digest.wrapping_sub(self.timeline_digest);
+        let zxid = self.finish(id, digest).await?;
+        self.id = None;
+        let header = Some(route::reply_header(&self.handles.published.header()));
+        Ok(v1::RestoreResponse { header, zxid: zxid.0, backup_zxid: self.backup_zxid.0 })
+    }
+
+    fn take_head(&mut self, head: &v1::RestoreHead) -> Result<(), Status> {
+        let v1::RestoreHead { force_cluster, tenant, from } = head;
+        self.force_cluster = *force_cluster;
+        if !tenant.is_empty() {
+            let tenant = TenantName::new(tenant).map_err(|error| refused("tenant", error.detail()))?;
+            self.target = Some(target_of(tenant));
+        }
+        if !from.is_empty() {
+            let Some(target) = &mut self.target else { return Err(refused("from", "only allowed with a `tenant`")) };
+            target.from = Path::new(from.as_str()).map_err(|error| refused("from", error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    async fn take_piece(&mut self, piece: &[u8]) -> Result<(), Status> {
+        self.parser.push(piece);
+        while let Some(part) = self.parser.next().map_err(damaged)? {
+            match part {
+                SnapshotPart::Header(header) => self.begin(&header).await?,
+                SnapshotPart::Chunk(chunk) => {
+                    self.content.extend_from_slice(&chunk);
+                    while self.content.len() >= RESTORE_CHUNK_BYTES_MAX {
+                        let content = self.content.split_to(RESTORE_CHUNK_BYTES_MAX).freeze();
+                        self.send_content(content).await?;
+                    }
+                }
+                SnapshotPart::Footer(footer) => self.footer = Some(footer),
+            }
+        }
+        Ok(())
+    }
+
+    async fn begin(&mut self, header: &SnapshotHeader) -> Result<(), Status> {
+        let (source, target) = (header.cluster_id, self.handles.published.header().cluster);
+        if source != target && !self.force_cluster {
+            let detail = format!(
+                "the backup is from ensemble {source}, but this is {target}; set `force_cluster` to restore it anyway"
+            );
+            return Err(refused("piece", detail));
+        }
+        self.backup_zxid = header.position.zxid;
+        let target = self.target.as_ref().map(RestoreTarget::encode);
+        let backup = if target.is_some() { Zxid::ZERO } else { self.backup_zxid };
+        self.id = Some(self.send_step(Restore::Begin { backup }).await?);
+        match target {
+            // The first chunk of a restore into a tenant is the target, not content.
+            Some(target) => self.send_chunk(target).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn send_rest(&mut self) -> Result<(), Status> {
+        match self.content.is_empty() {
+            true => Ok(()),
+            false => {
+                let content = self.content.split().freeze();
+                self.send_content(content).await
+            }
+        }
+    }
+
+    async fn send_content(&mut self, bytes: Bytes) -> Result<(), Status> {
+        let is_first = !std::mem::replace(&mut self.has_sent_content, true);
+        let (bytes, timeline_digest) = if is_first { strip_timeline(bytes) } else { (bytes, 0) };
+        self.timeline_digest += timeline_digest;
+        self.send_chunk(bytes).await
+    }
+
+    async fn send_chunk(&mut self, bytes: Bytes) -> Result<(), Status> {
+        let id = self.id.ok_or_else(|| error::plain(&convert::unexpected_reply()))?;
+        self.send_step(Restore::Chunk { id, index: self.chunks, bytes }).await?;
+        self.chunks += 1;
+        Ok(())
+    }
+
+    /// Sends the last step, for a tenant once for each part of its znodes. Returns the zxid of the last txn.
+    async fn finish(&mut self, id: Zxid, digest: u128) -> Result<Zxid, Status> {
+        loop {
+            match self.request(Restore::Finish { id, digest }).await? {
+                Reply::RestoreStep { zxid } => return Ok(zxid),
+                // The leader has replaced a part of the tenant's znodes. The next step replaces another part.
+                _ if self.target.is_some() => self.is_replacing = true,
+                _ => return Err(error::plain(&convert::unexpected_reply())),
+            }
+        }
+    }
+
+    async fn send_step(&mut self, step: Restore) -> Result<Zxid, Status> {
+        match self.request(step).await? {
+            Reply::RestoreStep { zxid } => Ok(zxid),
+            _ => Err(error::plain(&convert::unexpected_reply())),
+        }
+    }
+
+    async fn request(&mut self, step: Restore) -> Result<Reply, Status> {
+        // The steps before the last one do not change the state.
+        let changes_state = matches!(step, Restore::Finish { .. });
+        let mut request = Request::new(Update::Restore(step), Arc::clone(&self.caller));
+        (request.deadline_ms, request.origin) = (self.deadline_ms, self.origin.clone());
+        let answer = self.handles.inbox.call(request).await;
+        answer.response.map_err(|failed| {
+            let maybe_applied = failed.maybe_applied() && changes_state;
+            let failed = if self.is_replacing { incomplete(&failed) } else { failed.with_maybe_applied(maybe_applied) };
+            error::status(&failed, answer.zxid, self.handles.published.header(), Idempotency::Write)
+        })
+    }
+
+    /// Aborts the restore at the leader, which would otherwise wait for further chunks until a timeout.
+    async fn abort(&mut self) {
+        if let Some(id) = self.id.take() {
+            self.deadline_ms = self.handles.inbox.deadline_ms(RECEIVE_TIMEOUT);
+            let _ = self.send_step(Restore::Abort { id }).await;
+        }
+    }
+}
+
+/// The target of a restore that replaces a tenant's znodes by those of the same tenant in the backup.
+fn target_of(tenant: TenantName) -> RestoreTarget {
+    let from = Path::new(tenant.root()).expect("the root of a tenant has a valid path");
+    RestoreTarget { tenant, from }
+}
+
+/// The error for a restore that has replaced only a part of a tenant's znodes.
+fn incomplete(failed: &Error) -> Error {
+    let detail = format!("{}; the tenant has a part of its znodes: restore the backup again", failed.detail());
+    Error::new(failed.code(), detail).with_maybe_applied(true)
+}
+
+/// Receives the next part.
+async fn next_part(requests: &mut Streaming<v1::RestoreRequest>) -> Result<Option<v1::RestoreRequest>, Status> {
+    match tokio::time::timeout(RECEIVE_TIMEOUT, requests.message()).await {
+        Ok(received) => received.map_err(receive_failure),
+        Err(_) => {
+            let detail = format!("received no part of the backup for {RECEIVE_TIMEOUT:?}; start the restore again");
+            Err(error::unanswered(&Error::new(Code::DeadlineExceeded, detail), Idempotency::Write))
+        }
+    }
+}
+
+fn damaged(damage: quorate_storage::Damage) -> Status {
+    refused("piece", format!("invalid backup: {damage}"))
+}
+
+fn refused(field: &'static str, detail: impl Into<String>) -> Status {
+    error::refused(&Refusal::bad(field, detail.into()))
+}

@@ -1,0 +1,426 @@
+//! Dispatches a call to its handler by its path, and handles what all calls share: protocol rules, headers, deadline,
+//! and credentials.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Instant;
+
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use http::{Method, Version};
+use http_body::Frame;
+use prost::{Message, Name};
+use quorate_auth::{basic_credentials, requested_tenant};
+use quorate_net::connections::connection::Connection;
+use quorate_net::connections::memory_budget::MemoryBudget;
+use quorate_proto::v1;
+use quorate_replica::Order;
+use quorate_runtime::client_origin::ClientOrigin;
+use quorate_runtime::handles::Handles;
+use quorate_runtime::inbox::tenant_traffic::Cost;
+use quorate_runtime::poll_sender::Outgoing;
+use quorate_runtime::published::Header;
+use quorate_runtime::telemetry::slow::LoggedOp;
+use quorate_types::{Caller, Code, Error};
+use tonic::body::Body;
+use tonic::codec::EncodeBody;
+use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::{Status, Streaming};
+
+use super::codec::{Decoder, Encoder, receive_failure};
+use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
+use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
+use super::error::{self, Idempotency};
+use super::exchange::{Exchange, StreamHandler};
+use super::options::Call;
+use super::reflection::Reflection;
+use super::request_body::{DrainOnDrop, RequestBody, RequestCount, UndecodedBytes};
+use super::snapshot::SnapshotFiles;
+use super::stream_credentials::StreamCredentials;
+use super::{Config, cluster, deadline, health, session, takeover, tenant, tenant_view, watch, web, znode};
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Serves the calls of one connection. Holds what their handlers need.
+#[derive(Clone)]
+pub(super) struct Router {
+    pub(super) handles: Arc<Handles>,
+    pub(super) config: Arc<Config>,
+    pub(super) budget: Arc<MemoryBudget>,
+    pub(super) connection: Connection,
+    /// The client of this connection.
+    pub(super) caller: Arc<Caller>,
+    /// `None` on a server without an auth file, where each call is made by the client of its connection.
+    pub(super) authenticator: Option<Arc<CallAuthenticator>>,
+    pub(super) origin: ClientOrigin,
+    pub(super) reflection: Reflection,
+    pub(super) snapshots: Arc<SnapshotFiles>,
+    /// Start time of the server.
+    pub(super) started: Instant,
+}
+
+impl Router {
+    pub(super) async fn serve(&self, request: http::Request<DrainOnDrop>) -> http::Response<Body> {
+        if is_plain_grpc(&request) {
+            return self.call(request.map(IncomingBody::Plain)).await;
+        }
+        // Boxed, so that the rare gRPC-Web calls do not enlarge the future of every call.
+        Box::pin(web::serve(self, request)).await
+    }
+
+    pub(super) async fn call(&self, request: http::Request<IncomingBody>) -> http::Response<Body> {
+        match deadline::timeout_of(request.headers()) {
+            Err(refusal) => error::refused(&refusal).into_http(),
+            Ok(None) => self.dispatch(request, u64::MAX).await,
+            Ok(Some(timeout)) => {
+                let deadline_ms = self.handles.inbox.deadline_ms(timeout);
+                let idempotency = deadline::idempotency_of(request.uri().path());
+                deadline::enforce(timeout, idempotency, self.dispatch(request, deadline_ms)).await
+            }
+        }
+    }
+
+    async fn dispatch(&self, request: http::Request<IncomingBody>, deadline_ms: u64) -> http::Response<Body> {
+        let path = request.uri().path().to_owned();
+        let Some((service, method)) = path.strip_prefix('/').and_then(|path| path.split_once('/')) else {
+            return unknown_method(&path);
+        };
+        // Open to all callers, for load balancers and tools.
+        match service {
+            "grpc.health.v1.Health" => return health::serve(self, request).await,
+            "grpc.reflection.v1.ServerReflection" => return self.reflection.v1(request).await,
+            "grpc.reflection.v1alpha.ServerReflection" => return self.reflection.v1alpha(request).await,
+            _ => {}
+        }
+        let (parts, body) = request.into_parts();
+        let authenticated = match (service, method) {
+            // Tells callers where they get a token.
+            ("quorate.v1.ClusterService", "ListProviders") => Ok(Credentials::without_token(Arc::clone(&self.caller))),
+            _ => self.authenticate(&parts.headers).await,
+        };
+        let credentials = match authenticated {
+            Ok(credentials) => credentials,
+            Err(refused) => return refused.into_http(),
+        };
+        let call = IncomingCall { router: self, deadline_ms, credentials, headers: parts.headers, body };
+        let response = match service {
+            "quorate.v1.ZnodeService" => znode::serve(method, call).await,
+            "quorate.v1.SessionService" => session::serve(method, call).await,
+            "quorate.v1.WatchService" => watch::serve(method, call).await,
+            "quorate.v1.ClusterService" => cluster::serve(method, call).await,
+            "quorate.v1.TenantService" => tenant::serve(method, call).await,
+            "quorate.v1.TakeoverService" => takeover::serve(method, call).await,
+            _ => None,
+        };
+        response.unwrap_or_else(|| unknown_method(&path))
+    }
+
+    async fn authenticate(&self, headers: &HeaderMap) -> Result<Credentials, Status> {
+        match &self.authenticator {
+            Some(authenticator) => authenticator.authenticate(headers).await,
+            None if headers.contains_key(FORWARDED) => Err(error::forwarding_refused()),
+            None if !matches!(requested_tenant(headers), Ok(None)) => Err(error::tenants_unsupported()),
+            None => Ok(Credentials::without_token(self.caller_without_token(headers))),
+        }
+    }
+
+    /// Returns the client of the connection, with the digest of the name and the password in the headers.
+    fn caller_without_token(&self, headers: &HeaderMap) -> Arc<Caller> {
+        let Some(credentials) = basic_credentials(headers) else { return Arc::clone(&self.caller) };
+        let mut caller = Caller::clone(&self.caller);
+        caller.identities.extend(self.config.digests.identities(&credentials));
+        Arc::new(caller)
+    }
+}
+
+fn unknown_method(path: &str) -> http::Response<Body> {
+    let detail = format!("unknown method {path}; the client may need a newer server");
+    error::plain(&Error::new(Code::Unimplemented, detail)).into_http()
+}
+
+/// Whether a request is plain gRPC. Requests over HTTP/1 are not: each of them may come from a web page, whose origin
+/// [`web`] checks.
+fn is_plain_grpc(request: &http::Request<DrainOnDrop>) -> bool {
+    let content_type = request.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    request.method() == Method::POST && request.version() == Version::HTTP_2 && is_protobuf(content_type)
+}
+
+/// Whether the messages are protobuf with gRPC framing, and not `+json` or `-web`.
+fn is_protobuf(content_type: &[u8]) -> bool {
+    let Some(rest) = content_type.strip_prefix(b"application/grpc") else { return false };
+    let rest = rest.strip_prefix(b"+proto").unwrap_or(rest);
+    matches!(rest.trim_ascii_start(), [] | [b';', ..])
+}
+
+/// Request body of a call.
+pub(super) enum IncomingBody {
+    Plain(DrainOnDrop),
+    /// Decoded from gRPC-Web.
+    FromWeb(Body),
+}
+
+impl http_body::Body for IncomingBody {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        match self.get_mut() {
+            IncomingBody::Plain(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
+            IncomingBody::FromWeb(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            IncomingBody::Plain(body) => body.is_end_stream(),
+            IncomingBody::FromWeb(body) => body.is_end_stream(),
+        }
+    }
+}
+
+/// A received call, before its handler runs.
+pub(super) struct IncomingCall<'a> {
+    pub(super) router: &'a Router,
+    deadline_ms: u64,
+    credentials: Credentials,
+    headers: HeaderMap,
+    body: IncomingBody,
+}
+
+impl IncomingCall<'_> {
+    /// Handles one request with one response.
+    pub(super) async fn unary<Q, R, F>(self, handler: impl FnOnce(Call, Q) -> F) -> http::Response<Body>
+    where
+        Q: Name + Default + 'static,
+        R: Message + 'static,
+        F: Future<Output = Result<R, Status>>,
+    {
+        let response = async {
+            let (call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
+            handler(call, receive_single(&mut requests).await?).await
+        };
+        match response.await {
+            Ok(response) => respond::<R>(tokio_stream::once(Ok(response))),
+            Err(status) => status.into_http(),
+        }
+    }
+
+    /// Handles a stream of requests with one response.
+    pub(super) async fn collect<Q, R, F>(self, handler: impl FnOnce(Call, Streaming<Q>) -> F) -> http::Response<Body>
+    where
+        Q: Name + Default + 'static,
+        R: Message + 'static,
+        F: Future<Output = Result<R, Status>>,
+    {
+        let response = async {
+            let (call, requests) = self.into_parts::<Q>(RequestCount::Any)?;
+            handler(call, requests).await
+        };
+        match response.await {
+            Ok(response) => respond::<R>(tokio_stream::once(Ok(response))),
+            Err(status) => status.into_http(),
+        }
+    }
+
+    /// Handles one request with a stream of responses.
+    pub(super) async fn stream<Q, R, S, F>(self, handler: impl FnOnce(Call, Q) -> F) -> http::Response<Body>
+    where
+        Q: Name + Default + 'static,
+        R: Message + 'static,
+        S: tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
+        F: Future<Output = Result<S, Status>>,
+    {
+        let response = async {
+            let (call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
+            handler(call, receive_single(&mut requests).await?).await
+        };
+        match response.await {
+            Ok(responses) => respond::<R>(responses),
+            Err(status) => status.into_http(),
+        }
+    }
+
+    /// Sends one request to the replica, and converts the reply.
+    pub(super) async fn request<Q, R>(
+        self,
+        convert: fn(Q) -> Result<ParsedRequest, Refusal>,
+        convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
+    ) -> http::Response<Body>
+    where
+        Q: Name + Default + 'static,
+        R: Message + 'static,
+    {
+        let handles = Arc::clone(&self.router.handles);
+        self.unary(async move |call: Call, message: Q| {
+            call_replica(&handles, &call, convert(message), convert_reply).await
+        })
+        .await
+    }
+
+    /// Handles a stream of requests with a stream of responses.
+    pub(super) fn exchange<H: StreamHandler>(
+        self,
+        order: Order,
+        new_handler: impl FnOnce(Call) -> H,
+    ) -> http::Response<Body> {
+        let (router, credentials) = (self.router, self.stream_credentials::<H>());
+        // Requests above the rates of a tenant are refused or delayed. The operations that a gateway passes on do not
+        // depend on each other, so they are refused one by one. Other operations are delayed, because later ones may
+        // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another
+        // server.
+        let refuses_excess = order == Order::Fifo && self.headers.contains_key(FORWARDED);
+        let opened = self.into_parts::<H::In>(RequestCount::Any).and_then(|(mut call, requests)| {
+            if !refuses_excess {
+                call.traffic = None;
+            }
+            let (handler, requests) = (new_handler(call), Some(requests));
+            Exchange::new(router, order, credentials, handler, requests, Vec::new())
+        });
+        match opened {
+            Ok(exchange) if refuses_excess => respond::<H::Out>(exchange),
+            Ok(exchange) => respond::<H::Out>(exchange.with_limited_rates()),
+            Err(status) => status.into_http(),
+        }
+    }
+
+    /// Handles one request with a stream of deliveries. `begin` adds the requests for the replica to [`Outgoing`], and
+    /// returns the handler of the stream.
+    pub(super) async fn subscribe<Q, H: StreamHandler>(
+        self,
+        begin: impl FnOnce(Call, Q, &mut Outgoing) -> Result<H, Refusal>,
+    ) -> http::Response<Body>
+    where
+        Q: Name + Default + 'static,
+    {
+        let (router, credentials) = (self.router, self.stream_credentials::<H>());
+        let started = async {
+            let (mut call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
+            let message = receive_single(&mut requests).await?;
+            let (traffic, mut outgoing) = (call.traffic.take(), Outgoing::new());
+            let handler = begin(call, message, &mut outgoing)
+                .map_err(|refusal| error::refused_with_options(&refusal, router.handles.published.header()))?;
+            if let Some(traffic) = traffic {
+                // The tenant's rates admit all requests or none, because the stream begins with all of them.
+                let mut cost = Cost::default();
+                outgoing.iter().for_each(|(_, request)| cost += Cost::of(&request.op));
+                traffic.admit(cost).map_err(|refused| error::refused(&Refusal::of_request(refused)))?;
+            }
+            Ok::<_, Status>((handler, outgoing))
+        };
+        let opened = started.await.and_then(|(handler, outgoing)| {
+            let further_requests = None;
+            Exchange::new(router, Order::None, credentials, handler, further_requests, outgoing)
+        });
+        match opened {
+            Ok(exchange) => respond::<H::Out>(exchange),
+            Err(status) => status.into_http(),
+        }
+    }
+
+    /// Returns the credentials on which a stream depends. `None` on a server without an auth file.
+    fn stream_credentials<H: StreamHandler>(&self) -> Option<Box<StreamCredentials>> {
+        let authenticator = Arc::clone(self.router.authenticator.as_ref()?);
+        Some(Box::new(StreamCredentials::new(authenticator, &self.credentials, &self.headers, H::ENDS_WITH_TOKEN)))
+    }
+
+    /// Returns the context of the call, and its requests.
+    fn into_parts<Q: Name + Default + 'static>(
+        mut self,
+        request_count: RequestCount,
+    ) -> Result<(Call, Streaming<Q>), Status> {
+        if self.headers.get("grpc-encoding").is_some_and(|encoding| encoding != "identity") {
+            let detail = "compressed messages are not supported; use the encoding `identity`";
+            let mut status = error::plain(&Error::new(Code::Unimplemented, detail));
+            status.metadata_mut().insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
+            return Err(status);
+        }
+        let tenant = self.credentials.caller.tenant.as_ref();
+        let traffic = tenant.map(|tenant| self.router.handles.traffic.of(tenant));
+        let mut call = Call {
+            caller: self.credentials.caller,
+            token: self.credentials.token,
+            traffic,
+            origin: self.router.origin.clone(),
+            cluster: self.router.handles.published.header().cluster,
+            session: None,
+            is_attached: false,
+            deadline_ms: self.deadline_ms,
+        };
+        call.read_session(&MetadataMap::from_headers(self.headers)).map_err(|refusal| error::refused(&refusal))?;
+        if let IncomingBody::Plain(body) = &mut self.body
+            && request_count == RequestCount::Any
+        {
+            body.reset_on_drop();
+        }
+        let undecoded = UndecodedBytes::new(Arc::clone(&self.router.budget));
+        let decoder = Decoder::<Q>::new(Arc::clone(&undecoded));
+        let body = RequestBody::new(self.body, undecoded, self.router.config.receive_timeout, request_count);
+        let compression = None;
+        Ok((call, Streaming::new_request(decoder, body, compression, Some(self.router.config.message_bytes_max))))
+    }
+}
+
+/// Receives the message of a call with a single request.
+async fn receive_single<Q>(requests: &mut Streaming<Q>) -> Result<Q, Status> {
+    match requests.message().await {
+        Ok(Some(message)) => Ok(message),
+        Ok(None) => Err(error::refused(&Refusal::bad("message", "missing"))),
+        Err(failed) => Err(receive_failure(failed)),
+    }
+}
+
+/// Sends a request to the replica, and converts the reply.
+pub(super) async fn call_replica<R>(
+    handles: &Handles,
+    call: &Call,
+    parsed: Result<ParsedRequest, Refusal>,
+    convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
+) -> Result<R, Status> {
+    let span = parsed.as_ref().ok().and_then(ParsedRequest::span);
+    let request = parsed
+        .and_then(|parsed| call.build_request(parsed))
+        .map_err(|refusal| error::refused_with_options(&refusal, handles.published.header()))?;
+    let (context, idempotency, logged_op) =
+        (ReplyContext::of(&request.op), Idempotency::of(&request), LoggedOp::of(&request.op));
+    let limited = error::limited_field(&request.op);
+    let mut answer = handles.inbox.call(request).await;
+    if let Some(tenant) = &call.caller.tenant {
+        tenant_view::translate_response(tenant, &mut answer.response);
+    }
+    if let Some(span) = span {
+        span.end("call", logged_op.op(), answer.zxid, &answer.response, &handles.stage_times);
+    }
+    let reply = answer.response.map_err(|failed| {
+        error::status_with_limit(&failed, limited, answer.zxid, handles.published.header(), idempotency)
+    })?;
+    convert_reply(reply, &context, Some(reply_header(&handles.published.header()))).ok_or_else(|| {
+        error::status(&convert::unexpected_reply(), answer.zxid, handles.published.header(), idempotency)
+    })
+}
+
+pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
+    let Header { cluster, server, role, epoch, zxid, timeline } = *header;
+    v1::ReplyHeader {
+        cluster_id: cluster.0,
+        server_id: server.0.into(),
+        role: convert::wire_role(role).into(),
+        epoch: epoch.0,
+        zxid: zxid.0,
+        timeline_id: timeline.map_or(0, |timeline| timeline.id.0),
+        unnamed_zxid: timeline.map_or(0, |timeline| timeline.last_zxid_without_id.0),
+    }
+}
+
+fn respond<R: Message + 'static>(
+    responses: impl tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
+) -> http::Response<Body> {
+    let (compression, message_bytes_max) = (None, None);
+    let encoder = Encoder::<R>::new();
+    let body = EncodeBody::new_server(encoder, responses, compression, Default::default(), message_bytes_max);
+    let mut response = http::Response::new(Body::new(body));
+    let headers: &mut HeaderMap = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    response
+}

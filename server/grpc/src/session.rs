@@ -1,0 +1,53 @@
+//! `SessionService`: sessions, and the Channel.
+
+use http::Response;
+use quorate_proto::v1;
+use quorate_replica::Order;
+use quorate_types::{Code, Error, LocalOp, SessionSecret, Update};
+use tonic::body::Body;
+
+use super::channel::Channel;
+use super::convert::{self, ParsedRequest, Refusal, response};
+use super::keep_alive::KeepAlive;
+use super::route::IncomingCall;
+
+/// Default session timeout.
+const TIMEOUT_MS_DEFAULT: u32 = 30_000;
+
+/// Returns `None` for an unknown method.
+pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
+    Some(match method {
+        "Open" => call.request(open, response::open).await,
+        "Close" => call.request(close, response::close).await,
+        "ListSessions" => call.request(convert::list_sessions, convert::list_sessions_response).await,
+        "EndSession" => call.request(convert::end_session, convert::end_session_response).await,
+        "KeepAlive" => call.exchange(Order::Fifo, KeepAlive::new),
+        "Channel" => {
+            let handles = &call.router.handles;
+            call.exchange(Order::Fifo, |call| Channel::new(call, handles))
+        }
+        _ => return None,
+    })
+}
+
+pub(super) fn open(request: v1::OpenRequest) -> Result<ParsedRequest, Refusal> {
+    let timeout_ms = if request.timeout_ms == 0 { TIMEOUT_MS_DEFAULT } else { request.timeout_ms };
+    let mut secret = SessionSecret::default();
+    getrandom::fill(&mut secret.0).map_err(|failed| {
+        Refusal::of_request(Error::new(Code::Unavailable, format!("cannot generate the session secret: {failed}")))
+    })?;
+    Ok(ParsedRequest::new(Update::OpenSession { timeout_ms, secret }, None))
+}
+
+pub(super) fn close(request: v1::CloseRequest) -> Result<ParsedRequest, Refusal> {
+    Ok(ParsedRequest::new(Update::CloseSession, session_options(request.session)))
+}
+
+pub(super) fn touch(request: v1::KeepAliveRequest) -> Result<ParsedRequest, Refusal> {
+    Ok(ParsedRequest::new(LocalOp::Touch, session_options(request.session)))
+}
+
+/// Returns options that only set the session.
+fn session_options(session: Option<v1::SessionCredential>) -> Option<v1::RequestOptions> {
+    session.map(|session| v1::RequestOptions { session: Some(session), ..v1::RequestOptions::default() })
+}

@@ -1,0 +1,141 @@
+//! `ClusterService.Snapshot`: requests a snapshot from the replica, and sends its file in pieces, as fast as the client
+//! reads them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream;
+use quorate_proto::v1;
+use quorate_proto::v1::snapshot_response::Part;
+use quorate_runtime::inbox::Inbox;
+use quorate_runtime::published::Published;
+use quorate_storage::{Disk, RealDisk, SnapshotCopy, SnapshotDir, SnapshotError};
+use quorate_tree::strip_timeline;
+use quorate_types::{Code, Error, LocalOp, Reply, Zxid};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_stream::Stream;
+use tonic::Status;
+
+use super::convert::{self, ParsedRequest};
+use super::error::{self, Idempotency};
+use super::options::Call;
+use super::route;
+
+/// Maximum concurrent downloads. Each keeps a file open and reads the disk until its client has everything.
+const DOWNLOADS_MAX: usize = 4;
+
+type SnapshotFile = SnapshotCopy<<RealDisk as Disk>::File>;
+
+/// Snapshots on this server's disk, and the permits for backups and restores.
+pub(super) struct SnapshotFiles {
+    dir: SnapshotDir<RealDisk>,
+    download_permits: Arc<Semaphore>,
+    restore_permit: Arc<Semaphore>,
+}
+
+/// A download in progress.
+struct SnapshotSender {
+    copy: SnapshotFile,
+    sent_bytes: u64,
+    inbox: Inbox,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// The next part of a response stream.
+enum Next {
+    Head(v1::SnapshotHead, SnapshotSender),
+    Piece(SnapshotSender),
+    End,
+}
+
+impl SnapshotFiles {
+    pub(super) fn new(dir: SnapshotDir<RealDisk>) -> SnapshotFiles {
+        SnapshotFiles {
+            dir,
+            download_permits: Arc::new(Semaphore::new(DOWNLOADS_MAX)),
+            restore_permit: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// Returns the permit to restore a backup. A server runs one restore at a time, and so does the ensemble.
+    pub(super) fn acquire_restore_permit(&self) -> Result<OwnedSemaphorePermit, Status> {
+        Arc::clone(&self.restore_permit).try_acquire_owned().map_err(|_| {
+            let detail = "this server is already restoring a backup; try again after that restore";
+            error::plain(&Error::new(Code::RestoreInProgress, detail))
+        })
+    }
+
+    /// Requests a snapshot from the replica, and returns the parts of its file.
+    pub(super) async fn send(
+        &self,
+        inbox: &Inbox,
+        published: &Published,
+        call: &Call,
+        request: v1::SnapshotRequest,
+    ) -> Result<impl Stream<Item = Result<v1::SnapshotResponse, Status>> + Send + use<>, Status> {
+        let permit = Arc::clone(&self.download_permits).try_acquire_owned().map_err(|_| {
+            let detail = format!("{DOWNLOADS_MAX} clients are already downloading a snapshot; try again later");
+            error::plain(&Error::new(Code::Throttled, detail))
+        })?;
+        let parsed = ParsedRequest::new(LocalOp::Snapshot, request.options);
+        let with_timeline = request.with_timeline;
+        let request =
+            call.build_request(parsed).map_err(|refusal| error::refused_with_options(&refusal, published.header()))?;
+        let answer = inbox.call(request).await;
+        let zxid = match answer.response {
+            Ok(Reply::SnapshotTaken { zxid }) => zxid,
+            Ok(_) => return Err(error::plain(&convert::unexpected_reply())),
+            Err(failed) => return Err(error::status(&failed, answer.zxid, published.header(), Idempotency::Read)),
+        };
+        let dir = self.dir.clone();
+        let open = move || if with_timeline { dir.copy(zxid) } else { dir.copy_changed(zxid, strip_timeline) };
+        let copy = run_blocking(inbox, zxid, open).await?;
+        let digest = Bytes::copy_from_slice(&copy.footer().digest.to_be_bytes());
+        let (bytes, znodes) = (copy.file_bytes(), copy.footer().counts[0]);
+        let header = Some(route::reply_header(&published.header()));
+        let head = v1::SnapshotHead { header, zxid: zxid.0, bytes, digest, znodes };
+        let sender = SnapshotSender { copy, sent_bytes: 0, inbox: inbox.clone(), _permit: permit };
+        Ok(stream::try_unfold(Next::Head(head, sender), async |next| match next {
+            Next::Head(head, sender) => Ok(Some((response(Part::Head(head)), Next::Piece(sender)))),
+            Next::Piece(sender) => sender.next().await.map(Some),
+            Next::End => Ok(None),
+        }))
+    }
+}
+
+impl SnapshotSender {
+    async fn next(mut self) -> Result<(v1::SnapshotResponse, Next), Status> {
+        let (zxid, mut copy) = (self.copy.header().position.zxid, self.copy);
+        let read = move || copy.next_piece().map(|piece| (piece, copy));
+        let (piece, copy) = run_blocking(&self.inbox, zxid, read).await?;
+        self.copy = copy;
+        Ok(match piece {
+            Some(piece) => {
+                self.sent_bytes += piece.len() as u64;
+                (response(Part::Piece(piece)), Next::Piece(self))
+            }
+            None => (response(Part::End(v1::SnapshotEnd { bytes: self.sent_bytes })), Next::End),
+        })
+    }
+}
+
+fn response(part: Part) -> v1::SnapshotResponse {
+    v1::SnapshotResponse { part: Some(part) }
+}
+
+/// Runs `read`, which reads the snapshot at `zxid`, on a thread that may block.
+async fn run_blocking<T: Send + 'static>(
+    inbox: &Inbox,
+    zxid: Zxid,
+    read: impl FnOnce() -> Result<T, SnapshotError> + Send + 'static,
+) -> Result<T, Status> {
+    let failed = match tokio::task::spawn_blocking(read).await {
+        Ok(Ok(done)) => return Ok(done),
+        Ok(Err(failed)) => failed.to_string(),
+        Err(failed) => failed.to_string(),
+    };
+    tracing::warn!(zxid = %zxid, error = failed, "cannot read snapshot for a backup");
+    inbox.report_unreadable_snapshot();
+    let detail = "the snapshot is damaged, or was deleted; try again, and the server sends a new one";
+    Err(error::plain(&Error::new(Code::Unavailable, detail)))
+}

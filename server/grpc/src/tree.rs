@@ -1,0 +1,89 @@
+//! `ZnodeService.StreamTree`: the handler that streams the znodes of a subtree.
+
+use std::ops::ControlFlow;
+
+use quorate_proto::v1;
+use quorate_replica::Delivery;
+use quorate_runtime::poll_sender::Outgoing;
+use quorate_runtime::published::Published;
+use quorate_types::{Tag, TenantName, TreeNode, Zxid};
+use tonic::Status;
+
+use super::convert::{self, Refusal};
+use super::error::{self, Idempotency};
+use super::exchange::{Flow, StreamHandler};
+use super::options::Call;
+
+pub(super) struct TreeStream {
+    tenant: Option<TenantName>,
+    with_acl: bool,
+    /// Zxid of the streamed state.
+    zxid: Zxid,
+    /// Znodes for the next response.
+    nodes: Vec<TreeNode>,
+}
+
+/// Adds the request for the replica to `outgoing`, and returns the handler of the stream.
+pub(super) fn begin(
+    call: Call,
+    request: v1::StreamTreeRequest,
+    outgoing: &mut Outgoing,
+) -> Result<TreeStream, Refusal> {
+    let with_acl = request.with_acl;
+    let request = call.build_request(convert::stream_tree(request)?)?;
+    outgoing.push((Tag(0), request));
+    Ok(TreeStream { tenant: call.caller.tenant.clone(), with_acl, zxid: Zxid::ZERO, nodes: Vec::new() })
+}
+
+impl StreamHandler for TreeStream {
+    type In = v1::StreamTreeRequest;
+    type Out = v1::StreamTreeResponse;
+
+    const ENDS_WITH_TOKEN: bool = false;
+
+    fn tenant(&self) -> Option<&TenantName> {
+        self.tenant.as_ref()
+    }
+
+    fn on_request(&mut self, _: v1::StreamTreeRequest, _: &Published, _: &mut Outgoing) -> Flow {
+        ControlFlow::Continue(())
+    }
+
+    fn on_delivery(&mut self, delivery: Delivery, published: &Published, _: &mut Outgoing) -> Flow {
+        let (zxid, nodes) = nodes_in(delivery, published)?;
+        self.zxid = zxid;
+        self.nodes.extend(nodes);
+        ControlFlow::Continue(())
+    }
+
+    fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::StreamTreeResponse> {
+        if self.nodes.is_empty() {
+            return None;
+        }
+        let nodes = std::mem::take(&mut self.nodes);
+        let nodes = nodes.into_iter().map(|node| convert::tree_node(node, self.with_acl)).collect();
+        Some(v1::StreamTreeResponse { header: Some(header()), zxid: self.zxid.0, nodes })
+    }
+
+    fn is_finished(&self) -> bool {
+        false
+    }
+}
+
+/// Returns the znodes in a delivery for a streamed tree, with the zxid of their state; or the end of the stream.
+pub(super) fn nodes_in(
+    delivery: Delivery,
+    published: &Published,
+) -> ControlFlow<Result<(), Status>, (Zxid, Vec<TreeNode>)> {
+    ControlFlow::Break(match delivery {
+        Delivery::Tree { tag: _, zxid, nodes } => return ControlFlow::Continue((zxid, nodes)),
+        Delivery::Reply { response: Ok(_), .. } => Ok(()),
+        Delivery::Reply { zxid, response: Err(failed), .. } => {
+            Err(error::status(&failed, zxid, published.header(), Idempotency::Read))
+        }
+        Delivery::Close(failed) => Err(error::plain(&failed)),
+        Delivery::Watch { .. } | Delivery::Notify { .. } | Delivery::Session { .. } => {
+            Err(error::plain(&convert::unexpected_reply()))
+        }
+    })
+}

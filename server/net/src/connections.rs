@@ -1,0 +1,10 @@
+//! Client connections of all APIs: listeners that open and close while the server runs, connection limits, forced
+//! closes, and the share of the thread that their tasks get.
+
+pub mod connection;
+pub mod descriptors;
+pub mod listener;
+pub mod listener_set;
+pub mod memory_budget;
+pub mod poll_when_woken;
+pub mod time_shared;

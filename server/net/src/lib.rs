@@ -1,0 +1,14 @@
+//! What every port of a server needs, regardless of its protocol.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | [`connections`] | listeners, the limits of connections, and their share of the thread |
+//! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
+//! | [`address`] | `HOST:PORT` |
+//! | [`log_rate_limiter`] | keeps clients from flooding the log |
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+pub mod address;
+pub mod connections;
+pub mod log_rate_limiter;
+pub mod tls;

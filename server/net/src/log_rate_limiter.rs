@@ -1,0 +1,72 @@
+//! `LogRateLimiter`: suppresses repeated log messages. A server that is down or has wrong settings is dialed again and
+//! again, always with the same error, and a client may repeat its calls with a wrong token.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// Interval in which a message is logged once.
+const INTERVAL: Duration = Duration::from_secs(30);
+
+/// Maximum number of different messages in an interval. Without it, connections from many addresses could fill the log.
+const MESSAGES_MAX: usize = 256;
+
+/// Maximum number of different messages about one client address in an interval.
+const ADDRESS_MESSAGES_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub struct LogRateLimiter {
+    logged: Mutex<HashMap<String, Instant>>,
+}
+
+impl LogRateLimiter {
+    /// Returns whether to log this message now. If so, suppresses it for the next [`INTERVAL`].
+    pub fn allow(&self, message: String, now: Instant) -> bool {
+        let mut logged = self.logged.lock();
+        logged.retain(|_, at| now.duration_since(*at) < INTERVAL);
+        if logged.len() >= MESSAGES_MAX || logged.contains_key(&message) {
+            return false;
+        }
+        logged.insert(message, now);
+        true
+    }
+
+    /// As [`LogRateLimiter::allow`], for a message about a client. A client can choose parts of messages, such as a
+    /// user name. Without a limit for each address, one client could use up [`MESSAGES_MAX`], and so suppress all other
+    /// messages.
+    pub fn allow_about(&self, address: IpAddr, message: &str, now: Instant) -> bool {
+        let prefix = format!("{address} ");
+        let is_counted =
+            |(known, at): &(&String, &Instant)| known.starts_with(&prefix) && now.duration_since(**at) < INTERVAL;
+        let count = self.logged.lock().iter().filter(is_counted).count();
+        count < ADDRESS_MESSAGES_MAX && self.allow(format!("{prefix}{message}"), now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suppresses_repeated_and_excess_messages() {
+        let (log_limiter, now) = (LogRateLimiter::default(), Instant::now());
+        assert!(log_limiter.allow("a".to_owned(), now));
+        assert!(!log_limiter.allow("a".to_owned(), now));
+        assert!(log_limiter.allow("b".to_owned(), now));
+        assert!(log_limiter.allow("a".to_owned(), now + INTERVAL));
+        let flood = (0..10_000).filter(|i| log_limiter.allow(i.to_string(), now + INTERVAL)).count();
+        assert_eq!(flood, MESSAGES_MAX - 1);
+    }
+
+    #[test]
+    fn client_cannot_suppress_messages_about_others() {
+        let (log_limiter, now) = (LogRateLimiter::default(), Instant::now());
+        let [client, other] = [1, 2].map(|host| IpAddr::from([192, 0, 2, host]));
+        let count = |now| (0..1_000).filter(|i| log_limiter.allow_about(client, &i.to_string(), now)).count();
+        assert_eq!(count(now), ADDRESS_MESSAGES_MAX);
+        assert!(log_limiter.allow_about(other, "0", now));
+        assert_eq!(count(now + INTERVAL), ADDRESS_MESSAGES_MAX);
+    }
+}

@@ -1,0 +1,241 @@
+//! `Tls`: mutual TLS between servers.
+//!
+//! All servers trust one authority. The id of a server is in its hello, not in its certificate. If the authority also
+//! signs certificates of clients, only host names distinguish servers from clients: see [`NameCheck`].
+
+use std::io;
+use std::sync::Arc;
+
+use quorate_net::tls::rotating::Rotating;
+use quorate_net::tls::server_verifier::{ServerVerifier, is_name_mismatch};
+use quorate_net::tls::trusted::TrustedCertificates;
+use quorate_net::tls::{self, ClientVerification, Expiry, Store, TlsError, TlsFiles, files, refusal};
+use quorate_types::ServerId;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::{ClientConfig, Error, SupportedProtocolVersion};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use super::hello::HelloRefusal;
+use super::socket::{Io, Socket};
+
+/// What to do about a certificate without the expected host.
+const REMEDY: &str = "issue the certificate with this host as subjectAltName, correct the address, or set \
+                      peer_tls_names = false (in a zoo.cfg: ssl.quorum.hostnameVerification=false)";
+
+/// Maximum length of the description of a certificate in an error, which has to fit into a reply to a hello.
+const DESCRIPTION_CHARS_MAX: usize = 400;
+
+/// Which certificates must be valid for the host of their server's address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameCheck {
+    /// None, because they have no host names.
+    Off,
+    /// Those of dialed servers. Any certificate of the authority suffices to connect to a server.
+    Dialed,
+    /// Those of dialed servers, and of servers that connect.
+    Mutual,
+}
+
+/// Certificate files for connections between servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerTlsFiles {
+    /// Certificate of this server, followed by intermediate certificates.
+    pub cert: Store,
+    /// Private key of the certificate.
+    pub key: Store,
+    /// CA certificate that all servers trust.
+    pub ca: Store,
+    pub name_check: NameCheck,
+    /// Whether the common name counts as the host name if a certificate has no subjectAltName, as in ZooKeeper.
+    pub accepts_common_name: bool,
+}
+
+/// TLS configurations for outgoing and incoming connections.
+#[derive(Clone)]
+struct Endpoints {
+    connector: TlsConnector,
+    acceptor: TlsAcceptor,
+    /// Verifies the certificates of servers that connect, with [`NameCheck::Mutual`].
+    caller_verifier: Option<Arc<ServerVerifier>>,
+}
+
+/// The certificate of a server that has connected, which must be valid for the host of the server's address.
+pub(super) struct CallerCertificate {
+    /// The certificate, and its intermediate certificates.
+    chain: Vec<CertificateDer<'static>>,
+    verifier: Arc<ServerVerifier>,
+}
+
+/// TLS with the current content of the certificate files.
+#[derive(Clone)]
+pub(super) struct Tls {
+    endpoints: Arc<Rotating<Endpoints>>,
+    expiry: Expiry,
+}
+
+impl PeerTlsFiles {
+    /// Checks that the files can be used.
+    pub fn check(&self) -> Result<(), TlsError> {
+        self.endpoints(tls::VERSIONS).map(drop)
+    }
+
+    /// Performs the handshake with one of ZooKeeper's servers at `address`, with the present content of the files.
+    /// ZooKeeper's default is TLS 1.2 in most versions.
+    pub async fn connect_once(&self, address: &str, stream: TcpStream) -> io::Result<tls::io::Io> {
+        let name = ServerName::try_from(host(address).to_owned()).map_err(io::Error::other)?;
+        let connected =
+            self.endpoints(rustls::ALL_VERSIONS).map_err(io::Error::other)?.connector.connect(name, stream).await;
+        let explain = |error| {
+            let reason = refusal::explain(&error).unwrap_or_else(|| error.to_string());
+            io::Error::other(format!("fails the TLS handshake ({reason})"))
+        };
+        Ok(tls::io::Io::Right(Box::new(connected.map_err(explain)?.into())))
+    }
+
+    /// `versions` are those of outgoing connections.
+    fn endpoints(&self, versions: &[&'static SupportedProtocolVersion]) -> Result<Endpoints, TlsError> {
+        let clients = Some(ClientVerification { ca: self.ca.clone(), is_required: true });
+        let server_files = TlsFiles { cert: self.cert.clone(), key: self.key.clone(), clients };
+        let server = server_files.server_config(&tls::PEERS)?;
+        let verifier = Arc::new(ServerVerifier {
+            trusted: TrustedCertificates::load(&self.ca)?,
+            checks_dialed_host: self.name_check != NameCheck::Off,
+            accepts_common_name: self.accepts_common_name,
+        });
+        let mut client = ClientConfig::builder_with_provider(tls::provider())
+            .with_protocol_versions(versions)
+            .map_err(|error| TlsError::unusable(&self.cert.path, error))?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::<ServerVerifier>::clone(&verifier))
+            .with_client_auth_cert(self.cert.certificates()?, self.key.key()?)
+            .map_err(|error| files::key_pair_error(&self.cert, &self.key, error))?;
+        client.alpn_protocols = vec![tls::H2.to_vec()];
+        let caller_verifier = (self.name_check == NameCheck::Mutual).then_some(verifier);
+        Ok(Endpoints { connector: Arc::new(client).into(), acceptor: Arc::new(server).into(), caller_verifier })
+    }
+
+    /// Checks that the authority is not among those in `client_ca`, which sign certificates of clients.
+    pub fn check_authorities(&self, client_ca: &Store) -> Result<(), TlsError> {
+        let clients = client_ca.roots()?.roots;
+        for server in self.ca.roots()?.roots {
+            if clients.iter().any(|client| client.subject_public_key_info == server.subject_public_key_info) {
+                let reason = format!(
+                    "{} has the same authority, so with peer_tls_names = false, every client could join the ensemble \
+                     as a server: use different authorities",
+                    client_ca.path.display()
+                );
+                return Err(TlsError::unusable(&self.ca.path, reason));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Tls {
+    pub(super) fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
+        let paths = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
+        let files = files.clone();
+        let expiry = Expiry::default();
+        let updated = expiry.clone();
+        let endpoints = Rotating::new("peers", paths, move || {
+            let endpoints = files.endpoints(tls::VERSIONS)?;
+            updated.set_chain(&files.cert.certificates()?);
+            Ok(endpoints)
+        })?;
+        Ok(Tls { endpoints: Arc::new(endpoints), expiry })
+    }
+
+    /// Returns the expiry of this server's certificate.
+    pub(super) fn expiry(&self) -> Expiry {
+        self.expiry.clone()
+    }
+
+    /// Reloads changed files, until `stop`. Existing connections keep their certificates.
+    pub(super) async fn keep_fresh(self, stop: impl Future<Output = ()>) {
+        self.endpoints.keep_fresh(stop).await;
+    }
+
+    /// Performs the handshake with the server at `address`, which is `host:port`.
+    pub(super) async fn connect(&self, address: &str, stream: Socket) -> io::Result<Io> {
+        let name = ServerName::try_from(host(address).to_owned())
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+        let stream = self.endpoints.current().connector.connect(name, stream).await.map_err(explain)?;
+        Ok(Io::Right(Box::new(stream.into())))
+    }
+
+    /// Performs the handshake with a server that has connected. Also returns its certificate if that must be verified.
+    pub(super) async fn accept(&self, stream: Socket) -> io::Result<(Io, Option<CallerCertificate>)> {
+        let Endpoints { acceptor, caller_verifier, .. } = self.endpoints.current();
+        let stream = acceptor.accept(stream).await.map_err(explain)?;
+        let certificate = caller_verifier.map(|verifier| {
+            let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+            CallerCertificate { chain, verifier }
+        });
+        Ok((Io::Right(Box::new(stream.into())), certificate))
+    }
+}
+
+impl CallerCertificate {
+    /// Verifies the certificate like that of a dialed server. `addresses` has the possible addresses of the server, the
+    /// likeliest first.
+    pub(super) fn verify(&self, server: ServerId, addresses: &[String]) -> Result<(), HelloRefusal> {
+        let mut first_error = None;
+        for address in addresses {
+            match self.verify_host(host(address)) {
+                Ok(()) => return Ok(()),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        Err(HelloRefusal::Certificate(match first_error {
+            Some(error) => {
+                let description: String = describe(&error).chars().take(DESCRIPTION_CHARS_MAX).collect();
+                format!("the certificate of server {server} is not valid for its address: {description}; {REMEDY}")
+            }
+            None => format!(
+                "server {server} has no known address, so its certificate cannot be verified: first add the server, \
+                 with `quorate reconfig --add {server}=HOST:PORT:observer`, or set peer_tls_names = false"
+            ),
+        }))
+    }
+
+    fn verify_host(&self, host: &str) -> Result<(), Error> {
+        let name = ServerName::try_from(host).map_err(|error| Error::General(format!("{host:?}: {error}")))?;
+        let (certificate, intermediates) = self.chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.verifier.verify(certificate, intermediates, &name, UnixTime::now())
+    }
+}
+
+/// Returns the text of an error about a certificate.
+fn describe(error: &Error) -> String {
+    match error {
+        Error::InvalidCertificate(reason) => refusal::explain_certificate(reason),
+        error => error.to_string(),
+    }
+}
+
+/// Puts a TLS error into words, and adds the remedy if a dialed server has a certificate for other hosts.
+fn explain(error: io::Error) -> io::Error {
+    let Some(reason) = refusal::explain(&error) else { return error };
+    let source = error.get_ref().and_then(|source| source.downcast_ref::<Error>());
+    let remedy = if source.is_some_and(is_name_mismatch) { format!("; {REMEDY}") } else { String::new() };
+    io::Error::new(error.kind(), reason + &remedy)
+}
+
+/// Returns the host of `host:port`, without the brackets of an IPv6 address.
+fn host(address: &str) -> &str {
+    let host = address.rsplit_once(':').map_or(address, |(host, _port)| host);
+    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::host;
+
+    #[test]
+    fn host_strips_port_and_brackets() {
+        assert_eq!(host("quorate-1.example:7182"), "quorate-1.example");
+        assert_eq!(host("10.0.0.1:7182"), "10.0.0.1");
+        assert_eq!(host("[fe80::1]:7182"), "fe80::1");
+    }
+}

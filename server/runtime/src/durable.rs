@@ -1,0 +1,12 @@
+//! The work of the disk threads: executes the disk operations of a replica. The code is generic over the disk, so that
+//! the simulator runs it, too.
+
+mod confirmation;
+mod log_work;
+mod recover;
+mod snapshot_work;
+
+pub use confirmation::{Confirmation, NextConfirmation};
+pub use log_work::{LogDone, LogWork};
+pub use recover::{RecoverError, Recovered, recover};
+pub use snapshot_work::SnapshotWork;

@@ -1,0 +1,170 @@
+//! Recovers a replica from the data directory.
+
+use quorate_replica::{Config, RecoveredState, Recovery, UnknownTxn};
+use quorate_storage::{Completeness, Disk, LogError, MetaError, OpenError, Options, SnapshotError, Storage};
+use quorate_tree::{SnapshotDecoder, Tree, TxnAges};
+use quorate_types::{ClusterId, Epoch, ServerId, Zxid};
+use quorate_zab::{Promise, SnapshotBase, VotingStatus};
+use thiserror::Error;
+
+use crate::durable::{LogWork, SnapshotWork};
+
+/// Bytes of the log that are read at once.
+const READ_BYTES: usize = 4 * 1024 * 1024;
+
+pub struct Recovered<D: Disk> {
+    pub recovery: Recovery,
+    /// State of the log thread.
+    pub log: LogWork<D>,
+    /// State of the snapshot thread.
+    pub snapshots: SnapshotWork<D>,
+    /// Content of the data directory.
+    pub found: quorate_storage::Recovered,
+}
+
+/// The data could not be recovered. No acknowledged record was removed.
+#[derive(Debug, Error)]
+pub enum RecoverError {
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotError),
+    #[error(transparent)]
+    UnknownTxn(#[from] UnknownTxn),
+    #[error("cannot read the snapshot at zxid {zxid}: {error}")]
+    LaterSnapshot { zxid: Zxid, error: quorate_tree::SnapshotError },
+    /// The content is invalid, although its checksums match.
+    #[error("invalid content of the snapshot at zxid {zxid}: {reason}")]
+    State { zxid: Zxid, reason: String },
+    /// The meta record is older than the log, because both copies of the newest meta record are damaged.
+    #[error(
+        "the meta record is older than the log: its accepted epoch is {epoch}, but the log ends at zxid {last}",
+        epoch = promised.0
+    )]
+    Promise {
+        /// Accepted epoch in the meta record.
+        promised: Epoch,
+        /// Last record of the log.
+        last: Zxid,
+    },
+    /// The replayed state differs from the recorded digest.
+    #[error(
+        "after replaying the log, the state at zxid {zxid} does not match its digest, so this server must not serve \
+         it: report this as a bug"
+    )]
+    Digest { zxid: Zxid },
+}
+
+impl RecoverError {
+    /// Whether the data is damaged or outdated, so that copying the data of other servers would help.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        match self {
+            RecoverError::Open(OpenError::Corrupt(_) | OpenError::Meta(MetaError::Damaged))
+            | RecoverError::State { .. }
+            | RecoverError::Promise { .. }
+            | RecoverError::Digest { .. } => true,
+            RecoverError::Open(_)
+            | RecoverError::Log(_)
+            | RecoverError::Snapshot(_)
+            | RecoverError::UnknownTxn(_)
+            | RecoverError::LaterSnapshot { .. } => false,
+        }
+    }
+}
+
+/// Opens the storage and replays the log. Calls `progress` repeatedly with the zxid that the replay has reached, and
+/// the last zxid of the log.
+pub fn recover<D: Disk>(
+    disk: D,
+    options: &Options,
+    config: impl FnOnce(ServerId, ClusterId) -> Config,
+    mut progress: impl FnMut(Zxid, Zxid),
+) -> Result<Recovered<D>, RecoverError> {
+    let (storage, found) = Storage::open(disk, options)?;
+    let Storage { log, meta, snapshots } = storage;
+    let config = config(found.meta.server_id, found.meta.cluster_id);
+    let (mut tree, base) = match &found.snapshot {
+        None => (Tree::new(config.hash_seed), RecoveredState::empty().base),
+        Some((info, header, _)) => {
+            let zxid = info.position.zxid;
+            let mut decoder = SnapshotDecoder::new(config.hash_seed);
+            let mut reader = snapshots.read(zxid)?;
+            let invalid = |error: quorate_tree::SnapshotError| match error.is_of_later_release() {
+                true => RecoverError::LaterSnapshot { zxid, error },
+                false => RecoverError::State { zxid, reason: error.to_string() },
+            };
+            while let Some(chunk) = reader.next_chunk()? {
+                decoder.push(&chunk).map_err(invalid)?;
+            }
+            let tree = decoder.finish().map_err(invalid)?;
+            (
+                tree,
+                SnapshotBase { position: info.position, epochs: header.epochs.clone(), configs: header.config.clone() },
+            )
+        }
+    };
+    let ages = snapshots.read_ages().map_err(OpenError::Io)?.and_then(|ages| TxnAges::decode(&ages));
+    tree.resume_ages(ages.unwrap_or_default());
+    if found.meta.accepted_epoch < found.last.zxid.epoch() {
+        return Err(RecoverError::Promise { promised: found.meta.accepted_epoch, last: found.last.zxid });
+    }
+    let promise = Promise { epoch: found.meta.accepted_epoch, leader: found.meta.accepted_leader };
+    let (voting_status, may_bootstrap) = match found.meta.completeness {
+        Completeness::Complete => (VotingStatus::Voter, false),
+        Completeness::Incomplete => (VotingStatus::Amnesiac, false),
+        Completeness::New => (VotingStatus::Amnesiac, true),
+    };
+    let Config { incarnation, cluster, hash_seed, .. } = config;
+    let at_snapshot = base.position.zxid;
+    // Records before the snapshot are read, too: they rebuild the history from which watches resume.
+    let mut after = log.start_before(at_snapshot, config.history_bytes as u64).zxid;
+    let log_start = log.start().zxid;
+    let state = RecoveredState { promise, voting_status, may_bootstrap, base, commit: found.commit, log_start };
+    let mut recovery = Recovery::new(config, state, tree);
+    let (digest_zxid, digest) = found.digest;
+    loop {
+        let frames = log.read(after, READ_BYTES)?;
+        let Some(last) = frames.last() else { break };
+        after = last.zxid();
+        for frame in frames {
+            recovery.push(frame)?;
+            // The zxid is zero if no digest is known.
+            if digest_zxid != Zxid::ZERO
+                && recovery.tree().applied() == digest_zxid
+                && recovery.tree().digest() != digest
+            {
+                return Err(RecoverError::Digest { zxid: digest_zxid });
+            }
+        }
+        progress(after, found.last.zxid);
+    }
+    let log = LogWork::new(log, meta, incarnation);
+    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, cluster, hash_seed), found })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_storage::sim::Faults;
+    use quorate_storage::{Salt, SimDisk};
+    use quorate_types::{Frame, FrameKind, LogHints};
+
+    use super::*;
+
+    #[test]
+    fn rejects_log_newer_than_accepted_epoch() {
+        let disk = SimDisk::new(1, Faults::default());
+        Storage::initialize(disk.clone(), ClusterId(1), ServerId(1), Completeness::Complete, Salt(1)).unwrap();
+        let (mut storage, _) = Storage::open(disk.clone(), &Options::default()).unwrap();
+        let marker = Frame::encode(FrameKind::Marker, Zxid::new(Epoch(1), 0), 0, b"");
+        storage.log.append(&[marker], &LogHints::default()).unwrap();
+        drop(storage);
+        let config = |server, cluster| Config::new(server, cluster, 1);
+        match recover(disk, &Options::default(), config, |_, _| {}).map(|recovered| recovered.found) {
+            Err(RecoverError::Promise { promised: Epoch(0), last }) => assert_eq!(last, Zxid::new(Epoch(1), 0)),
+            other => panic!("{other:?}"),
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! `SnapshotWork`: writes, checks, purges, loads and adopts snapshots.
+
+use quorate_replica::{DiskInput, LoadedState, SnapshotOp};
+use quorate_storage::{
+    Corruption, Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo, SnapshotReader,
+    SnapshotWriter, Snapshots, layout,
+};
+use quorate_tree::SnapshotDecoder;
+use quorate_types::{ClusterId, Zxid};
+use quorate_zab::SnapshotBase;
+
+/// Bytes of a snapshot that are loaded between two reports of progress: some milliseconds of work.
+const LOAD_STEP_BYTES: usize = 4 * 1024 * 1024;
+
+/// The state of the snapshot thread.
+pub struct SnapshotWork<D: Disk> {
+    snapshots: Snapshots<D>,
+    cluster: ClusterId,
+    writer: Option<SnapshotWriter<D>>,
+    /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
+    is_urgent: bool,
+    /// Snapshot that was received from the leader, for [`SnapshotOp::Adopt`].
+    received: Option<SnapshotInfo>,
+    /// The progress of [`SnapshotOp::Load`].
+    loading: Option<(SnapshotReader<D::File>, SnapshotDecoder)>,
+    /// For the hash tables of a loaded state.
+    hash_seed: u64,
+}
+
+impl<D: Disk> SnapshotWork<D> {
+    pub(crate) fn new(snapshots: Snapshots<D>, cluster: ClusterId, hash_seed: u64) -> SnapshotWork<D> {
+        SnapshotWork { snapshots, cluster, writer: None, is_urgent: false, received: None, loading: None, hash_seed }
+    }
+
+    /// Whether disk space is short, so that the current snapshot must be written without pauses.
+    #[must_use]
+    pub fn is_urgent(&self) -> bool {
+        self.is_urgent
+    }
+
+    /// Reserves space for the next snapshot, see [`Snapshots::reserve`]. Returns the reserved bytes, which may be fewer
+    /// than `bytes`, or `None` after an error.
+    fn reserve(&self, bytes: u64, keeps_log_space: bool) -> Option<u64> {
+        let reserved = self.snapshots.reserve(bytes, keeps_log_space);
+        reserved.map_err(|error| tracing::warn!(%error, "cannot reserve space for the next snapshot")).ok()
+    }
+
+    /// Removes old snapshots. Returns the zxid of the oldest remaining snapshot: the log needs no records before it.
+    /// Returns `None` if there are fewer valid snapshots than must be kept, or after an error.
+    fn purge(&mut self) -> Option<Zxid> {
+        let purged = match self.is_urgent {
+            true => self.snapshots.purge_all_but_newest(),
+            false => self.snapshots.purge(),
+        };
+        purged.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot remove older snapshots; trying again after the next one");
+            None
+        })
+    }
+
+    /// Reads a whole snapshot. Returns whether it is damaged or missing.
+    fn is_damaged(&mut self, zxid: Zxid) -> bool {
+        match self.snapshots.verify(zxid) {
+            Ok(_) => false,
+            Err(SnapshotError::Io(error)) if error.is_too_many_files() => false,
+            Err(error) => {
+                tracing::error!(%error, "snapshot damaged or missing: a new one is written. Check the disk");
+                self.snapshots.forget(zxid);
+                true
+            }
+        }
+    }
+
+    /// Loads the next part of the snapshot from the leader.
+    fn load(&mut self) -> Result<DiskInput, SnapshotError> {
+        let info = self.received.as_ref().expect("the replica loads only a snapshot that was received");
+        let (generation, zxid) = (info.generation, info.position.zxid);
+        let invalid = |reason: String| {
+            let file = layout::snapshot(generation, zxid);
+            SnapshotError::Corrupt(Corruption { file, offset: 0, batch: None, after: zxid, reason })
+        };
+        let (mut reader, mut decoder) = match self.loading.take() {
+            Some(loading) => loading,
+            None => (self.dir().read_in(generation, zxid)?, SnapshotDecoder::new(self.hash_seed)),
+        };
+        let mut bytes = 0;
+        while let Some(chunk) = reader.next_chunk()? {
+            decoder.push(&chunk).map_err(|error| invalid(error.to_string()))?;
+            bytes += chunk.len();
+            if bytes >= LOAD_STEP_BYTES {
+                self.loading = Some((reader, decoder));
+                return Ok(DiskInput::SnapshotLoading);
+            }
+        }
+        let tree = decoder.finish().map_err(|error| invalid(error.to_string()))?;
+        if (tree.digest(), tree.applied()) != (reader.read_to_end()?.digest, zxid) {
+            return Err(invalid("the content does not match its digest and zxid".to_owned()));
+        }
+        Ok(DiskInput::SnapshotLoaded(LoadedState(Box::new(tree))))
+    }
+
+    /// Directory of the snapshots, for transfers between servers.
+    #[must_use]
+    pub fn dir(&self) -> &SnapshotDir<D> {
+        self.snapshots.dir()
+    }
+
+    /// Announces a snapshot that was received from the leader. Must be called before the replica processes the
+    /// snapshot. No other snapshot may be received until this one is adopted, or until the replica has processed it
+    /// without an [`quorate_replica::DiskOp::Install`].
+    pub fn set_received(&mut self, info: SnapshotInfo) {
+        self.received = Some(info);
+    }
+
+    /// Executes one operation, and returns the report for the replica. Long operations are aborted without a report
+    /// when `is_wanted` returns `false`.
+    ///
+    /// # Errors
+    /// The snapshot has failed, which must be reported as [`DiskInput::SnapshotFailed`]. Fatal only for
+    /// [`SnapshotOp::Load`].
+    pub fn carry_out(
+        &mut self,
+        op: SnapshotOp,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<Option<DiskInput>, SnapshotError> {
+        match op {
+            SnapshotOp::Begin { base: SnapshotBase { position, epochs, configs }, is_urgent } => {
+                (self.writer, self.is_urgent) = (None, is_urgent);
+                let header = SnapshotHeader { cluster_id: self.cluster, position, epochs, config: configs };
+                self.writer = Some(self.snapshots.begin(&header)?);
+                Ok(None)
+            }
+            SnapshotOp::Chunk(chunk) => {
+                let Some(writer) = &mut self.writer else { return Ok(None) };
+                if let Err(error) = writer.write_chunk(&chunk) {
+                    self.writer = None;
+                    return Err(error);
+                }
+                Ok(Some(DiskInput::SnapshotReady))
+            }
+            SnapshotOp::Finish { digest, znodes } => {
+                let Some(writer) = self.writer.take() else { return Ok(None) };
+                let mut footer = SnapshotFooter { digest, ..SnapshotFooter::default() };
+                // The other counts are unused.
+                footer.counts[0] = znodes;
+                let Some(info) = writer.finish(&footer, is_wanted)? else { return Ok(None) };
+                let (position, file_bytes) = (info.position, info.file_bytes);
+                self.snapshots.add(info);
+                // If old snapshots cannot be removed, the next snapshot tries again.
+                let mut oldest_kept = self.purge();
+                // The snapshot has used the reserved space. Reserve as much for the next one, before the log fills the
+                // disk.
+                let keeps_log_space = false;
+                if self.reserve(file_bytes, keeps_log_space).is_some_and(|bytes| bytes < file_bytes) {
+                    self.is_urgent = true;
+                    oldest_kept = oldest_kept.max(self.purge());
+                    self.reserve(file_bytes, keeps_log_space);
+                }
+                Ok(Some(DiskInput::SnapshotWritten { position, oldest_kept }))
+            }
+            SnapshotOp::SaveAges(ages) => {
+                if let Err(error) = self.snapshots.write_ages(&ages) {
+                    tracing::warn!(%error, "ages of txns not saved: TTL znodes may be deleted late after a restart");
+                }
+                Ok(None)
+            }
+            SnapshotOp::Thin => {
+                self.is_urgent = true;
+                Ok(Some(DiskInput::SnapshotsThinned { oldest_kept: self.purge() }))
+            }
+            SnapshotOp::YieldReserve => {
+                if let Err(error) = self.snapshots.yield_reserve() {
+                    tracing::warn!(%error, "cannot release disk space reserved for snapshots");
+                }
+                Ok(None)
+            }
+            SnapshotOp::Reserve { bytes, keeps_log_space, has_leader } => {
+                let mut reserved = self.reserve(bytes, keeps_log_space);
+                let is_short = keeps_log_space || reserved.is_some_and(|reserved| reserved < bytes);
+                if is_short && has_leader && self.dir().remove_damaged_generations() {
+                    reserved = self.reserve(bytes, keeps_log_space);
+                }
+                Ok(reserved.map(|bytes| DiskInput::SnapshotSpace { bytes }))
+            }
+            SnapshotOp::Check { zxid } => {
+                Ok(Some(DiskInput::SnapshotChecked { zxid, is_damaged: self.is_damaged(zxid) }))
+            }
+            SnapshotOp::Load => self.load().map(Some),
+            SnapshotOp::Adopt { zxid } => {
+                self.writer = None;
+                let info = self.received.take().filter(|info| info.position.zxid == zxid);
+                let info = info.unwrap_or_else(|| panic!("the snapshot at {zxid} was not received"));
+                if let Err(error) = self.snapshots.adopt(info) {
+                    tracing::warn!(error = %error, "cannot remove data replaced by a received snapshot");
+                }
+                Ok(None)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,54 @@
+//! `Handles`: what the runtime offers to the other parts of a server.
+//!
+//! The two APIs and the driver use all of them. Any other part gets only those that it needs.
+
+use std::sync::Arc;
+
+use quorate_replica::outbox::OutboxLimits;
+use quorate_types::{ClusterId, ServerId};
+
+use crate::audit::AuditLog;
+use crate::clock::Clock;
+use crate::inbox::Inbox;
+use crate::inbox::tenant_traffic::Traffic;
+use crate::published::Published;
+use crate::telemetry::metrics::Metrics;
+use crate::telemetry::stage_times::StageTimes;
+
+pub struct Handles {
+    /// Takes requests to the replica.
+    pub inbox: Inbox,
+    /// Has the status of the replica.
+    pub published: Arc<Published>,
+    pub clock: Clock,
+    /// Limits the streams and rates of tenants.
+    pub traffic: Traffic,
+    pub metrics: Arc<Metrics>,
+    pub stage_times: Arc<StageTimes>,
+    pub audit: Option<AuditLog>,
+    /// Requests that take this long are logged.
+    pub slow_ms: u64,
+}
+
+/// What [`Handles`] are made from.
+pub struct Options {
+    pub cluster: ClusterId,
+    pub server: ServerId,
+    /// A random number, so that the ids of outboxes differ from those of earlier processes.
+    pub incarnation: u64,
+    pub clock: Clock,
+    pub outbox_limits: OutboxLimits,
+    pub metrics: Arc<Metrics>,
+    pub audit: Option<AuditLog>,
+    pub slow_ms: u64,
+}
+
+impl Handles {
+    pub fn new(options: Options) -> Arc<Handles> {
+        let published = Arc::new(Published::new(options.cluster, options.server));
+        let inbox = Inbox::new(&options, Arc::clone(&published));
+        let Options { clock, metrics, audit, slow_ms, .. } = options;
+        let (traffic, stage_times) = (Traffic::new(published.registry()), Arc::default());
+        Arc::new(Handles { inbox, published, clock, traffic, metrics, stage_times, audit, slow_ms })
+    }
+}

@@ -1,0 +1,347 @@
+//! `Inbox`: the interface between the APIs and the replica. It queues all inputs of the driver.
+//!
+//! An API either makes a single [`Inbox::call`], or [opens](Inbox::open) an outbox: an ordered stream of replies and
+//! events for one client. The driver drains four queues: reports of disk threads, events of other servers, outboxes that
+//! have space again, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of requests and
+//! a few other items in the inbox, so a flood of clients cannot exhaust memory.
+//!
+//! A message of the RPC `Channel` is one item, regardless of its number of operations, and costs one uncontended lock.
+
+mod ends;
+pub(crate) mod tenant_queues;
+pub mod tenant_traffic;
+mod token_bucket;
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quorate_peers::{Received, Sink};
+use quorate_replica::outbox::OutboxLimits;
+use quorate_replica::{DiskInput, Order};
+use quorate_types::{Op, OutboxId, Request, ServerId, Tag, TenantName};
+use quorate_zab::ConnectionId;
+
+pub use self::ends::{DeliveryReceiver, RequestSender};
+use self::tenant_queues::Arrived;
+use crate::audit::AuditLog;
+use crate::client_origin::ClientOrigin;
+use crate::clock::Clock;
+use crate::delivery_queue::DeliveryQueue;
+use crate::handles::Options;
+pub use crate::pending_calls::Answer;
+use crate::pending_calls::PendingCalls;
+use crate::published::Published;
+use crate::telemetry::metrics::{Metrics, Queues};
+use crate::telemetry::slow::LoggedOp;
+
+/// Clones share their state.
+#[derive(Clone)]
+pub struct Inbox {
+    shared: Arc<Shared>,
+}
+
+/// The outbox or the server is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the stream is closed")]
+pub struct Closed;
+
+/// The queues, which APIs, disk threads and the driver share.
+pub(crate) struct Shared {
+    arrivals: Mutex<Arrivals>,
+    pub(crate) calls: PendingCalls,
+    published: Arc<Published>,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    outbox_limits: OutboxLimits,
+    calls_outbox: OutboxId,
+    next_outbox: AtomicU64,
+    /// Number of operations in the driver's [`tenant_queues`] at its last tick.
+    queued: AtomicUsize,
+    /// Threshold for logging slow requests, in milliseconds.
+    slow_ms: u64,
+    audit: Option<AuditLog>,
+}
+
+#[derive(Default)]
+struct Arrivals {
+    disk: Vec<DiskInput>,
+    peers: Vec<PeerItem>,
+    /// Outboxes that were read down to their low-water mark.
+    ready: Vec<OutboxId>,
+    clients: Vec<Arrived>,
+    driver: Option<Waker>,
+    closed: bool,
+}
+
+/// Requests of one client that are processed in order.
+pub type Batch = VecDeque<(Tag, Request)>;
+
+/// What the driver gets from clients.
+#[expect(clippy::large_enum_variant, reason = "a call's request in a box would cost each call an allocation")]
+pub enum ClientItem {
+    Open { delivery_queue: Arc<DeliveryQueue>, order: Order },
+    Requests { delivery_queue: Arc<DeliveryQueue>, batch: Batch },
+    Call { tag: Tag, request: Request },
+    Closed(Arc<DeliveryQueue>),
+}
+
+impl ClientItem {
+    fn tenant(&self) -> Option<&TenantName> {
+        match self {
+            ClientItem::Call { request, .. } => request.caller.tenant.as_ref(),
+            ClientItem::Open { delivery_queue, .. }
+            | ClientItem::Requests { delivery_queue, .. }
+            | ClientItem::Closed(delivery_queue) => delivery_queue.tenant(),
+        }
+    }
+
+    fn operations(&self) -> usize {
+        match self {
+            ClientItem::Requests { batch, .. } => batch.len(),
+            ClientItem::Call { .. } => 1,
+            ClientItem::Open { .. } | ClientItem::Closed(_) => 0,
+        }
+    }
+}
+
+/// An event of the transport between servers. The agreement protocol (`quorate_zab`) limits the number of these events.
+pub(crate) enum PeerItem {
+    Input(quorate_zab::Input),
+    /// Result of a [`quorate_replica::AddressCheck`].
+    AddressChecked {
+        number: u64,
+        server: ServerId,
+        refusal: Option<String>,
+    },
+    /// A snapshot was received on this connection.
+    Received(ConnectionId, Box<Received>),
+}
+
+/// What was drained. The buffers are reused in each turn.
+pub struct Drained<P> {
+    pub disk: Vec<DiskInput>,
+    pub peers: Vec<P>,
+    pub ready: Vec<OutboxId>,
+    pub clients: Vec<Arrived>,
+}
+
+impl<P> Default for Drained<P> {
+    fn default() -> Drained<P> {
+        Drained { disk: Vec::new(), peers: Vec::new(), ready: Vec::new(), clients: Vec::new() }
+    }
+}
+
+impl Inbox {
+    pub(crate) fn new(options: &Options, published: Arc<Published>) -> Inbox {
+        let shared = Shared {
+            arrivals: Mutex::default(),
+            calls: PendingCalls::default(),
+            published,
+            clock: options.clock,
+            metrics: Arc::clone(&options.metrics),
+            outbox_limits: options.outbox_limits,
+            calls_outbox: OutboxId(options.incarnation),
+            next_outbox: AtomicU64::new(options.incarnation.wrapping_add(1)),
+            queued: AtomicUsize::new(0),
+            slow_ms: options.slow_ms,
+            audit: options.audit.clone(),
+        };
+        Inbox { shared: Arc::new(shared) }
+    }
+
+    /// Makes a single request. Concurrent calls have no order. If the future is dropped, the reply is lost, and it is
+    /// unknown whether a write takes effect. Without a reply, the call fails with
+    /// [`quorate_types::Code::DeadlineExceeded`], at most one tick after the request's deadline.
+    pub async fn call(&self, request: Request) -> Answer {
+        let began = Instant::now();
+        let ticket = self.shared.calls.begin(request.deadline_ms);
+        let logged_op = LoggedOp::of(&request.op);
+        let mut unsent = Some(request);
+        let answer = std::future::poll_fn(|cx| {
+            if let Poll::Ready(answer) = ticket.poll(cx) {
+                return Poll::Ready(answer);
+            }
+            if let Some(request) = &unsent {
+                std::task::ready!(self.shared.poll_audit(cx, [&request.op]));
+            }
+            if let Some(request) = unsent.take()
+                && self.shared.add_client_item(ClientItem::Call { tag: ticket.tag(), request }).is_err()
+            {
+                return Poll::Ready(Answer::shutting_down());
+            }
+            Poll::Pending
+        });
+        let mut answer = answer.await;
+        if unsent.is_some() {
+            // The request did not reach the driver.
+            answer.response = answer.response.map_err(|failed| failed.with_maybe_applied(false));
+        }
+        let took = began.elapsed();
+        self.shared.metrics.observe_call(took);
+        if took.as_millis() >= self.shared.slow_ms.into() {
+            logged_op.log_slow("call", took, answer.zxid, &answer.response);
+        }
+        answer
+    }
+
+    /// Opens an outbox. Its requests are processed in order; `order` determines the order of replies.
+    pub fn open(&self, order: Order) -> (RequestSender, DeliveryReceiver) {
+        self.open_in(None, order)
+    }
+
+    /// As [`Inbox::open`], for a caller in a tenant.
+    pub fn open_in(&self, tenant: Option<&TenantName>, order: Order) -> (RequestSender, DeliveryReceiver) {
+        let id = OutboxId(self.shared.next_outbox.fetch_add(1, Ordering::Relaxed));
+        let delivery_queue = DeliveryQueue::new(id, self.shared.outbox_limits);
+        if let Some(tenant) = tenant {
+            delivery_queue.enter_tenant(tenant.clone());
+        }
+        let delivery_queue = Arc::new(delivery_queue);
+        let open = ClientItem::Open { delivery_queue: Arc::clone(&delivery_queue), order };
+        if self.shared.add_client_item(open).is_err() {
+            delivery_queue.close();
+        }
+        let sender = RequestSender { shared: Arc::clone(&self.shared), delivery_queue: Arc::clone(&delivery_queue) };
+        (sender, DeliveryReceiver { shared: Arc::clone(&self.shared), delivery_queue })
+    }
+
+    /// Returns what sets the [`Request::origin`] of a client's requests.
+    pub fn origin(&self, api: &'static str, address: Option<SocketAddr>) -> ClientOrigin {
+        ClientOrigin::new(api, address, self.shared.audit.is_some())
+    }
+
+    /// Returns a [`Request::deadline_ms`] after `timeout`.
+    pub fn deadline_ms(&self, timeout: Duration) -> u64 {
+        self.shared.clock.deadline_ms(timeout)
+    }
+
+    /// The outbox that all unary calls share.
+    pub fn calls_outbox(&self) -> OutboxId {
+        self.shared.calls_outbox
+    }
+
+    /// The lengths of the queues, for the metrics.
+    pub fn queues(&self) -> Queues {
+        let arrivals = self.shared.arrivals.lock();
+        let arrived: usize = arrivals.clients.iter().map(|arrived| arrived.item.operations()).sum();
+        let inbox_operations = arrived + self.shared.queued.load(Ordering::Relaxed);
+        let inbox_peers = arrivals.peers.len();
+        drop(arrivals);
+        Queues { inbox_operations, inbox_peers, calls: self.shared.calls.len() }
+    }
+
+    /// Tells the replica that a backup has found its newest snapshot damaged.
+    pub fn report_unreadable_snapshot(&self) {
+        self.shared.report(DiskInput::SnapshotUnreadable);
+    }
+
+    /// The other end of the queues, for the driver and the disk threads.
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+}
+
+impl Sink for Inbox {
+    fn push(&self, input: quorate_zab::Input) {
+        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::Input(input)));
+    }
+
+    fn dialed(&self, server: ServerId, failure: Option<quorate_proto::v1::ConnectionFailure>) {
+        self.shared.published.set_connection_failure(server, failure);
+    }
+
+    fn received(&self, connection: ConnectionId, snapshot: Received) {
+        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::Received(connection, Box::new(snapshot))));
+    }
+
+    fn address_checked(&self, number: u64, server: ServerId, refusal: Option<String>) {
+        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::AddressChecked { number, server, refusal }));
+    }
+}
+
+impl Shared {
+    /// Drains all queues into `into`, whose lists are empty. If there is nothing to do, registers the task of `cx` to be
+    /// woken.
+    pub(crate) fn poll_drain(&self, cx: &mut Context<'_>, into: &mut Drained<PeerItem>) -> Poll<()> {
+        let mut arrivals = self.arrivals.lock();
+        if arrivals.disk.is_empty()
+            && arrivals.peers.is_empty()
+            && arrivals.ready.is_empty()
+            && arrivals.clients.is_empty()
+        {
+            match &mut arrivals.driver {
+                Some(driver) => driver.clone_from(cx.waker()),
+                driver => *driver = Some(cx.waker().clone()),
+            }
+            return Poll::Pending;
+        }
+        arrivals.driver = None;
+        std::mem::swap(&mut arrivals.disk, &mut into.disk);
+        std::mem::swap(&mut arrivals.peers, &mut into.peers);
+        std::mem::swap(&mut arrivals.ready, &mut into.ready);
+        std::mem::swap(&mut arrivals.clients, &mut into.clients);
+        Poll::Ready(())
+    }
+
+    /// Waits until the audit log has capacity, if a line about one of these operations must not be lost.
+    fn poll_audit<'a>(&self, cx: &mut Context<'_>, ops: impl IntoIterator<Item = &'a Op>) -> Poll<()> {
+        self.audit.as_ref().map_or(Poll::Ready(()), |audit| audit.poll_capacity(cx, ops))
+    }
+
+    /// Whether no client items wait here.
+    pub(crate) fn is_drained(&self) -> bool {
+        self.arrivals.lock().clients.is_empty()
+    }
+
+    /// Lower bound of the monotonic time at which the oldest client item arrived. `None` if there are no client items.
+    pub(crate) fn oldest_client_ms(&self) -> Option<u64> {
+        self.arrivals.lock().clients.first().map(|arrived| arrived.since_ms)
+    }
+
+    pub(crate) fn set_queued(&self, operations: usize) {
+        self.queued.store(operations, Ordering::Relaxed);
+    }
+
+    /// Adds a report of a disk thread.
+    pub(crate) fn report(&self, input: DiskInput) {
+        self.with_arrivals(|arrivals| arrivals.disk.push(input));
+    }
+
+    /// Makes the inbox reject further requests.
+    pub(crate) fn close(&self) {
+        self.with_arrivals(|arrivals| arrivals.closed = true);
+    }
+
+    fn report_ready(&self, outbox: OutboxId) {
+        self.with_arrivals(|arrivals| arrivals.ready.push(outbox));
+    }
+
+    /// # Errors
+    /// If the server has stopped.
+    fn add_client_item(&self, item: ClientItem) -> Result<(), Closed> {
+        self.with_arrivals(|arrivals| {
+            if arrivals.closed {
+                return Err(Closed);
+            }
+            arrivals.clients.push(Arrived { item, since_ms: self.published.now_ms() });
+            Ok(())
+        })
+    }
+
+    /// Adds inputs, and wakes the driver.
+    fn with_arrivals<T>(&self, change: impl FnOnce(&mut Arrivals) -> T) -> T {
+        let mut arrivals = self.arrivals.lock();
+        let result = change(&mut arrivals);
+        let driver = arrivals.driver.take();
+        drop(arrivals);
+        if let Some(driver) = driver {
+            driver.wake();
+        }
+        result
+    }
+}

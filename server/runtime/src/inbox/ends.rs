@@ -1,0 +1,109 @@
+//! The two ends of an outbox: [`RequestSender`] and [`DeliveryReceiver`].
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use quorate_net::connections::connection::Connection;
+use quorate_replica::Delivery;
+use quorate_types::{Op, Request, Tag, TenantName};
+
+use super::{ClientItem, Closed, Shared};
+use crate::delivery_queue::DeliveryQueue;
+
+/// Sends the requests of one outbox.
+pub struct RequestSender {
+    pub(super) shared: Arc<Shared>,
+    pub(super) delivery_queue: Arc<DeliveryQueue>,
+}
+
+impl RequestSender {
+    /// Waits until the driver has finished the earlier requests, and the client has read enough replies. Then
+    /// [`RequestSender::push`] can send these operations.
+    ///
+    /// # Errors
+    /// [`Closed`] if the requests would not be answered.
+    pub(crate) fn poll_ready<'a>(
+        &self,
+        cx: &mut Context<'_>,
+        ops: impl IntoIterator<Item = &'a Op>,
+    ) -> Poll<Result<(), Closed>> {
+        std::task::ready!(self.delivery_queue.poll_writable(cx));
+        if self.delivery_queue.is_closed() {
+            return Poll::Ready(Err(Closed));
+        }
+        self.shared.poll_audit(cx, ops).map(Ok)
+    }
+
+    /// Sends requests in order. Call [`RequestSender::poll_ready`] first.
+    ///
+    /// # Errors
+    /// [`Closed`] if the requests will not be answered.
+    pub(crate) fn push(&self, batch: Vec<(Tag, Request)>) -> Result<(), Closed> {
+        self.delivery_queue.hold();
+        let delivery_queue = Arc::clone(&self.delivery_queue);
+        self.shared.add_client_item(ClientItem::Requests { delivery_queue, batch: batch.into() })
+    }
+
+    /// Sends requests in order, once that is possible.
+    ///
+    /// # Errors
+    /// [`Closed`] if the requests would not be answered.
+    pub async fn send(&self, batch: Vec<(Tag, Request)>) -> Result<(), Closed> {
+        std::future::poll_fn(|cx| self.poll_ready(cx, batch.iter().map(|(_, request)| &request.op))).await?;
+        self.push(batch)
+    }
+}
+
+/// Receives the replies and events of one outbox. Dropping it closes the outbox, and ends its watches.
+pub struct DeliveryReceiver {
+    pub(super) shared: Arc<Shared>,
+    pub(super) delivery_queue: Arc<DeliveryQueue>,
+}
+
+impl DeliveryReceiver {
+    /// Appends the next deliveries to `into`, in order: at least one, and about `bytes_max` bytes at most. Returns
+    /// `None` after [`Delivery::Close`], or when the server has stopped.
+    pub async fn next(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Option<()> {
+        std::future::poll_fn(|cx| self.poll_next(cx, into, bytes_max)).await
+    }
+
+    pub fn poll_next(&mut self, cx: &mut Context<'_>, into: &mut Vec<Delivery>, bytes_max: usize) -> Poll<Option<()>> {
+        let before = into.len();
+        loop {
+            let now_ms = self.shared.published.now_ms();
+            let taken = std::task::ready!(self.delivery_queue.poll_take(cx, into, bytes_max, now_ms));
+            if taken.popped.ready {
+                self.shared.report_ready(self.delivery_queue.id());
+            }
+            if let Some(batch) = taken.continued {
+                let delivery_queue = Arc::clone(&self.delivery_queue);
+                // Fails if the server stops.
+                let _ = self.shared.add_client_item(ClientItem::Requests { delivery_queue, batch });
+            }
+            match (into.len() > before, taken.popped.closed) {
+                (true, _) => return Poll::Ready(Some(())),
+                (false, true) => return Poll::Ready(None),
+                (false, false) => {}
+            }
+        }
+    }
+
+    /// Sets the client's connection, which is closed if this outbox is read too slowly.
+    pub fn bind(&self, connection: &Connection) {
+        self.delivery_queue.bind(connection.clone());
+    }
+
+    /// Moves the outbox to the queue of a tenant. Must be called at most once, when the outbox has had at least one
+    /// reply and all its requests are answered: then the driver has processed all its items, which keep their order.
+    pub fn enter_tenant(&self, tenant: TenantName) {
+        self.delivery_queue.enter_tenant(tenant);
+    }
+}
+
+impl Drop for DeliveryReceiver {
+    fn drop(&mut self) {
+        self.delivery_queue.close();
+        // Fails if the server stops.
+        let _ = self.shared.add_client_item(ClientItem::Closed(Arc::clone(&self.delivery_queue)));
+    }
+}

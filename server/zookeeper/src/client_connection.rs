@@ -1,0 +1,529 @@
+//! `ClientConnection`: a connection after its handshake. Replies and notifications have ZooKeeper's order: replies
+//! follow the order of the requests, and a notification precedes every reply that shows its change.
+//!
+//! If a reply does not need the replica, it waits in the same queue for the replies to earlier requests.
+
+mod authentication;
+mod idle_timeout;
+mod replies;
+mod sasl;
+mod skipped_acls;
+mod tenant;
+
+use std::collections::VecDeque;
+use std::future::Future;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use quorate_auth::sasl::SaslExchange;
+use quorate_jute::{OpCode, Reader, Request, RequestHeader, Response, frame};
+use quorate_net::connections::memory_budget::EXEMPT_BYTES;
+use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
+use quorate_runtime::client_origin::ClientOrigin;
+use quorate_runtime::inbox::tenant_traffic::OpenStream;
+use quorate_runtime::inbox::{Closed, DeliveryReceiver};
+use quorate_runtime::poll_sender::{Outgoing, PollSender};
+use quorate_runtime::telemetry::slow::LoggedOp;
+use quorate_types::{Caller, Code, Consistency, LocalOp, Op, Tag, Update, Zxid};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use self::idle_timeout::IdleTimeout;
+use self::replies::LargeReply;
+use super::api::{API, ApiState};
+use super::buffers::Buffers;
+use super::connection_registry::Registration;
+use super::connection_stats::ConnectionStats;
+use super::credentials::{self, Credentials, Verification};
+use super::identity;
+use super::receive_buffer::{BATCH_MAX, ReceiveBuffer};
+use super::reconfiguration::Reconfiguration;
+use super::request::{LocalReply, ReplyFormat, Rules, error, to_op};
+
+/// Number of pending requests at which no others are read. The last batch can still have [`BATCH_MAX`] requests, and
+/// the replica closes an outbox with more than [`WAITING_PER_OUTBOX_MAX`].
+const OUTSTANDING_MAX: usize = WAITING_PER_OUTBOX_MAX - BATCH_MAX;
+
+/// If a reply does not need the replica and is longer than this, it delays further requests. Shorter replies may wait
+/// in the queue.
+const KNOWN_REPLY_BYTES_MAX: usize = 256;
+
+/// Bytes of a large response that are written before other tasks get the thread.
+pub(super) const SLICE_BYTES: usize = 256 * 1024;
+
+/// Number of batches of requests and of replies that are processed before other tasks get the thread.
+const SLICE_BATCHES: usize = 4;
+
+/// Capacity that an empty queue keeps.
+const IDLE_CAPACITY: usize = 8;
+
+/// Age of the first unanswered request from which a connection notices that its client has gone, in milliseconds. Before,
+/// the requests that it has sent are processed.
+const READ_AHEAD_MS: u64 = 1_000;
+
+pub(super) struct ClientConnection<I> {
+    api: Arc<ApiState>,
+    io: I,
+    registration: Registration,
+    caller: Arc<Caller>,
+    /// `None` without an auth file.
+    credentials: Option<Box<Credentials>>,
+    sasl: SaslExchange,
+    /// The client passes every ACL: see [`skipped_acls`].
+    skips_acls: bool,
+    super_caller: Option<skipped_acls::SuperCaller>,
+    /// Counts the connection among the open streams of its tenant. `None` while no limits of a tenant apply.
+    open_stream: Option<OpenStream>,
+    /// The client may have watches.
+    has_watches: bool,
+    /// `None` without an audit log.
+    origin: ClientOrigin,
+    sender: PollSender,
+    receiver: DeliveryReceiver,
+    outgoing: Outgoing,
+    received: ReceiveBuffer,
+    /// Encoded replies that are not written yet.
+    unsent: Bytes,
+    /// The reply that follows all encoded ones. Until it is written, nothing else is processed.
+    large_reply: Option<Box<LargeReply>>,
+    /// Requests without a reply, in order.
+    pending: VecDeque<PendingRequest>,
+    /// Tag of the first pending request. A request that needs several operations of the replica has a tag for each.
+    first_tag: u64,
+    /// Highest zxid that the client has received. A server that is behind this zxid rejects the client when it
+    /// reconnects.
+    zxid: Zxid,
+    /// The connection was accepted without a quorum: it serves only reads, from possibly outdated state.
+    is_read_only: bool,
+    /// `None` unless the connection is read-only.
+    idle_timeout: Option<IdleTimeout>,
+    /// No more requests are read. The connection ends after the pending replies.
+    is_closing: bool,
+    /// The connection has ended because of a malformed message, whose rest may not have arrived yet.
+    is_malformed: bool,
+    stats: ConnectionStats,
+}
+
+struct PendingRequest {
+    xid: i32,
+    /// `None` for an unknown operation.
+    opcode: Option<OpCode>,
+    /// Arrival of the request, by `Inbox::now_ms`.
+    received_ms: u64,
+    reply: AwaitedReply,
+}
+
+enum AwaitedReply {
+    /// The reply of the replica.
+    Replica(ReplyFormat, LoggedOp),
+    /// A reply that needs several operations of the replica. Until they are complete, no further requests are
+    /// processed.
+    Reconfiguration(Box<Reconfiguration>),
+    /// The result of an authentication with a token or SASL. Until it is known, no further requests are processed.
+    Verification(Verification),
+    /// The reply to a successful authentication that has put the client into a tenant. First, the session has to belong
+    /// to the tenant.
+    Binding(LocalReply),
+    /// The reply to a successful authentication, after the replica has the new identities. Until then, no further
+    /// requests are processed.
+    Authenticated(LocalReply),
+    /// A known reply, which is sent after the replies to earlier requests.
+    Known(LocalReply),
+}
+
+/// Continues the connection, or ends it.
+type Flow = Result<(), Disconnected>;
+
+/// The end of the connection.
+pub(super) struct Disconnected;
+
+impl From<io::Error> for Disconnected {
+    fn from(_: io::Error) -> Disconnected {
+        Disconnected
+    }
+}
+
+impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
+    /// Starts with the response to the handshake in `unsent`, and the bytes after the handshake in `partial`.
+    /// `read_only_timeout` is the session timeout of a read-only connection; `None` for other connections.
+    #[expect(clippy::too_many_arguments, reason = "the results of the handshake")]
+    pub(super) fn new(
+        api: Arc<ApiState>,
+        io: I,
+        registration: Registration,
+        (caller, credentials): (Arc<Caller>, Option<Box<Credentials>>),
+        (sender, receiver): (PollSender, DeliveryReceiver),
+        partial: BytesMut,
+        unsent: Bytes,
+        zxid: Zxid,
+        read_only_timeout: Option<Duration>,
+    ) -> ClientConnection<I> {
+        let origin = api.handles.inbox.origin(API, Some(registration.peer()));
+        let received = ReceiveBuffer::new(partial, Arc::clone(&api.budget));
+        ClientConnection {
+            skips_acls: skipped_acls::applies(&api),
+            super_caller: None,
+            api,
+            io,
+            registration,
+            caller,
+            credentials,
+            sasl: SaslExchange::default(),
+            open_stream: None,
+            has_watches: false,
+            origin,
+            sender,
+            receiver,
+            outgoing: Outgoing::new(),
+            received,
+            unsent,
+            large_reply: None,
+            pending: VecDeque::new(),
+            first_tag: 0,
+            zxid,
+            is_read_only: read_only_timeout.is_some(),
+            idle_timeout: read_only_timeout.map(IdleTimeout::new),
+            is_closing: false,
+            is_malformed: false,
+            stats: ConnectionStats::default(),
+        }
+    }
+
+    /// Ends the connection after the unsent replies.
+    pub(super) fn close(&mut self) {
+        self.is_closing = true;
+    }
+
+    /// Whether the connection has ended because of a malformed message.
+    pub(super) fn is_malformed(&self) -> bool {
+        self.is_malformed
+    }
+
+    /// Drops everything but the client's socket.
+    pub(super) fn into_io(self) -> I {
+        self.io
+    }
+
+    /// Reads, processes and writes until all of these are pending, or for one slice.
+    fn run(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Flow {
+        let mut batches = 0;
+        loop {
+            if self.poll_write(&mut buffers.output, cx)?.is_pending() {
+                return Ok(());
+            }
+            if self.large_reply.is_some() {
+                if self.poll_large_reply(cx).is_pending() {
+                    return Ok(());
+                }
+                continue;
+            }
+            if self.is_finished() {
+                return self.poll_end(cx);
+            }
+            if batches == SLICE_BATCHES {
+                cx.waker().wake_by_ref();
+                return Ok(());
+            }
+            batches += 1;
+            self.poll_requests(&mut buffers.read, cx)?;
+            self.send_known_replies(&mut buffers.output);
+            if self.poll_deliveries(buffers, cx).is_pending() && buffers.output.is_empty() && !self.is_finished() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Whether all requests have a reply, and no further ones are read.
+    fn is_finished(&self) -> bool {
+        self.is_closing && self.pending.is_empty()
+    }
+
+    /// Writes earlier unsent bytes, a slice at a time, then `output`, and flushes them.
+    fn poll_write(&mut self, output: &mut BytesMut, cx: &mut Context<'_>) -> Result<Poll<()>, Disconnected> {
+        let later_bytes = self.unsent.len().saturating_sub(SLICE_BYTES);
+        while self.unsent.len() > later_bytes {
+            match Pin::new(&mut self.io).poll_write(cx, &self.unsent[..self.unsent.len() - later_bytes])? {
+                Poll::Ready(0) => return Err(Disconnected),
+                Poll::Ready(written) => drop(self.unsent.split_to(written)),
+                Poll::Pending => return Ok(Poll::Pending),
+            }
+        }
+        if later_bytes > 0 {
+            cx.waker().wake_by_ref();
+            return Ok(Poll::Pending);
+        }
+        self.unsent = Bytes::new();
+        let mut written = 0;
+        while written < output.len() {
+            match Pin::new(&mut self.io).poll_write(cx, &output[written..])? {
+                Poll::Ready(0) => return Err(Disconnected),
+                Poll::Ready(more) => written += more,
+                Poll::Pending => {
+                    self.unsent = Bytes::copy_from_slice(&output[written..]);
+                    output.clear();
+                    return Ok(Poll::Pending);
+                }
+            }
+        }
+        output.clear();
+        // TLS may still buffer data, also of an earlier call whose flush was pending.
+        Ok(Pin::new(&mut self.io).poll_flush(cx)?)
+    }
+
+    /// Shuts the connection down after the last reply, so that the client receives it.
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Flow {
+        match Pin::new(&mut self.io).poll_shutdown(cx) {
+            Poll::Pending => Ok(()),
+            Poll::Ready(_) => Err(Disconnected),
+        }
+    }
+
+    /// Reads requests and sends them to the inbox, until there are none or the inbox is full.
+    fn poll_requests(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Flow {
+        loop {
+            self.poll_verification(cx);
+            self.enter_tenant()?;
+            match self.sender.poll_send(&mut self.outgoing, cx) {
+                Poll::Pending => return self.read_ahead(read, cx),
+                // The outbox is closed. Its last delivery has the reason.
+                Poll::Ready(Err(Closed)) => {
+                    self.is_closing = true;
+                    return Ok(());
+                }
+                Poll::Ready(Ok(())) => {}
+            }
+            if self.is_closing || self.is_blocked() || self.pending.len() >= OUTSTANDING_MAX {
+                return Ok(());
+            }
+            if !self.handle_messages()? && self.poll_read(read, cx)?.is_pending() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads more bytes. Like ZooKeeper's servers, closes the connection when the client has half-closed it.
+    fn poll_read(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Result<Poll<()>, Disconnected> {
+        let mut buffer = ReadBuf::new(read);
+        match Pin::new(&mut self.io).poll_read(cx, &mut buffer)? {
+            Poll::Pending => Ok(Poll::Pending),
+            Poll::Ready(()) if buffer.filled().is_empty() => Err(Disconnected),
+            Poll::Ready(()) => {
+                if self.received.append(buffer.filled()) {
+                    return Ok(Poll::Ready(()));
+                }
+                if self.allow_log("memory") {
+                    tracing::warn!(
+                        peer = %self.registration.peer(),
+                        "connection closed: incomplete messages of all clients exceed their memory limit"
+                    );
+                }
+                Err(Disconnected)
+            }
+        }
+    }
+
+    /// Notices when a client disconnects while its requests wait for long, because of the rate limits of a tenant, or of a
+    /// disk that hangs. Without this check, the waiting requests would keep the session of the disconnected client alive,
+    /// and its connection would count among those of its address.
+    fn read_ahead(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Flow {
+        let now_ms = self.api.handles.published.now_ms();
+        let is_old = |first: &PendingRequest| now_ms >= first.received_ms + READ_AHEAD_MS;
+        let is_delayed = !self.sender.is_idle() || self.pending.front().is_some_and(is_old);
+        while is_delayed && !self.is_closing && self.received.len() < EXEMPT_BYTES {
+            if self.poll_read(read, cx)?.is_pending() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether no further requests are processed until the last one has its reply.
+    fn is_blocked(&self) -> bool {
+        match self.pending.back().map(|last| &last.reply) {
+            None | Some(AwaitedReply::Replica(..)) => false,
+            // Otherwise short requests with long replies could fill the memory before the client reads any reply.
+            Some(AwaitedReply::Known(reply)) => reply.body.len() > KNOWN_REPLY_BYTES_MAX,
+            Some(
+                AwaitedReply::Reconfiguration(_)
+                | AwaitedReply::Verification(_)
+                | AwaitedReply::Binding(_)
+                | AwaitedReply::Authenticated(_),
+            ) => true,
+        }
+    }
+
+    /// Processes the complete messages, at most one batch. Returns whether there were any.
+    fn handle_messages(&mut self) -> Result<bool, Disconnected> {
+        let bytes_max = self.api.config.message_bytes_max;
+        let messages = match self.received.take_complete(bytes_max) {
+            Ok(Some(messages)) => messages,
+            Ok(None) => return Ok(false),
+            Err(error) => {
+                self.is_malformed = true;
+                if self.allow_log("malformed") {
+                    tracing::warn!(
+                        peer = %self.registration.peer(),
+                        %error,
+                        bytes_max,
+                        "connection closed: malformed message, or longer than zookeeper_message_bytes"
+                    );
+                }
+                return Err(Disconnected);
+            }
+        };
+        let mut rest = &messages[..];
+        while let Ok(Some(length)) = frame::length(rest, bytes_max)
+            && !self.is_closing
+            && !self.is_blocked()
+        {
+            let (message, following) = rest[frame::LENGTH_BYTES..].split_at(length);
+            self.handle_message(message, &messages)?;
+            rest = following;
+        }
+        // The loop stops early at a request that closes the connection, or whose reply has to come first.
+        self.received.put_back(rest);
+        Ok(true)
+    }
+
+    fn handle_message(&mut self, message: &[u8], received: &Bytes) -> Flow {
+        let mut reader = Reader::new(message);
+        let Ok(RequestHeader { xid, opcode }) = RequestHeader::decode(&mut reader) else {
+            self.is_malformed = true;
+            return Err(Disconnected);
+        };
+        self.stats.received += 1;
+        self.stats.received_bytes += (frame::LENGTH_BYTES + message.len()) as u64;
+        // A check is valid only within a multi.
+        let opcode = OpCode::from_number(opcode).filter(|opcode| *opcode != OpCode::Check);
+        if self.needs_awaited_token(opcode) {
+            self.is_closing = true;
+            return Ok(());
+        }
+        let reply = match opcode {
+            // As in ZooKeeper, this check precedes the parsing of the request.
+            _ if !self.admit(opcode) => {
+                self.is_closing = true;
+                AwaitedReply::Known(LocalReply::error(error::AUTHENTICATION_REQUIRED))
+            }
+            Some(opcode) => match Request::decode(opcode, &mut reader) {
+                Ok(request) => self.handle_request(request, received),
+                Err(_) => AwaitedReply::Known(LocalReply::error(error::MARSHALLING)),
+            },
+            None => {
+                self.is_closing = true;
+                AwaitedReply::Known(LocalReply::error(error::UNIMPLEMENTED))
+            }
+        };
+        let received_ms = self.api.handles.published.now_ms();
+        self.pending.push_back(PendingRequest { xid, opcode, received_ms, reply });
+        Ok(())
+    }
+
+    fn handle_request(&mut self, request: Request<'_>, received: &Bytes) -> AwaitedReply {
+        let config = &self.api.config;
+        let known = match request {
+            Request::Auth { scheme, credentials, .. } => return self.authenticate(scheme, credentials),
+            Request::WhoAmI => identity::who_am_i(&self.caller),
+            // The clients of a tenant do not see the ensemble.
+            Request::Reconfig { .. } if self.caller.tenant.is_some() => LocalReply::from(Code::NoAuth),
+            Request::Sasl { token } => return self.authenticate_with_sasl(token),
+            Request::Reconfig { .. } if !config.allows_reconfig => LocalReply::error(error::RECONFIG_DISABLED),
+            // A standalone server has no member list.
+            Request::Reconfig { .. } if self.api.server_info.ensemble.is_none() => {
+                LocalReply::error(error::UNIMPLEMENTED)
+            }
+            Request::Reconfig { joining, leaving, new_members, current } => {
+                let ids = self.api.server_info.zookeeper_ids();
+                let (change, first) = Reconfiguration::begin(joining, leaving, new_members, current, ids);
+                return self.send_to_replica(first, |_| AwaitedReply::Reconfiguration(Box::new(change)));
+            }
+            Request::Ping if self.is_read_only => {
+                // Once there is a quorum again, the connection ends, so that the client reconnects without the
+                // restriction.
+                self.is_closing = self.api.handles.published.is_serving();
+                LocalReply::response(&Response::Empty)
+            }
+            request => {
+                self.is_closing = matches!(request, Request::CloseSession);
+                let rules = Rules {
+                    message_bytes_max: config.message_bytes_max,
+                    has_auth_file: self.credentials.is_some(),
+                    allows_digests: config.allows_digests,
+                    allows_ttls: config.allows_ttls,
+                };
+                match to_op(request, received, rules) {
+                    Ok((op, format)) => {
+                        return self.send_to_replica(op, |op| AwaitedReply::Replica(format, LoggedOp::of(op)));
+                    }
+                    Err(reply) => reply,
+                }
+            }
+        };
+        AwaitedReply::Known(known)
+    }
+
+    /// Sends an operation to the replica. A read-only connection allows only reads and watches.
+    fn send_to_replica(&mut self, op: Op, awaited: impl FnOnce(&Op) -> AwaitedReply) -> AwaitedReply {
+        if self.is_read_only
+            && !matches!(op, Op::Local(LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::Watch(_)))
+        {
+            return AwaitedReply::Known(LocalReply::error(error::NOT_READ_ONLY));
+        }
+        self.has_watches |= matches!(op, Op::Local(LocalOp::Read { watch: true, .. } | LocalOp::Watch(_)));
+        let awaited = awaited(&op);
+        let caller = match op {
+            Op::Local(LocalOp::Touch) | Op::Update(Update::BindSession | Update::CloseSession) => {
+                credentials::session_caller(&self.caller)
+            }
+            _ => self.acl_caller(),
+        };
+        self.send_for(caller, op);
+        awaited
+    }
+
+    /// Sends an operation with the rights of `caller`.
+    fn send_for(&mut self, caller: Arc<Caller>, op: Op) {
+        let tag = Tag(self.first_tag + self.pending.len() as u64);
+        let consistency = if self.is_read_only { Consistency::Local } else { Consistency::Session };
+        let origin = self.origin.of(&op);
+        let request = quorate_types::Request { consistency, origin, ..quorate_types::Request::new(op, caller) };
+        self.outgoing.push((tag, request));
+    }
+
+    /// Returns whether to log this message about the client now.
+    fn allow_log(&self, message: &str) -> bool {
+        self.api.allow_log(self.registration.peer(), message)
+    }
+}
+
+impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let this = self.get_mut();
+        if this.must_stop_skipping_acls() {
+            return Poll::Ready(());
+        }
+        let flow = Buffers::with(|buffers| {
+            let flow = this.run(buffers, cx);
+            buffers.output.clear();
+            flow
+        });
+        let has_received = this.stats.received > 0;
+        if this.stats != ConnectionStats::default() {
+            this.registration.update(&std::mem::take(&mut this.stats), this.pending.len());
+        }
+        if this.pending.is_empty() && this.pending.capacity() > IDLE_CAPACITY {
+            this.pending = VecDeque::new();
+        }
+        if let Some(idle_timeout) = &mut this.idle_timeout
+            && idle_timeout.poll_elapsed(has_received, cx).is_ready()
+        {
+            return Poll::Ready(());
+        }
+        if flow.and_then(|()| this.check_credentials(cx)).is_ok() { Poll::Pending } else { Poll::Ready(()) }
+    }
+}
