@@ -55,6 +55,14 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 /// Accepts connections and serves `router` on them until `config.shutdown` is cancelled. Then it waits for requests in
 /// progress, for at most `config.drain_timeout`, and returns.
 pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
+    // The code of an async function is compiled with its caller, which may not be optimized.
+    fn boxed(listener: TcpListener, router: Router, config: &Config) -> BoxFuture<'_, ()> {
+        Box::pin(accept_connections(listener, router, config))
+    }
+    boxed(listener, router, config).await;
+}
+
+async fn accept_connections(listener: TcpListener, router: Router, config: &Config) {
     let builder = connection_builder(config);
     let permits = Arc::new(Semaphore::new(config.connections_max.min(Semaphore::MAX_PERMITS)));
     let mut permits_by_address: HashMap<IpAddr, Arc<Semaphore>> = HashMap::new();

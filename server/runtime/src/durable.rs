@@ -8,5 +8,5 @@ mod snapshot_work;
 
 pub use confirmation::{Confirmation, NextConfirmation};
 pub use log_work::{LogDone, LogWork};
-pub use recover::{RecoverError, Recovered, recover};
+pub use recover::{RecoverError, Recovered, recover, recover_real};
 pub use snapshot_work::SnapshotWork;

@@ -180,7 +180,7 @@ fn open(
         }
     };
     let mut last_report = Instant::now();
-    durable::recover(disk, &options(limits), replica_config, |reached: Zxid, last: Zxid| {
+    durable::recover_real(disk, &options(limits), &replica_config, &mut |reached: Zxid, last: Zxid| {
         if last_report.elapsed() >= PROGRESS_INTERVAL {
             last_report = Instant::now();
             tracing::info!(zxid = %reached, last = %last, "replaying the log");

@@ -1,7 +1,7 @@
 //! Recovers a replica from the data directory.
 
 use quorate_replica::{Config, RecoveredState, Recovery, UnknownTxn};
-use quorate_storage::{Completeness, Disk, LogError, MetaError, OpenError, Options, SnapshotError, Storage};
+use quorate_storage::{Completeness, Disk, LogError, MetaError, OpenError, Options, RealDisk, SnapshotError, Storage};
 use quorate_tree::{SnapshotDecoder, Tree, TxnAges};
 use quorate_types::{ClusterId, Epoch, ServerId, Zxid};
 use quorate_zab::{Promise, SnapshotBase, VotingStatus};
@@ -73,6 +73,16 @@ impl RecoverError {
             | RecoverError::LaterSnapshot { .. } => false,
         }
     }
+}
+
+/// [`recover`] for a server. It is not generic, so that its code is compiled with this crate, which is optimized.
+pub fn recover_real(
+    disk: RealDisk,
+    options: &Options,
+    config: &dyn Fn(ServerId, ClusterId) -> Config,
+    progress: &mut dyn FnMut(Zxid, Zxid),
+) -> Result<Recovered<RealDisk>, RecoverError> {
+    recover(disk, options, config, progress)
 }
 
 /// Opens the storage and replays the log. Calls `progress` repeatedly with the zxid that the replay has reached, and
