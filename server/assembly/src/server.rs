@@ -70,9 +70,10 @@ impl Server {
         // The recovery may take long, so the checks and the ports come first.
         let open_files_max = raise_limit();
         let authenticator = auth::load(config)?;
-        Server::check_certificates(config)?;
+        let tls = grpc::load_acceptor(config)?;
+        peers::check_authorities(config)?;
         let zookeeper = zookeeper::Sockets::bind(config).await?;
-        let grpc = grpc::Socket::bind(config).await?;
+        let grpc = grpc::Socket::bind(config, tls).await?;
         let peer = peers::Socket::bind(config).await;
 
         let tasks = Tasks::default();

@@ -8,7 +8,8 @@
 //! ZooKeeper's client ─▶ gate ─▶ relay ─▶ ZooKeeper's client port             on every server
 //!                         └───▶ the ZooKeeper API, once this ensemble decides
 //! ```
-//! Both parts read the [view](quorate_runtime::takeover_view::TakeoverView) that the driver publishes, and send their steps and reports as requests.
+//! Both parts read the [view](quorate_runtime::takeover_view::TakeoverView) that the driver publishes, and send
+//! their steps and reports as requests.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod config;

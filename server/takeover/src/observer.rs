@@ -1,6 +1,6 @@
 //! `Observer`: while this server leads, keeps the replicated state a copy of ZooKeeper's.
 //!
-//! Once this ensemble decides, the observer only observes whether ZooKeeper still runs and commits writes. On the way
+//! Once this ensemble decides, the observer only checks whether ZooKeeper still runs and commits writes. On the way
 //! back, it waits for a ZooKeeper that runs with the export.
 
 use std::cell::Cell;

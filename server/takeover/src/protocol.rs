@@ -79,39 +79,39 @@ impl Protocol {
         let last = if let Wanted::TxnsAfter(zxid) | Wanted::NewTxns(zxid) = wanted { zxid } else { Zxid::ZERO };
         let keeps_past = !matches!(wanted, Wanted::NewTxns(_));
         link.send(ToLeader::AckEpoch(last)).await?;
-        let mut observer = Protocol { link, last, configuration: Vec::new() };
+        let mut protocol = Protocol { link, last, configuration: Vec::new() };
         // Without a snapshot, the txns begin with ZooKeeper's first one.
         let mut state = (wanted == Wanted::State).then(State::new);
         let mut new_leader = Zxid::ZERO;
         loop {
-            match observer.link.receive(SYNCHRONIZING_SILENCE_MAX, FromLeader::decode).await? {
+            match protocol.link.receive(SYNCHRONIZING_SILENCE_MAX, FromLeader::decode).await? {
                 FromLeader::Snap(zxid) => {
-                    (observer.last, state) = (zxid, keeps_past.then(State::default));
-                    observer.receive_snapshot(state.as_mut()).await?;
+                    (protocol.last, state) = (zxid, keeps_past.then(State::default));
+                    protocol.receive_snapshot(state.as_mut()).await?;
                 }
                 // In its own epoch, the leader has only informed this observer sooner than it has applied the txns.
-                FromLeader::Trunc if keeps_past && last.epoch() != observer.link.epoch => {
+                FromLeader::Trunc if keeps_past && last.epoch() != protocol.link.epoch => {
                     return Err(Problem::Discontinuous(last));
                 }
-                FromLeader::Txn { zxid, .. } if !keeps_past => observer.last = observer.last.max(zxid),
-                FromLeader::Txn { zxid, record } => match (observer.accept(zxid, record)?, &mut state) {
+                FromLeader::Txn { zxid, .. } if !keeps_past => protocol.last = protocol.last.max(zxid),
+                FromLeader::Txn { zxid, record } => match (protocol.accept(zxid, record)?, &mut state) {
                     (None, _) => {}
                     // A snapshot contains some of the later changes, so it is consistent only with all of them.
                     (Some(txn), Some(state)) => state.apply(&LogRecord::decode(&txn.record)?),
                     (Some(txn), None) => backlog.push(txn)?,
                 },
                 FromLeader::NewLeader { zxid, configuration } => {
-                    (new_leader, observer.configuration) = (zxid, configuration);
-                    observer.link.send(ToLeader::Ack(zxid)).await?;
+                    (new_leader, protocol.configuration) = (zxid, configuration);
+                    protocol.link.send(ToLeader::Ack(zxid)).await?;
                 }
-                FromLeader::Ping(zxid) => observer.link.send(ToLeader::Ping(zxid)).await?,
+                FromLeader::Ping(zxid) => protocol.link.send(ToLeader::Ping(zxid)).await?,
                 FromLeader::UpToDate => break,
                 FromLeader::LeaderInfo(_) | FromLeader::Diff | FromLeader::Trunc | FromLeader::Other => {}
             }
         }
-        observer.link.send(ToLeader::Ack(new_leader)).await?;
-        let state = state.map(|state| (state, observer.last));
-        Ok((observer, state))
+        protocol.link.send(ToLeader::Ack(new_leader)).await?;
+        let state = state.map(|state| (state, protocol.last));
+        Ok((protocol, state))
     }
 
     async fn receive_snapshot(&mut self, mut state: Option<&mut State>) -> Result<(), Problem> {

@@ -111,7 +111,7 @@ struct PendingRequest {
     xid: i32,
     /// `None` for an unknown operation.
     opcode: Option<OpCode>,
-    /// Arrival of the request, by `Inbox::now_ms`.
+    /// Arrival of the request, by `Published::now_ms`.
     received_ms: u64,
     reply: AwaitedReply,
 }

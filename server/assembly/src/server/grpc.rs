@@ -40,10 +40,10 @@ pub struct LocalConnector {
 }
 
 impl Socket {
-    pub(super) async fn bind(config: &Config) -> Result<Socket, StartError> {
+    pub(super) async fn bind(config: &Config, tls: Option<Acceptor>) -> Result<Socket, StartError> {
         let socket = listener::bind_with_fallback(config.grpc, config.port_fallback, config.bind_retries).await;
         let socket = socket.map_err(|source| StartError::Bind { api: API, address: config.grpc, source })?;
-        Ok(Socket { socket, tls: load_acceptor(config)? })
+        Ok(Socket { socket, tls })
     }
 
     pub(super) fn start(

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use quorate_net::address::join;
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::listener_set::ListenerSet;
-use quorate_net::tls::TlsError;
 use quorate_peers::relocation::{Listeners, Relocation};
 use quorate_peers::{Identity, NameCheck, PeerTlsFiles, Peers, server_lines};
 use quorate_replica::Replica;
@@ -101,17 +100,18 @@ pub(super) fn relocation(config: &Config, grpc: ListenerSet, zookeeper: Option<L
 
 pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
     let files = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref());
-    files.map_or(Ok(()), PeerTlsFiles::check).and_then(|()| check_authorities(config)).map_err(StartError::PeerTls)
+    files.map_or(Ok(()), PeerTlsFiles::check).map_err(StartError::PeerTls)?;
+    check_authorities(config)
 }
 
 /// With an auth file, clients must not be able to join the ensemble as servers. So servers have to check the host names
 /// in each other's certificates, or the certificates of clients must have another authority.
-fn check_authorities(config: &Config) -> Result<(), TlsError> {
+pub(super) fn check_authorities(config: &Config) -> Result<(), StartError> {
     let Some(servers) = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref()) else { return Ok(()) };
     if config.auth.is_none() || servers.name_check != NameCheck::Off {
         return Ok(());
     }
     let zookeeper = config.zookeeper.encrypted.as_ref().map(|encrypted| &encrypted.files);
     let mut clients = config.tls.iter().chain(zookeeper).filter_map(|files| files.clients.as_ref());
-    clients.try_for_each(|clients| servers.check_authorities(&clients.ca))
+    clients.try_for_each(|clients| servers.check_authorities(&clients.ca)).map_err(StartError::PeerTls)
 }

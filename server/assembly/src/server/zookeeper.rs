@@ -35,6 +35,7 @@ pub(super) struct Running {
 
 impl Sockets {
     pub(super) async fn bind(config: &Config) -> Result<Sockets, StartError> {
+        check_takeover_certificates(config)?;
         let bind = async |api, address: Option<SocketAddr>| match address {
             Some(address) => Ok(Some((address, ports::bind(api, address, config.bind_retries).await?))),
             None => Ok::<_, StartError>(None),
@@ -81,6 +82,10 @@ impl Sockets {
 /// Checks the certificates for clients, and those for following ZooKeeper.
 pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
     config.zookeeper.encrypted.as_ref().map(load_acceptor).transpose()?;
+    check_takeover_certificates(config)
+}
+
+fn check_takeover_certificates(config: &Config) -> Result<(), StartError> {
     config.takeover.tls.as_ref().map_or(Ok(()), PeerTlsFiles::check).map_err(StartError::TakeoverTls)
 }
 
