@@ -97,11 +97,16 @@ impl Context {
         self.agreement.is_following() && self.agreement.forward(message).is_ok()
     }
 
+    /// The arrival of a request in this step.
+    pub(crate) fn arrival(&self) -> Arrival {
+        Arrival { turn: self.pipeline.turn, commit: self.agreement.zab.commit(), is_unheard: false }
+    }
+
     /// A read index that covers a request, if there is one already. The only member needs no confirmation, but it may
     /// have applied less than a server that is about to join.
     pub(crate) fn read_index_for(&self, arrival: Arrival) -> Option<Zxid> {
         match self.agreement.is_standalone_leader() {
-            true => Some(self.agreement.zab.commit()),
+            true => Some(arrival.commit),
             false => (arrival.turn <= self.read_index.turn).then_some(self.read_index.zxid),
         }
     }

@@ -26,7 +26,7 @@ use crate::{limits, reads, tenants, timeline, writes};
 
 impl Replica {
     pub(crate) fn handle_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
-        let arrival = Arrival::in_turn(self.cx.pipeline.turn);
+        let arrival = self.cx.arrival();
         let Some((lane, load)) = self.cx.pipeline.lane_and_load(outbox) else { return };
         if !lane.has_capacity() {
             let max = limits::WAITING_PER_OUTBOX_MAX;
@@ -423,7 +423,7 @@ impl Replica {
             return Ok(None);
         }
         if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
-            (local.arrival, local.has_read_index) = (Arrival::in_turn(self.cx.pipeline.turn), false);
+            (local.arrival, local.has_read_index) = (self.cx.arrival(), false);
         }
         if !timeline::is_current(&local.request, &self.cx.tree) {
             return self.wait_for_timeline(local);

@@ -29,7 +29,7 @@ use crate::deletion_budget::DeletionBudget;
 use crate::effect::{Delivery, SessionEnd};
 use crate::errors::{session_expired, session_moved, session_required};
 use crate::messages::{ToLeader, ToLearner};
-use crate::unanswered::{Arrival, Awaits, LocalRequest, Requester, Waiting};
+use crate::unanswered::{Awaits, LocalRequest, Requester, Waiting};
 use crate::{limits, takeover};
 
 /// Approximate length of the txn that ends a session without ephemerals, with a charge for the txn itself.
@@ -391,7 +391,7 @@ impl Sessions {
             Serving::Leading(_) => self.grant_after_read_index(Requester::Local(outbox, tag), session, cx),
             Serving::No => {
                 let wait_until_ms = request.deadline_ms.min(cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
-                let arrival = Arrival::in_turn(cx.pipeline.turn);
+                let arrival = cx.arrival();
                 let local = LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: true };
                 cx.wait(Awaits::ReadIndex(arrival.turn), Waiting::Local(local));
             }

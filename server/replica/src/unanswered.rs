@@ -64,14 +64,17 @@ pub(crate) struct HeldWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Arrival {
     pub(crate) turn: u64,
+    /// The last txn that this server knew to be committed.
+    pub(crate) commit: Zxid,
     /// The request is a keep-alive whose session was not valid on this server, so the leader has not heard of it. If
     /// this server only has not known the session yet, the keep-alive arrives anew once it does.
     pub(crate) is_unheard: bool,
 }
 
+#[cfg(test)]
 impl Arrival {
     pub(crate) fn in_turn(turn: u64) -> Arrival {
-        Arrival { turn, is_unheard: false }
+        Arrival { turn, commit: Zxid::ZERO, is_unheard: false }
     }
 }
 

@@ -68,6 +68,18 @@ fn sync_at_the_only_member_waits_for_all_committed_txns() {
 }
 
 #[test]
+fn sync_at_the_only_member_does_not_wait_for_later_writes_of_its_client() {
+    let mut server = Server::new();
+    server.open(1, Order::Fifo);
+    server.send(1, 1, create("/a", CreateMode::Persistent));
+    server.send(1, 2, LocalOp::Sync);
+    server.send(1, 3, create("/b", CreateMode::Persistent));
+    server.sync_all();
+    let zxid = |delivery| if let Delivery::Reply { zxid, .. } = delivery { zxid.counter() } else { panic!() };
+    assert_eq!(server.take_deliveries().into_iter().map(zxid).collect::<Vec<_>>(), [1, 1, 2]);
+}
+
+#[test]
 fn committed_txns_are_applied_over_several_turns_while_reads_are_answered() {
     let mut server = server_with_committed_multis();
     assert_eq!(server.take_replies().len(), 4);
