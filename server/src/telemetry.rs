@@ -1,6 +1,6 @@
 //! `Telemetry`: logging of servers and gateways; with the feature `otel` also traces.
 
-mod log_filter;
+mod log_names;
 #[cfg(feature = "otel")]
 mod otlp;
 
@@ -27,7 +27,7 @@ impl Telemetry {
     /// If `level` or `collector` is invalid.
     #[cfg_attr(not(feature = "otel"), expect(unused_variables, reason = "only the feature `otel` uses `collector`"))]
     pub(crate) fn start(level: &str, format: LogFormat, collector: Option<&str>) -> anyhow::Result<Telemetry> {
-        let filter = log_filter::parse(level).with_context(|| {
+        let filter = log_names::parse_filter(level).with_context(|| {
             format!("log cannot be {level:?} (use a level such as info, or a list such as info,quorate=debug)")
         })?;
         #[cfg(feature = "otel")]
@@ -55,7 +55,7 @@ impl Telemetry {
 /// Returns the layer that writes events to standard error.
 fn log_layer<S: Subscriber + for<'a> LookupSpan<'a>>(format: LogFormat) -> Box<dyn Layer<S> + Send + Sync> {
     let colors = std::io::stderr().is_terminal();
-    let log = tracing_subscriber::fmt::layer().with_ansi(colors).with_writer(std::io::stderr);
+    let log = tracing_subscriber::fmt::layer().with_ansi(colors).with_writer(log_names::Stderr);
     match format {
         LogFormat::Text => log.boxed(),
         LogFormat::Json => log.json().boxed(),

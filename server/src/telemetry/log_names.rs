@@ -1,14 +1,17 @@
-//! The setting `log`: a level, or a list of modules with their levels.
+//! The names by which the log shows where a line comes from, and by which the setting `log` selects lines.
 //!
-//! A line of the log names the module that wrote it. Filters may also name the modules of a server as parts of
-//! `quorate_server`, such as `quorate_server::peers=debug`: released programs had these names, and users keep their
-//! filters.
+//! Users filter and parse these names, so they do not follow the division of the server into crates: all its parts are
+//! below `quorate_server`, such as `quorate_server::peers::dial`.
 
+use std::io::{self, Write};
+
+use tracing::Metadata;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
+use tracing_subscriber::fmt::MakeWriter;
 
-/// Other names of modules that log, each with the module that it stands for.
-const ALIASES: &[(&str, &str)] = &[
+/// Names in the log, each with the module that it stands for. Other modules keep their own names.
+const NAMES: &[(&str, &str)] = &[
     ("quorate_server::audit", "quorate_runtime::audit"),
     ("quorate_server::auth", "quorate_auth"),
     ("quorate_server::auth", "quorate_auth::tokens"),
@@ -21,7 +24,7 @@ const ALIASES: &[(&str, &str)] = &[
     ("quorate_server::runtime::delivery_queue", "quorate_runtime::delivery_queue"),
     ("quorate_server::runtime::disk", "quorate_runtime::disk"),
     ("quorate_server::runtime::durable", "quorate_runtime::durable"),
-    ("quorate_server::runtime::durable::snapshot_work", "quorate_storage"),
+    ("quorate_server::runtime::durable::snapshot_work", "quorate_storage::snapshot::dir"),
     ("quorate_server::server::serving", "quorate_grpc::api"),
     ("quorate_server::takeover", "quorate_takeover"),
     ("quorate_server::takeover::follower", "quorate_takeover::observer"),
@@ -30,7 +33,8 @@ const ALIASES: &[(&str, &str)] = &[
     ("quorate_server::zookeeper", "quorate_zookeeper"),
 ];
 
-pub(super) fn parse(setting: &str) -> Result<EnvFilter, ParseError> {
+/// Parses the setting `log`: a level, or a list of names with their levels.
+pub(super) fn parse_filter(setting: &str) -> Result<EnvFilter, ParseError> {
     // Of two directives for one module the later one counts, so the more specific ones come last.
     let mut directives: Vec<&str> = setting.split(',').map(str::trim).collect();
     directives.sort_by_key(|directive| split(directive).0.len());
@@ -40,20 +44,58 @@ pub(super) fn parse(setting: &str) -> Result<EnvFilter, ParseError> {
     EnvFilter::try_new(all.join(","))
 }
 
-/// Returns the directive for each module that it selects by an alias. A directive selects every name that begins with
+/// Returns the directive for each module that it selects by a name in [`NAMES`]. A directive selects every name that begins with
 /// its own.
 fn translate(directive: &str) -> impl Iterator<Item = String> {
     let (name, rest) = split(directive);
-    ALIASES.iter().filter_map(move |(alias, module)| match name.strip_prefix(alias) {
+    NAMES.iter().filter_map(move |(shown, module)| match name.strip_prefix(shown) {
         Some(inner) => Some(format!("{module}{inner}{rest}")),
         // Shorter names, such as `quorate`, already select the module.
-        None => (alias.starts_with(name) && !module.starts_with(name)).then(|| format!("{module}{rest}")),
+        None => (shown.starts_with(name) && !module.starts_with(name)).then(|| format!("{module}{rest}")),
     })
 }
 
 /// Splits `NAME[SPAN]=LEVEL` after the name.
 fn split(directive: &str) -> (&str, &str) {
     directive.split_at(directive.find(['[', '=']).unwrap_or(directive.len()))
+}
+
+/// Standard error, for lines that have the name of their module.
+pub(super) struct Stderr;
+
+/// Writes one line, in which it replaces the name of the module.
+pub(super) struct Line(Option<String>);
+
+impl MakeWriter<'_> for Stderr {
+    type Writer = Line;
+
+    fn make_writer(&self) -> Line {
+        Line(None)
+    }
+
+    fn make_writer_for(&self, metadata: &Metadata<'_>) -> Line {
+        Line(Some(metadata.target().to_owned()))
+    }
+}
+
+impl Write for Line {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let renamed = self.0.take().and_then(|module| rename(str::from_utf8(line).ok()?, &module));
+        io::stderr().write_all(renamed.as_ref().map_or(line, String::as_bytes))?;
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
+}
+
+/// Returns the line with the name that stands for its module; `None` if the module keeps its own.
+fn rename(line: &str, module: &str) -> Option<String> {
+    let (shown, own) = NAMES.iter().filter(|(_, own)| module.starts_with(own)).max_by_key(|(_, own)| own.len())?;
+    // The texts of users follow the name in a line of text, and precede it in JSON.
+    let start = if line.starts_with('{') { line.rfind(module) } else { line.find(module) }?;
+    Some([&line[..start], shown, &line[start + own.len()..]].concat())
 }
 
 #[cfg(test)]
@@ -65,7 +107,8 @@ mod tests {
 
     /// Returns the modules, of a few, whose lines of the level `debug` pass the filter.
     fn debugged(setting: &str) -> String {
-        let _guard = tracing::subscriber::set_default(tracing_subscriber::registry().with(parse(setting).unwrap()));
+        let _guard =
+            tracing::subscriber::set_default(tracing_subscriber::registry().with(parse_filter(setting).unwrap()));
         let modules = [
             ("dial", tracing::enabled!(target: "quorate_peers::dial", Level::DEBUG)),
             ("link", tracing::enabled!(target: "quorate_peers::link", Level::DEBUG)),
@@ -79,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_are_selected_by_their_names_and_by_their_aliases() {
+    fn modules_are_selected_by_their_names_and_by_those_in_the_log() {
         for (setting, expected) in [
             ("info", ""),
             ("info,quorate=debug", "dial link keys disk slow data http"),
@@ -97,7 +140,17 @@ mod tests {
     }
 
     #[test]
+    fn lines_show_the_name_of_their_module_and_keep_the_texts_of_users() {
+        let module = "quorate_auth::tokens::key_url";
+        let text = |name| format!("INFO {name}: refused path=/{module}");
+        let json = |name| format!(r#"{{"fields":{{"path":"/{module}"}},"target":"{name}"}}"#);
+        assert_eq!(rename(&text(module), module), Some(text("quorate_server::auth::key_url")));
+        assert_eq!(rename(&json(module), module), Some(json("quorate_server::auth::key_url")));
+        assert_eq!(rename(&text("quorate::audit"), "quorate::audit"), None);
+    }
+
+    #[test]
     fn invalid_level_is_an_error() {
-        assert!(parse("quorate_server=loud").is_err());
+        assert!(parse_filter("quorate_server=loud").is_err());
     }
 }
