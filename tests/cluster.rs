@@ -29,6 +29,7 @@ mod search_and_history;
 mod shared_server;
 mod startup;
 mod streams;
+mod threads;
 mod tls;
 mod tokens;
 mod traces;

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::metrics::Metrics;
 use crate::metrics::exposition::Exposition;
 use crate::serve::handshake::Handshake;
+use crate::serve::threads::Placement;
 
 /// Configuration of a gateway. The defaults suit a server that listens on loopback without authentication.
 #[derive(Clone, Debug)]
@@ -100,8 +101,10 @@ pub struct Config {
     pub drain_timeout: Duration,
     /// Port of the gRPC API on the same host, for the response to a gRPC call that arrives here. Default: unknown.
     pub grpc_port: Option<u16>,
-    /// Spawns the task of a connection or of an HTTP/2 stream. A program that has other work on the same thread can
-    /// limit the time of these tasks. Default: `tokio::spawn`.
+    /// Spawns the task of a connection.
+    pub placement: Placement,
+    /// Spawns the task of an HTTP/2 stream. A program that has other work on the same thread can limit the time of these
+    /// tasks. Default: `tokio::spawn`.
     pub spawn: fn(BoxFuture<'static, ()>),
     /// The gateway's metrics.
     pub metrics: Metrics,
@@ -146,6 +149,7 @@ impl Default for Config {
             http2_streams_max: 256,
             drain_timeout: Duration::from_secs(10),
             grpc_port: None,
+            placement: Placement::default(),
             spawn: |task| drop(tokio::spawn(task)),
             metrics: Metrics::default(),
             exposition: None,

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::convert::Infallible;
+use std::hash::{BuildHasher as _, RandomState};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -34,6 +35,7 @@ pub(crate) struct Gateway {
     state: Arc<GatewayState>,
 }
 
+/// The permits are those of the whole process, even if each thread has a state of its own.
 pub(crate) struct GatewayState {
     pub(crate) config: Config,
     /// `None` if the gateway ignores the credentials of its callers.
@@ -79,6 +81,28 @@ impl Gateway {
             docs: OnceLock::new(),
             request_ids: RequestIds::new(),
             config,
+        };
+        Gateway { client, state: Arc::new(state) }
+    }
+
+    /// Returns a gateway with the same limits and metrics, and with connections of its own.
+    pub(crate) fn for_another_thread(&self) -> Gateway {
+        let client = self.client.with_own_connections();
+        let state = GatewayState {
+            // Event streams poll the token for each event, which takes its lock.
+            config: Config { shutdown: self.config.shutdown.child_token(), ..self.config.clone() },
+            caller_clients: self.caller_clients.as_ref().map(|clients| clients.for_another_thread(client.clone())),
+            request_permits: Arc::clone(&self.request_permits),
+            caller_permits: self.caller_permits.clone(),
+            body_byte_permits: Arc::clone(&self.body_byte_permits),
+            response_byte_permits: Arc::clone(&self.response_byte_permits),
+            stream_permits: Arc::clone(&self.stream_permits),
+            stream_registry: StreamRegistry::new(self.config.idle_reader_timeout()),
+            exposition: self.exposition.clone(),
+            cors: Cors::new(self.config.cors_origins.clone()),
+            openapi: self.openapi.clone(),
+            docs: OnceLock::new(),
+            request_ids: RequestIds::new(),
         };
         Gateway { client, state: Arc::new(state) }
     }
@@ -181,22 +205,20 @@ impl FromRequestParts<Gateway> for ForCaller {
     }
 }
 
-/// Generates request ids that are unique across processes: the random number of this process, and a counter.
+/// Generates request ids that are unique across processes and threads: a random number, and a counter.
 struct RequestIds {
-    process_number: u64,
+    prefix: u64,
     next_count: AtomicU64,
 }
 
 impl RequestIds {
     fn new() -> RequestIds {
-        // If no random number is available, the ids are still unique within the process.
-        let process_number = getrandom::u64().unwrap_or(u64::from(std::process::id()));
-        RequestIds { process_number, next_count: AtomicU64::new(1) }
+        RequestIds { prefix: RandomState::new().hash_one(()), next_count: AtomicU64::new(1) }
     }
 
     fn next(&self) -> HeaderValue {
         let count = self.next_count.fetch_add(1, Ordering::Relaxed);
-        let id = format!("{:016x}-{count:x}", self.process_number);
+        let id = format!("{:016x}-{count:x}", self.prefix);
         HeaderValue::try_from(id).expect("hexadecimal digits are visible ASCII")
     }
 }

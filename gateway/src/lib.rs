@@ -52,21 +52,26 @@ pub use crate::openapi::openapi;
 pub use crate::problem::http_status;
 pub use crate::serve::handshake::Handshake;
 pub use crate::serve::serve;
+pub use crate::serve::threads::{Placement, Routers};
 
 /// Returns the gateway's routes, which send their calls through `client`.
 pub fn router(client: Client, config: Config) -> Router {
-    router_with(client, config, Router::new())
+    assemble(api().into(), Gateway::new(client, config), Router::new())
 }
 
-/// Returns the gateway's routes, which send their calls through `client`, together with `others`. The same limits,
-/// checks and headers apply to all routes.
-pub fn router_with(client: Client, config: Config, others: Router) -> Router {
-    let (routes, _) = api().split_for_parts();
-    let (routes, home) = match config.has_console {
+/// Returns a function that makes the routes for one thread, together with `others`. Each thread gets connections and
+/// Channels of its own to the servers of `client`. The same checks and headers apply to all routes, and the limits to all
+/// threads together.
+pub fn router_for_each_thread(client: Client, config: Config, others: Router) -> impl Fn() -> Router + Send + Sync {
+    let (routes, gateway) = (Router::from(api()), Gateway::new(client, config));
+    move || assemble(routes.clone(), gateway.for_another_thread(), others.clone())
+}
+
+fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router {
+    let (routes, home) = match gateway.config.has_console {
         true => (routes.merge(console::routes()), "console/"),
         false => (routes, "docs"),
     };
-    let gateway = Gateway::new(client, config);
     routes
         // The wildcard of a path matches at least one character, so the root znode has routes of its own.
         .route(znodes::PREFIX, znode_methods())

@@ -2,7 +2,7 @@
 //!
 //! Invariant: every response of the gateway's own routes with a status of 400 or more is a problem, either as JSON or,
 //! for browsers, as a page. Routes return a problem; the middleware renders it, because the middleware knows the
-//! request's id and the newest zxid. Additional routes ([`crate::router_with`]) choose their own error format. If hyper
+//! request's id and the newest zxid. Routes that the program adds choose their own error format. If hyper
 //! cannot parse a request, its response has only a status.
 
 mod document;

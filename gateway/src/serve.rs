@@ -2,6 +2,7 @@
 
 pub(crate) mod handshake;
 pub(crate) mod stream_registry;
+pub(crate) mod threads;
 mod timeout_stream;
 
 use std::collections::HashMap;
@@ -24,6 +25,7 @@ use tokio_util::task::TaskTracker;
 use tower::util::MapRequest;
 
 use self::handshake::{BareHandshake, Handshake};
+use self::threads::Routers;
 use self::timeout_stream::TimeoutStream;
 use crate::config::Config;
 
@@ -52,17 +54,17 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
     }
 }
 
-/// Accepts connections and serves `router` on them until `config.shutdown` is cancelled. Then it waits for requests in
+/// Accepts connections and serves them until `config.shutdown` is cancelled. Then it waits for requests in
 /// progress, for at most `config.drain_timeout`, and returns.
-pub async fn serve(listener: TcpListener, router: Router, config: &Config) {
+pub async fn serve(listener: TcpListener, routers: impl Into<Routers>, config: &Config) {
     // The code of an async function is compiled with its caller, which may not be optimized.
-    fn boxed(listener: TcpListener, router: Router, config: &Config) -> BoxFuture<'_, ()> {
-        Box::pin(accept_connections(listener, router, config))
+    fn boxed(listener: TcpListener, routers: Routers, config: &Config) -> BoxFuture<'_, ()> {
+        Box::pin(accept_connections(listener, Arc::new(routers), config))
     }
-    boxed(listener, router, config).await;
+    boxed(listener, routers.into(), config).await;
 }
 
-async fn accept_connections(listener: TcpListener, router: Router, config: &Config) {
+async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config: &Config) {
     let builder = connection_builder(config);
     let permits = Arc::new(Semaphore::new(config.connections_max.min(Semaphore::MAX_PERMITS)));
     let mut permits_by_address: HashMap<IpAddr, Arc<Semaphore>> = HashMap::new();
@@ -114,20 +116,22 @@ async fn accept_connections(listener: TcpListener, router: Router, config: &Conf
             continue;
         }
         let (header_timeout, write_timeout) = (config.header_timeout, config.write_timeout);
-        let (builder, router, shutdown) = (builder.clone(), router.clone(), config.shutdown.clone());
-        let (handshake, abort) = (config.handshake.clone(), abort.clone());
-        (config.spawn)(Box::pin(tasks.track_future(async move {
+        let (builder, routers, handshake) = (builder.clone(), Arc::clone(&routers), config.handshake.clone());
+        // Each poll of a token takes its lock, so each connection has tokens of its own.
+        let (shutdown, abort, tracked) = (config.shutdown.child_token(), abort.child_token(), tasks.token());
+        let serve = move |stream| async move {
             let serve = async {
                 let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
                 let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
-                serve_connection(builder, stream, bare, router, shutdown).await;
+                serve_connection(builder, stream, bare, routers.current(), shutdown).await;
             };
             tokio::select! {
                 () = serve => {}
                 () = abort.cancelled() => {}
             }
-            drop((permit, shared_permit, address_permit));
-        })));
+            drop((permit, shared_permit, address_permit, tracked));
+        };
+        config.placement.0(stream, Box::new(|stream| Box::pin(serve(stream))));
     }
     drop(listener);
     tasks.close();

@@ -14,9 +14,10 @@ use clap::Args;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 use quorate_client::Client;
-use quorate_gateway::{Exposition, Handshake, Origins};
+use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
+use quorate_net::threads::ApiThreads;
 use quorate_net::tls::{Acceptor, Expiries};
 use quorate_runtime::telemetry::process_metrics;
 use quorate_server::config::{self, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings};
@@ -96,6 +97,11 @@ pub(crate) struct Options {
     #[arg(long, env = "QUORATE_STOP_WITH_STDIN")]
     stop_with_stdin: bool,
 
+    /// Threads that serve clients, beside the main thread; 0: the main thread serves them [default: one less than the
+    /// usable cores, at most 16; 0 with up to two cores]
+    #[arg(long, env = "QUORATE_THREADS", value_name = "COUNT")]
+    threads: Option<usize>,
+
     /// Log requests that take at least this many milliseconds; 0: none
     #[arg(long, env = "QUORATE_SLOW_REQUEST_MS", default_value_t = config::SLOW_REQUEST_MS, value_name = "MS")]
     slow_request_ms: u64,
@@ -139,16 +145,17 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
     if client.token_file.is_some() {
         tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway: --tokens passes on the tokens of its clients");
     }
+    let thread_count = config::threads(options.threads)?;
     let config = gateway_config(&options, &client, allow_remote)?;
     listener::detect_vanished_hosts(&listener, config.write_timeout);
     // A gateway has no log, so it needs no file descriptors for one.
     let segments_between_snapshots = 0;
-    let shared_connections = Descriptors::raise(segments_between_snapshots).client_permits();
-    let config = quorate_gateway::Config { shared_connections, ..config };
-    let config = quorate_gateway::Config { exposition: Some(exposition(&config, tls.as_ref())), ..config };
+    let shared_connections = Descriptors::raise(segments_between_snapshots, thread_count).client_permits();
+    let threads = ApiThreads::start(thread_count).context("cannot start a thread")?;
+    let config = quorate_gateway::Config { shared_connections, placement: placement(&threads), ..config };
+    let config = quorate_gateway::Config { exposition: Some(exposition(&config, &threads, tls.as_ref())), ..config };
     let shutdown = config.shutdown.clone();
-    let router = quorate_gateway::router(servers_client(&options, &client), config.clone());
-    let serving = tokio::spawn(serve(listener, router, config, tls));
+    let serving = tokio::spawn(serve(listener, routers(&options, &client, config.clone()), config, tls));
     print_address(&options, &client, &Addresses { http }, &mut std::io::stdout().lock())
         .context("cannot print the address")?;
     tokio::select! {
@@ -199,8 +206,23 @@ fn servers_client(options: &Options, client: &quorate_cli::Global) -> Client {
     builder.build()
 }
 
+/// With tokens or a certificate, the gateway may call for a tenant, whose streams the servers limit. Then the threads
+/// share their Channels, so that the number of cores does not decide how many streams are left for the tenant.
+fn routers(options: &Options, client: &quorate_cli::Global, config: quorate_gateway::Config) -> Routers {
+    let servers = servers_client(options, client);
+    if options.tokens || client.cert.is_some() {
+        return quorate_gateway::router(servers, config).into();
+    }
+    Routers::new(quorate_gateway::router_for_each_thread(servers, config, Router::new()))
+}
+
+pub(crate) fn placement(threads: &ApiThreads) -> Placement {
+    let threads = threads.clone();
+    Placement::new(move |stream, serve| threads.spawn_connection(stream, serve))
+}
+
 /// The metrics of the gateway and its process, and the expiry of its certificate.
-fn exposition(config: &quorate_gateway::Config, tls: Option<&Acceptor>) -> Exposition {
+fn exposition(config: &quorate_gateway::Config, threads: &ApiThreads, tls: Option<&Acceptor>) -> Exposition {
     let mut registry = Registry::with_prefix("quorate");
     config.metrics.register(&mut registry);
     let certificates = Expiries::default();
@@ -208,6 +230,7 @@ fn exposition(config: &quorate_gateway::Config, tls: Option<&Acceptor>) -> Expos
         certificates.add("http", tls.expiry());
     }
     registry.register_collector(Box::new(certificates));
+    registry.register_collector(Box::new(threads.clone()));
     Exposition::new(move || {
         let mut metrics = process_metrics();
         ready(text::encode(&mut metrics, &registry).map(|()| metrics))
@@ -217,11 +240,11 @@ fn exposition(config: &quorate_gateway::Config, tls: Option<&Acceptor>) -> Expos
 /// Serves HTTP until the gateway shuts down. With TLS, reloads changed certificate files.
 pub(crate) async fn serve(
     listener: TcpListener,
-    router: Router,
+    routers: Routers,
     config: quorate_gateway::Config,
     tls: Option<Acceptor>,
 ) {
-    let Some(tls) = tls else { return quorate_gateway::serve(listener, router, &config).await };
+    let Some(tls) = tls else { return quorate_gateway::serve(listener, routers, &config).await };
     let accept = {
         let tls = tls.clone();
         move |stream| {
@@ -231,7 +254,7 @@ pub(crate) async fn serve(
     };
     let handshake = Handshake::tls(accept, quorate_net::tls::is_bare);
     let config = quorate_gateway::Config { handshake: Some(handshake), ..config };
-    tokio::join!(quorate_gateway::serve(listener, router, &config), tls.keep_fresh(config.shutdown.cancelled()));
+    tokio::join!(quorate_gateway::serve(listener, routers, &config), tls.keep_fresh(config.shutdown.cancelled()));
 }
 
 fn gateway_config(

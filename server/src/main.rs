@@ -98,8 +98,7 @@ fn run_daemon(
     collector: Option<&str>,
     daemon: impl Future<Output = anyhow::Result<()>>,
 ) -> ExitCode {
-    // One thread does everything except disk I/O: with few cores, handing work to another thread costs more than the
-    // work.
+    // The main thread. The daemon starts the API threads, which have runtimes of their own.
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(EXIT_FAILURE, &anyhow::Error::new(error).context("cannot start the runtime")),

@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context;
 use quorate_cli::print_message;
 use quorate_client::Client;
-use quorate_gateway::{Exposition, Origins};
+use quorate_gateway::{Exposition, Origins, Routers};
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::tls::Acceptor;
 use quorate_server::admin;
@@ -172,12 +172,13 @@ async fn run_once(
     server.register_metrics(|registry| gateway.metrics.register(registry));
     let client = local_client(addresses.grpc, server.local(), gateway.passes_tokens);
     let monitoring = monitoring.serve(&server, &client, &gateway);
-    let router = quorate_gateway::router_with(client, gateway.clone(), admin::routes(server.zookeeper().clone()));
-    let router = admin::protect_metrics(router, server.zookeeper().clone());
+    let api = server.zookeeper().clone();
+    let router = quorate_gateway::router_for_each_thread(client, gateway.clone(), admin::routes(api.clone()));
+    let routers = Routers::new(move || admin::protect_metrics(router(), api.clone()));
     let shutdown = gateway.shutdown.clone();
-    let http = tokio::spawn(async move {
-        tokio::join!(gateway::serve(http, router, gateway, tls), monitoring);
-    });
+    let http = server.threads().spawn_listener(http, |http| gateway::serve(http, routers, gateway, tls));
+    // The main thread accepts the connections of probes, so that they fail if the replica hangs.
+    let monitoring = tokio::spawn(monitoring);
 
     if config.ensemble.is_none() || server.was_alone() {
         server.wait_until_serving(SERVING_WAIT).await;
@@ -210,7 +211,7 @@ async fn run_once(
     tokio::select! {
         () = async {
             shutdown.cancel();
-            if let Err(error) = http.await {
+            if let Err(error) = http.await.and(monitoring.await) {
                 tracing::error!(error = %error, "HTTP API failed");
             }
             server.stop().await;
@@ -252,6 +253,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         write_timeout: config.read_timeout,
         slow_request: config.slow_request,
         drain_timeout: HTTP_DRAIN_TIMEOUT,
+        placement: gateway::placement(server.threads()),
         spawn: time_shared::spawn,
         grpc_port: Some(server.grpc_address().port()),
         exposition: Some(Exposition::new(move || admin::metrics(inbox.clone(), metrics.clone()))),

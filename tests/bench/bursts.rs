@@ -7,7 +7,6 @@ mod stage;
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -20,11 +19,6 @@ use quorate_proto::v1::channel_operation::Operation;
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{Server, quorate_command};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::client::Resumption;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use self::stage::Stage;
 use super::channel::{self, run_operations};
@@ -41,7 +35,7 @@ pub(crate) enum Burst {
     Sessions,
     /// 10 of ZooKeeper's clients list a million children.
     Children,
-    /// 1,000 TLS handshakes at once, at each API.
+    /// 5,000 TLS handshakes at once, at each API.
     Handshakes,
     /// Connections with 800,000 watches end.
     Watches,
@@ -127,19 +121,16 @@ async fn list_children(stage: &Stage, table: &mut Table) {
 }
 
 async fn shake_hands(stage: &Stage, table: &mut Table) {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(stage.certificate()).unwrap()).unwrap();
-    let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-    config.resumption = Resumption::disabled();
-    let (connector, name) = (TlsConnector::from(Arc::new(config)), ServerName::try_from("127.0.0.1").unwrap());
     for api in ["grpc", "http", "zookeeper_tls"] {
         let address = stage.leader().await.address(api);
-        let streams = join_all((0..1_000).map(async |_| TcpStream::connect(address).await.unwrap())).await;
+        // One by one, so that the queue of the listener does not overflow.
+        let connect = async |_| TcpStream::connect(address).await.unwrap();
+        let streams: Vec<_> = stream::iter(0..5_000).then(connect).collect().await;
         // On a busy machine, the last handshakes can exceed the server's time limit.
         let report = |error: &std::io::Error| println!("  a handshake has failed: {error}");
-        let shake = async |stream| connector.connect(name.clone(), stream).await.inspect_err(report);
+        let shake = async |stream| stage.certificate().shake_hands(stream).await.inspect_err(report);
         let handshakes = join_all(streams.into_iter().map(shake));
-        stage.measure(&format!("1,000 TLS handshakes at once: {api}"), handshakes, table).await;
+        stage.measure(&format!("5,000 TLS handshakes at once: {api}"), handshakes, table).await;
     }
 }
 

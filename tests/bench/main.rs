@@ -21,6 +21,8 @@
 //! | `ensemble` | several servers: total CPU time, latency, a server that restarts or joins |
 //! | `failover` | time without writes when a leader fails |
 //! | `bursts` | elections and the waits of another client while clients give the leader much work at once |
+//! | `threads` | the CPU time of the main thread, and the gain of a second API thread |
+//! | `certificate` | TLS for servers and clients |
 //! | `tokens` | the cost of tokens: the CPU time of a server with an auth file, compared with one without |
 //! | `tenants` | fairness: the latency of a tenant while another one floods the servers |
 //! | `flood` | the requests of a tenant that uses all capacity |
@@ -35,6 +37,7 @@
 
 mod builds;
 mod bursts;
+mod certificate;
 mod channel;
 mod channel_comparison;
 mod churn;
@@ -50,6 +53,7 @@ mod serial_channel;
 mod sessions;
 mod table;
 mod tenants;
+mod threads;
 mod tokens;
 mod unary;
 mod watches;
@@ -106,6 +110,8 @@ enum Group {
     Failover,
     /// Much work at once at the leader of three.
     Bursts,
+    /// CPU time of the main thread, which limits a server with many cores.
+    Threads,
     /// CPU time with tokens, compared with none.
     Tokens,
     /// Fairness between tenants.
@@ -205,9 +211,12 @@ fn main() {
     runtime.block_on(async {
         if is_selected(Group::Bursts) {
             bursts::measure(&plan, &arguments.burst, arguments.against.as_deref(), &mut table).await;
-            if arguments.groups == [Group::Bursts] {
-                return;
-            }
+        }
+        if is_selected(Group::Threads) {
+            threads::measure(&plan, arguments.against.as_deref(), &mut table).await;
+        }
+        if arguments.groups.iter().all(|group| matches!(group, Group::Bursts | Group::Threads)) {
+            return;
         }
         if let Some(against) = &arguments.against {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();

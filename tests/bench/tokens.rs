@@ -23,7 +23,7 @@ const CHANNEL_CLIENTS: usize = 16;
 const OUTSTANDING: usize = 32;
 
 /// The znode that all clients get and set.
-const PATH: &str = "/a";
+pub(crate) const PATH: &str = "/a";
 
 #[derive(Clone, Copy, Debug)]
 enum ApiKind {
@@ -46,14 +46,20 @@ pub(crate) fn run_token_command(dir: &Path, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
+/// Returns the path of a new auth file in `dir`, and a token that it accepts.
+pub(crate) fn create_issuer(dir: &Path) -> (String, String) {
+    run_token_command(dir, &["keygen", "local"]);
+    let token = run_token_command(dir, &["mint", "--key", "local.key", "--subject", "bench", "--ttl", "1d"]);
+    let auth_file = dir.join("auth.toml");
+    fs::write(&auth_file, "[issuer.local]\nkeys = \"local.pub\"\n").unwrap();
+    (auth_file.display().to_string(), token)
+}
+
 /// Measures two servers alternately, one with tokens and one without. The table gets the median of the ratios of all
 /// rounds.
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
-    run_token_command(&plan.dir, &["keygen", "local"]);
-    let token = run_token_command(&plan.dir, &["mint", "--key", "local.key", "--subject", "bench", "--ttl", "1d"]);
-    let auth_file = plan.dir.join("auth.toml");
-    fs::write(&auth_file, "[issuer.local]\nkeys = \"local.pub\"\n").unwrap();
-    let with_tokens = super::start(plan, "with-tokens", &["--auth", auth_file.to_str().unwrap()]);
+    let (auth_file, token) = create_issuer(&plan.dir);
+    let with_tokens = super::start(plan, "with-tokens", &["--auth", &auth_file]);
     let with_tokens = Target { server: with_tokens, token: Some(token) };
     let without_tokens = Target { server: super::start(plan, "without-tokens", &[]), token: None };
     for target in [&with_tokens, &without_tokens] {
@@ -126,7 +132,7 @@ impl Target {
     }
 }
 
-async fn call(client: &Client, is_write: bool) {
+pub(crate) async fn call(client: &Client, is_write: bool) {
     if is_write {
         client.set(PATH, payload()).await.unwrap();
     } else {

@@ -255,8 +255,13 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
 }
 
 /// Removes the `QUORATE_` variables of the tests, which must not configure the program.
+///
+/// Servers and gateways get three API threads on every machine, or as many as `QUORATE_THREADS` says. In benchmarks,
+/// which are optimized, they keep their default.
 pub fn remove_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
         command.env_remove(name);
     }
+    let threads = std::env::var_os("QUORATE_THREADS").or_else(|| cfg!(debug_assertions).then(|| "3".into()));
+    command.envs(threads.map(|threads| ("QUORATE_THREADS", threads)));
 }

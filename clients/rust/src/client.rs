@@ -105,6 +105,14 @@ impl Client {
         Client { transport, ..self.clone() }
     }
 
+    /// Returns a client with connections and [Channels](Client::with_own_channels) of its own, for a program with one
+    /// runtime on each thread: a connection is served by the runtime that first uses it. Neither client returns an older
+    /// state than the other one has returned.
+    #[must_use]
+    pub fn with_own_connections(&self) -> Client {
+        Client { core: Arc::new(self.core.with_own_connections()), ..self.with_own_channels() }
+    }
+
     /// Returns a client that makes one gRPC call for each operation, as with [`crate::Access::Unary`]. It shares
     /// everything else with this client, but has no session. For clients that make few calls: they open no Channels.
     #[must_use]

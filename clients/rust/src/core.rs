@@ -74,9 +74,18 @@ impl Core {
             pool.first().share_among_callers();
             pool
         };
+        self.derive(credentials.clone(), share)
+    }
+
+    pub(crate) fn with_own_connections(&self) -> Core {
+        self.derive(self.credentials.clone(), |pool| Arc::new(ConnectionPool::new(Arc::new(pool.first().sibling()))))
+    }
+
+    /// Returns the state of another client with the same settings and the same observed state.
+    fn derive(&self, credentials: Credentials, pool: impl Fn(&Arc<ConnectionPool>) -> Arc<ConnectionPool>) -> Core {
         Core {
-            channel_connections: share(&self.channel_connections),
-            watch_connections: share(&self.watch_connections),
+            channel_connections: pool(&self.channel_connections),
+            watch_connections: pool(&self.watch_connections),
             observed: Arc::clone(&self.observed),
             credentials,
             ids: self.idempotent_writes.then(RequestIds::for_client).flatten(),

@@ -12,12 +12,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_client::Client;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{self, Instant};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::caller::authorization::Authorization;
 
-/// Maximum number of callers whose Channels stay open between requests.
+/// Maximum number of callers whose Channels stay open between requests. A caller counts once for each thread on which
+/// it has Channels.
 pub(crate) const CLIENTS_MAX: usize = 1_024;
 /// Time without a new request after which the Channels of a caller are closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -31,6 +33,8 @@ pub(crate) struct CallerClients {
     /// The gateway's own client, without the credentials of a caller.
     base: Client,
     by_key: Arc<ClientsByKey>,
+    /// One for each client, on all threads.
+    permits: Arc<Semaphore>,
     /// Started with the first client.
     sweeper: OnceLock<AbortOnDropHandle<()>>,
 }
@@ -38,12 +42,19 @@ pub(crate) struct CallerClients {
 struct CallerClient {
     client: Client,
     used_at: Instant,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl CallerClients {
     /// Creates clients that have the connections and settings of `base`.
     pub(crate) fn new(base: Client) -> CallerClients {
-        CallerClients { base, by_key: Arc::default(), sweeper: OnceLock::new() }
+        let permits = Arc::new(Semaphore::new(CLIENTS_MAX));
+        CallerClients { base, by_key: Arc::default(), permits, sweeper: OnceLock::new() }
+    }
+
+    /// As [`CallerClients::new`], but within the same limit as these clients.
+    pub(crate) fn for_another_thread(&self, base: Client) -> CallerClients {
+        CallerClients { permits: Arc::clone(&self.permits), ..CallerClients::new(base) }
     }
 
     /// Returns the client for these credentials and the chosen tenant, or for all callers without credentials. If there
@@ -64,14 +75,15 @@ impl CallerClients {
             None => client,
         };
         // The servers refuse invented tokens, but accept invented passwords. Those must leave space for tokens.
-        let clients_max = match authorization {
+        let reserved = match authorization {
             Some(Authorization::Password(_)) => CLIENTS_MAX / 2,
-            Some(Authorization::Token(_)) | None => CLIENTS_MAX,
+            Some(Authorization::Token(_)) | None => 0,
         };
-        if by_key.len() >= clients_max {
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
+        let Some(permit) = permit.filter(|_| self.permits.available_permits() >= reserved) else {
             return client.unary();
-        }
-        by_key.insert(key.into(), CallerClient { client: client.clone(), used_at: Instant::now() });
+        };
+        by_key.insert(key.into(), CallerClient { client: client.clone(), used_at: Instant::now(), _permit: permit });
         drop(by_key);
         self.sweeper.get_or_init(|| AbortOnDropHandle::new(tokio::spawn(sweep(Arc::clone(&self.by_key)))));
         client

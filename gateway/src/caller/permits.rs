@@ -1,7 +1,7 @@
 //! `CallerPermits`: limits the concurrent requests of each caller, so that none can use up the permits of all.
 
 use std::collections::HashMap;
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -10,8 +10,12 @@ use parking_lot::Mutex;
 /// so the hash has a random key.
 type RequestCounts = Mutex<HashMap<u64, usize>>;
 
-#[derive(Default)]
-pub(crate) struct CallerPermits(Arc<RequestCounts>);
+/// Clones share their counts.
+#[derive(Clone, Default)]
+pub(crate) struct CallerPermits {
+    counts: Arc<RequestCounts>,
+    hasher: RandomState,
+}
 
 /// A request in progress.
 pub(crate) struct CallerPermit {
@@ -24,14 +28,14 @@ impl CallerPermits {
     /// requests that the gateway can accept. Returns `None` if the caller already has more than `free` requests in
     /// progress. So each caller gets at most half of the permits that other callers leave free.
     pub(crate) fn acquire(&self, token: Option<&str>, tenant: Option<&str>, free: usize) -> Option<CallerPermit> {
-        let mut counts = self.0.lock();
-        let caller = counts.hasher().hash_one((token, tenant));
+        let caller = self.hasher.hash_one((token, tenant));
+        let mut counts = self.counts.lock();
         let count = counts.entry(caller).or_default();
         if *count > free {
             return None;
         }
         *count += 1;
-        Some(CallerPermit { counts: Arc::clone(&self.0), caller })
+        Some(CallerPermit { counts: Arc::clone(&self.counts), caller })
     }
 }
 
@@ -68,6 +72,6 @@ mod tests {
         assert_eq!(permits.each_ref().map(Vec::len), [8, 4, 2]);
         assert!(callers.acquire(Some("flood"), None, 7).is_none());
         drop(permits);
-        assert!(callers.0.lock().is_empty());
+        assert!(callers.counts.lock().is_empty());
     }
 }

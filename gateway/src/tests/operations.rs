@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::{Exposition, router_with};
+use crate::{Exposition, router_for_each_thread};
 
 #[tokio::test]
 async fn readiness_requires_quorum_and_liveness_does_not() {
@@ -77,7 +77,7 @@ async fn openapi_document_is_served() {
 #[tokio::test]
 async fn additional_routes_pass_the_middleware() {
     let others = Router::new().route("/admin/ping", axum::routing::get(async || "pong"));
-    let gateway = router_with(znode_server().client(), Config::default(), others);
+    let gateway = router_for_each_thread(znode_server().client(), Config::default(), others)();
     let response = get(&gateway, "/admin/ping").await;
     assert_eq!(response.body, "pong");
     assert!(!response.header("x-request-id").is_empty());

@@ -29,6 +29,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_auth::Authenticator;
+use quorate_net::threads::{THREADS_MAX, default_count};
 use quorate_net::tls::TlsFiles;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_storage::layout;
@@ -113,6 +114,8 @@ pub struct Config {
     pub log_format: LogFormat,
     /// Collector for spans; always `None` without the feature `otel`.
     pub otlp_endpoint: Option<String>,
+    /// Number of API threads.
+    pub threads: usize,
     /// Maximum number of client connections of each API.
     pub connections_max: usize,
     /// Memory of the replicated state, in bytes; 0: no limit.
@@ -291,6 +294,7 @@ impl Settings {
             log: self.log.unwrap_or_else(|| "info".to_owned()),
             log_format: self.log_format.unwrap_or_default(),
             otlp_endpoint: self.otlp_endpoint,
+            threads: threads(self.threads)?,
             connections_max,
             memory_limit: self.memory_limit.map_or_else(|| memory::state_limit(history_bytes as u64), |size| size.0),
             history_bytes,
@@ -335,6 +339,14 @@ impl Settings {
 #[must_use]
 pub fn slow_request(ms: u64) -> Duration {
     if ms == 0 { Duration::MAX } else { Duration::from_millis(ms) }
+}
+
+/// Returns the number of API threads. The default follows the cores that the process may use: its affinity, and the
+/// quota of its container.
+pub fn threads(setting: Option<usize>) -> Result<usize, ConfigError> {
+    let count = setting.unwrap_or_else(|| default_count(std::thread::available_parallelism().map_or(1, usize::from)));
+    check("threads", count, count <= THREADS_MAX, &format!("the maximum is {THREADS_MAX}"))?;
+    Ok(count)
 }
 
 fn check(setting: &'static str, value: impl ToString, is_valid: bool, reason: &str) -> Result<(), ConfigError> {

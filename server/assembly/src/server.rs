@@ -23,6 +23,7 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use quorate_auth::Authenticator;
 use quorate_net::connections::descriptors::{Descriptors, raise_limit};
+use quorate_net::threads::ApiThreads;
 use quorate_net::tls::Expiries;
 use quorate_replica::Halted;
 use quorate_runtime::driver::Driver;
@@ -53,6 +54,7 @@ pub struct Server {
     was_alone: bool,
     /// Permits for client connections of all APIs.
     permits: Arc<Semaphore>,
+    threads: ApiThreads,
     tasks: Tasks,
     stop_driver: CancellationToken,
 }
@@ -78,8 +80,9 @@ impl Server {
 
         let tasks = Tasks::default();
         let runtime::Running { handles, replica, disk, snapshots, disk_limits } = runtime::start(config, &tasks)?;
-        let descriptors = Descriptors::divide(open_files_max, disk_limits.segments_between_snapshots());
-        let ports = ClientPorts::new(config, &descriptors, &handles.metrics, &tasks);
+        let descriptors = Descriptors::divide(open_files_max, disk_limits.segments_between_snapshots(), config.threads);
+        let threads = runtime::start_api_threads(config, &handles)?;
+        let ports = ClientPorts::new(config, &descriptors, &handles.metrics, &threads, &tasks);
         auth::start(&authenticator, &handles, &tasks);
         let peers = peer.map(|socket| socket.start(config, &replica, &snapshots, &descriptors, &handles, &tasks));
         let (peers, peer_address) = peers.transpose()?.unzip();
@@ -101,6 +104,7 @@ impl Server {
             has_ended: false,
             was_alone,
             permits: ports.permits,
+            threads,
             tasks,
             stop_driver,
         })
@@ -142,6 +146,11 @@ impl Server {
     /// Permits for client connections. Other listeners of the process must use them, too.
     pub fn connection_permits(&self) -> Arc<Semaphore> {
         Arc::clone(&self.permits)
+    }
+
+    /// The threads for client connections. Other listeners of the process must use them, too.
+    pub fn threads(&self) -> &ApiThreads {
+        &self.threads
     }
 
     /// Returns a connector to the gRPC API for clients in this process, without a socket.
@@ -228,6 +237,8 @@ impl Server {
             tracing::error!(error = %error, "driver failed");
         }
         self.tasks.finish().await;
+        // Before the audit log, to which their tasks write.
+        self.threads.stop().await;
         if let Some(audit) = &self.handles.audit {
             audit.stop().await;
         }

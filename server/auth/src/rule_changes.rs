@@ -1,9 +1,11 @@
 //! `RuleChanges`: notifies open streams and connections that the auth file, a key, or the registry of tenants has
 //! changed, so that they verify their credentials again.
 //!
-//! There may be thousands of listeners. So they are woken in batches, between which requests are served.
+//! There may be thousands of listeners. So they are woken in batches, between which requests are served. A
+//! listener that is polled before its batch sees a change of the registry, too. So once a server has confirmed a
+//! revocation, none of its threads begins another request with that token.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::Context;
 use std::time::Duration;
@@ -32,6 +34,8 @@ pub(super) struct RuleChanges {
     announced: Notify,
     /// Whether the auth file or a key has changed since the last round.
     has_new_rules: AtomicBool,
+    /// Number of changes of the registry.
+    registry_changes: Arc<AtomicU64>,
 }
 
 /// Belongs to one open stream or connection. The default is for credentials that are verified only once.
@@ -41,12 +45,20 @@ pub struct RuleListener(Option<Arc<Signal>>);
 struct Signal {
     is_set: AtomicBool,
     task: AtomicWaker,
+    registry_changes: Arc<AtomicU64>,
+    /// The value of `registry_changes` at the last poll.
+    seen_changes: AtomicU64,
 }
 
 impl RuleChanges {
     pub(super) fn listen(&self) -> RuleListener {
         // Set at first: the rules may have changed since the credentials were verified.
-        let signal = Arc::new(Signal { is_set: AtomicBool::new(true), task: AtomicWaker::new() });
+        let signal = Arc::new(Signal {
+            is_set: AtomicBool::new(true),
+            task: AtomicWaker::new(),
+            registry_changes: Arc::clone(&self.registry_changes),
+            seen_changes: AtomicU64::new(0),
+        });
         let mut listeners = self.listeners.lock();
         if listeners.len() == listeners.capacity() {
             listeners.retain(|listener| listener.strong_count() > 0);
@@ -66,6 +78,7 @@ impl RuleChanges {
 
     /// Notifies all listeners that the registry of tenants has changed.
     pub(super) fn announce_registry(&self) {
+        self.registry_changes.fetch_add(1, Ordering::Release);
         self.announced.notify_one();
     }
 
@@ -92,7 +105,16 @@ impl RuleListener {
         self.0.as_ref().is_some_and(|signal| {
             // Registered before the check, so that a concurrent change is either seen here or wakes the task.
             signal.task.register(cx.waker());
-            signal.is_set.swap(false, Ordering::AcqRel)
+            let changes = signal.registry_changes.load(Ordering::Acquire);
+            let has_new_registry = signal.seen_changes.swap(changes, Ordering::Relaxed) != changes;
+            signal.is_set.swap(false, Ordering::AcqRel) || has_new_registry
+        })
+    }
+
+    /// Whether the registry has changed since the last poll. Cheap enough for every request.
+    pub fn has_new_registry(&self) -> bool {
+        self.0.as_ref().is_some_and(|signal| {
+            signal.registry_changes.load(Ordering::Acquire) != signal.seen_changes.load(Ordering::Relaxed)
         })
     }
 }

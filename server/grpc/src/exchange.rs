@@ -92,7 +92,7 @@ pub(super) struct Exchange<H: StreamHandler> {
     published: Arc<Published>,
     /// `None` on a server without an auth file.
     credentials: Option<Box<StreamCredentials>>,
-    /// Counts this stream for the caller's tenant. `None` for a caller without a tenant.
+    /// Counts this stream for the caller's tenant. `None` if it does not count.
     open_stream: Option<OpenStream>,
     /// `None` after the last request.
     requests: Option<Streaming<H::In>>,
@@ -105,20 +105,22 @@ pub(super) struct Exchange<H: StreamHandler> {
 }
 
 impl<H: StreamHandler> Exchange<H> {
-    /// Opens an outbox, and sends the requests in `outgoing` first.
+    /// Opens an outbox, and sends the requests in `outgoing` first. `is_counted` says whether the stream counts in
+    /// the limit of the caller's tenant.
     ///
     /// # Errors
     /// If the caller's tenant has too many open streams.
     pub(super) fn new(
         router: &Router,
         order: Order,
+        is_counted: bool,
         credentials: Option<Box<StreamCredentials>>,
         handler: H,
         requests: Option<Streaming<H::In>>,
         outgoing: Outgoing,
     ) -> Result<Exchange<H>, Status> {
         let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
-        let open_stream = tenant.map(|tenant| traffic.of(tenant).open_stream()).transpose();
+        let open_stream = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant).open_stream()).transpose();
         let open_stream = open_stream.map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
         receiver.bind(&router.connection);
@@ -157,7 +159,7 @@ impl<H: StreamHandler> Exchange<H> {
                     self.requests = None;
                     return;
                 }
-                Poll::Ready(Ok(())) if has_more && self.open_stream.is_none() => {}
+                Poll::Ready(Ok(())) if has_more && self.handler.tenant().is_none() => {}
                 // The stream of a tenant yields after each batch, see `TENANT_BATCH_REQUESTS_MAX`.
                 Poll::Ready(Ok(())) => {
                     if has_more {
@@ -171,7 +173,7 @@ impl<H: StreamHandler> Exchange<H> {
 
     /// Fills `outgoing`. Returns whether the client may have sent more.
     fn read_requests(&mut self, cx: &mut Context<'_>) -> bool {
-        let batch_max = if self.open_stream.is_some() { TENANT_BATCH_REQUESTS_MAX } else { BATCH_REQUESTS_MAX };
+        let batch_max = if self.handler.tenant().is_some() { TENANT_BATCH_REQUESTS_MAX } else { BATCH_REQUESTS_MAX };
         while self.outgoing.len() < batch_max && self.end.is_none() && self.handler.is_ready() {
             let Some(requests) = &mut self.requests else { return false };
             let flow = match Pin::new(requests).poll_next(cx) {

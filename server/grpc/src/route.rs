@@ -252,9 +252,9 @@ impl IncomingCall<'_> {
         Q: Name + Default + 'static,
         R: Message + 'static,
     {
-        let handles = Arc::clone(&self.router.handles);
+        let handles = &self.router.handles;
         self.unary(async move |call: Call, message: Q| {
-            call_replica(&handles, &call, convert(message), convert_reply).await
+            call_replica(handles, &call, convert(message), convert_reply).await
         })
         .await
     }
@@ -271,12 +271,15 @@ impl IncomingCall<'_> {
         // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another
         // server.
         let refuses_excess = order == Order::Fifo && self.headers.contains_key(FORWARDED);
+        // The server's own gateway has Channels on each thread, and limits them itself. If they counted, the number of
+        // cores would decide how many streams are left for a tenant.
+        let is_counted = !refuses_excess || router.connection.peer().is_some();
         let opened = self.into_parts::<H::In>(RequestCount::Any).and_then(|(mut call, requests)| {
             if !refuses_excess {
                 call.traffic = None;
             }
             let (handler, requests) = (new_handler(call), Some(requests));
-            Exchange::new(router, order, credentials, handler, requests, Vec::new())
+            Exchange::new(router, order, is_counted, credentials, handler, requests, Vec::new())
         });
         match opened {
             Ok(exchange) if refuses_excess => respond::<H::Out>(exchange),
@@ -310,8 +313,8 @@ impl IncomingCall<'_> {
             Ok::<_, Status>((handler, outgoing))
         };
         let opened = started.await.and_then(|(handler, outgoing)| {
-            let further_requests = None;
-            Exchange::new(router, Order::None, credentials, handler, further_requests, outgoing)
+            let (is_counted, further_requests) = (true, None);
+            Exchange::new(router, Order::None, is_counted, credentials, handler, further_requests, outgoing)
         });
         match opened {
             Ok(exchange) => respond::<H::Out>(exchange),

@@ -2,7 +2,8 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | [`connections`] | listeners, the limits of connections, and their share of the thread |
+//! | [`connections`] | listeners, the limits of connections, and their share of a thread |
+//! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
 //! | [`address`] | `HOST:PORT` |
 //! | [`log_rate_limiter`] | keeps clients from flooding the log |
@@ -11,4 +12,5 @@
 pub mod address;
 pub mod connections;
 pub mod log_rate_limiter;
+pub mod threads;
 pub mod tls;

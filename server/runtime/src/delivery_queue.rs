@@ -3,8 +3,8 @@
 //! The driver pushes and the task of an API pops, both under a short lock. The reader is woken once for all deliveries
 //! since the queue was empty.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -14,6 +14,7 @@ use quorate_replica::{Delivery, Outbox};
 use quorate_types::{Error, OutboxId, TenantName, WatchId};
 
 use crate::inbox::Batch;
+use crate::inbox::handover::Handover;
 
 /// Unread bytes above which further requests of the client wait. This limits the replies that collect for a client that
 /// reads slowly.
@@ -23,6 +24,8 @@ pub struct DeliveryQueue {
     id: OutboxId,
     /// The tenant of the client.
     tenant: OnceLock<TenantName>,
+    /// Of the client's thread. Without it, the driver wakes the client's tasks itself.
+    handover: Option<Arc<Handover>>,
     state: Mutex<State>,
     /// Requests are rejected, and the reader ends after the queued deliveries.
     closed: AtomicBool,
@@ -68,7 +71,25 @@ impl DeliveryQueue {
             is_held: false,
             connection: None,
         };
-        DeliveryQueue { id, tenant: OnceLock::new(), state: Mutex::new(state), closed: AtomicBool::new(false) }
+        DeliveryQueue {
+            id,
+            tenant: OnceLock::new(),
+            handover: None,
+            state: Mutex::new(state),
+            closed: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn with_handover(self, handover: Arc<Handover>) -> DeliveryQueue {
+        DeliveryQueue { handover: Some(handover), ..self }
+    }
+
+    /// Wakes a task of the client for the driver.
+    fn wake(&self, task: Waker) {
+        match &self.handover {
+            Some(handover) => handover.wake(task),
+            None => task.wake(),
+        }
     }
 
     pub fn id(&self) -> OutboxId {
@@ -155,7 +176,7 @@ impl DeliveryQueue {
             self.close();
         }
         if let Some(reader) = reader {
-            reader.wake();
+            self.wake(reader);
         }
         if let Some(connection) = connection {
             let peer = connection.peer().map(tracing::field::display);
@@ -193,7 +214,7 @@ impl DeliveryQueue {
         let writer = if state.is_writable() { state.writer.take() } else { None };
         drop(state);
         if let Some(writer) = writer {
-            writer.wake();
+            self.wake(writer);
         }
     }
 

@@ -143,8 +143,8 @@ impl Driver {
     async fn wait(&mut self, mut timer: Pin<&mut Sleep>, mut stopped: Option<Pin<&mut WaitForCancellationFuture<'_>>>) {
         let is_turn_due = self.scheduler.is_turn_due(&self.replica);
         let has_commits = !self.replica.effects().peers.is_empty();
-        if is_turn_due || has_commits {
-            // Lets the tasks of APIs and sockets run between two turns.
+        if is_turn_due || has_commits || self.handles.inbox.shared().has_arrivals() {
+            // Lets the other tasks of this thread run between two turns, even if API threads never stop sending.
             tokio::task::yield_now().await;
         }
         if has_commits {
@@ -177,6 +177,7 @@ impl Driver {
         if ticked > Ticked::No {
             self.finish_tick(now);
         }
+        self.handles.inbox.shared().end_turn();
         if ticked == Ticked::Sweep {
             self.status_reporter.update_quotas(self.replica.tree().quotas());
             self.handles.metrics.tenants.set(self.measure_tenants());
@@ -196,12 +197,12 @@ impl Driver {
 
     /// Comes after the deliveries, so that a call whose reply arrives in the same turn does not expire.
     fn finish_tick(&mut self, now: Now) {
-        let calls = &self.handles.inbox.shared().calls;
-        let expired = self.scheduler.take_expired_calls(now, |tag| calls.contains(tag));
-        calls.expire(&expired, now.monotonic_ms);
+        let inbox = self.handles.inbox.shared();
+        let expired = self.scheduler.take_expired_calls(now, |tag| inbox.is_awaited(tag));
+        inbox.expire_calls(&expired, now.monotonic_ms);
         let refusal = Err(Error::new(Code::DeadlineExceeded, "expired before it was begun"));
         expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
-        self.handles.inbox.shared().set_queued(self.scheduler.queues().operations());
+        inbox.set_queued(self.scheduler.queues().operations());
         if let Some(jump) = self.jumps.check(now) {
             jump.log();
         }
@@ -248,7 +249,6 @@ impl Driver {
         self.status_reporter.update(&status, Instant::now());
         self.handles.stage_times.update(&status);
         let is_ready = status.serving && !status.amnesiac;
-        self.handles.published.set_timeline(self.replica.tree().timeline());
         let tenants = self.replica.tree().tenants();
         if !Arc::ptr_eq(tenants, &self.tenants) {
             self.tenants = Arc::clone(tenants);
@@ -260,7 +260,7 @@ impl Driver {
             self.takeover = TakeoverView::of(&self.replica, leads);
             self.handles.published.set_takeover(self.takeover.clone());
         }
-        self.handles.published.set(status.role, status.epoch, status.applied, is_ready);
+        self.handles.published.set(status.role, status.epoch, status.applied, self.replica.tree().timeline(), is_ready);
     }
 
     /// Whether no requests wait in the inbox or in its queues, the log is durable, and all writes that a leader can
@@ -277,7 +277,8 @@ impl Driver {
     fn close_streams(&mut self) {
         let error = Error::new(Code::Unavailable, "the server is shutting down").with_maybe_applied(true);
         self.scheduler.close_all(&error, self.handles.published.now_ms());
-        self.handles.inbox.shared().calls.fail_all();
+        self.handles.inbox.shared().fail_all_calls();
+        self.handles.inbox.shared().end_turn();
         if let Some(audit) = &mut self.surroundings.audit {
             audit.on_stopped();
         }

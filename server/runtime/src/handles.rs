@@ -36,6 +36,8 @@ pub struct Options {
     pub server: ServerId,
     /// A random number, so that the ids of outboxes differ from those of earlier processes.
     pub incarnation: u64,
+    /// Number of API threads.
+    pub threads: usize,
     pub clock: Clock,
     pub outbox_limits: OutboxLimits,
     pub metrics: Arc<Metrics>,

@@ -5,9 +5,11 @@
 //! have space again, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of requests and
 //! a few other items in the inbox, so a flood of clients cannot exhaust memory.
 //!
-//! A message of the RPC `Channel` is one item, regardless of its number of operations, and costs one uncontended lock.
+//! A message of the RPC `Channel` is one item, regardless of its number of operations. Client items wait in the
+//! [`handover`] of their thread. An outbox keeps its handover, so its items keep their order.
 
 mod ends;
+pub(crate) mod handover;
 pub(crate) mod tenant_queues;
 pub mod tenant_traffic;
 mod token_bucket;
@@ -19,14 +21,17 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use quorate_net::threads;
 use quorate_peers::{Received, Sink};
 use quorate_replica::outbox::OutboxLimits;
-use quorate_replica::{DiskInput, Order};
-use quorate_types::{Op, OutboxId, Request, ServerId, Tag, TenantName};
+use quorate_replica::{Delivery, DiskInput, Order};
+use quorate_types::{Code, Error, Op, OutboxId, Request, ServerId, Tag, TenantName, Zxid};
 use quorate_zab::ConnectionId;
 
 pub use self::ends::{DeliveryReceiver, RequestSender};
+use self::handover::Handover;
 use self::tenant_queues::Arrived;
 use crate::audit::AuditLog;
 use crate::client_origin::ClientOrigin;
@@ -34,7 +39,7 @@ use crate::clock::Clock;
 use crate::delivery_queue::DeliveryQueue;
 use crate::handles::Options;
 pub use crate::pending_calls::Answer;
-use crate::pending_calls::PendingCalls;
+use crate::pending_calls::thread_of;
 use crate::published::Published;
 use crate::telemetry::metrics::{Metrics, Queues};
 use crate::telemetry::slow::LoggedOp;
@@ -53,7 +58,8 @@ pub struct Closed;
 /// The queues, which APIs, disk threads and the driver share.
 pub(crate) struct Shared {
     arrivals: Mutex<Arrivals>,
-    pub(crate) calls: PendingCalls,
+    /// By the number of the thread.
+    handovers: Vec<Arc<Handover>>,
     published: Arc<Published>,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -73,9 +79,15 @@ struct Arrivals {
     peers: Vec<PeerItem>,
     /// Outboxes that were read down to their low-water mark.
     ready: Vec<OutboxId>,
-    clients: Vec<Arrived>,
+    /// The threads that have announced client items, one bit for each.
+    announced: u128,
     driver: Option<Waker>,
-    closed: bool,
+}
+
+impl Arrivals {
+    fn is_empty(&self) -> bool {
+        self.disk.is_empty() && self.peers.is_empty() && self.ready.is_empty() && self.announced == 0
+    }
 }
 
 /// Requests of one client that are processed in order.
@@ -140,7 +152,7 @@ impl Inbox {
     pub(crate) fn new(options: &Options, published: Arc<Published>) -> Inbox {
         let shared = Shared {
             arrivals: Mutex::default(),
-            calls: PendingCalls::default(),
+            handovers: (0..=options.threads).map(Handover::new).map(Arc::new).collect(),
             published,
             clock: options.clock,
             metrics: Arc::clone(&options.metrics),
@@ -154,12 +166,25 @@ impl Inbox {
         Inbox { shared: Arc::new(shared) }
     }
 
+    /// Returns the [courier](handover), which has to run on each API thread as long as the thread exists.
+    pub fn courier(&self) -> BoxFuture<'static, ()> {
+        let (shared, mut buffer) = (Arc::clone(&self.shared), Vec::new());
+        Box::pin(std::future::poll_fn(move |cx| {
+            let handover = shared.own_handover();
+            if handover.run_courier(cx, &mut buffer) {
+                shared.announce(handover);
+            }
+            Poll::Pending
+        }))
+    }
+
     /// Makes a single request. Concurrent calls have no order. If the future is dropped, the reply is lost, and it is
     /// unknown whether a write takes effect. Without a reply, the call fails with
     /// [`quorate_types::Code::DeadlineExceeded`], at most one tick after the request's deadline.
     pub async fn call(&self, request: Request) -> Answer {
         let began = Instant::now();
-        let ticket = self.shared.calls.begin(request.deadline_ms);
+        let handover = self.shared.own_handover();
+        let ticket = handover.calls.begin(request.deadline_ms);
         let logged_op = LoggedOp::of(&request.op);
         let mut unsent = Some(request);
         let answer = std::future::poll_fn(|cx| {
@@ -170,7 +195,7 @@ impl Inbox {
                 std::task::ready!(self.shared.poll_audit(cx, [&request.op]));
             }
             if let Some(request) = unsent.take()
-                && self.shared.add_client_item(ClientItem::Call { tag: ticket.tag(), request }).is_err()
+                && self.shared.add_client_item(handover, ClientItem::Call { tag: ticket.tag(), request }).is_err()
             {
                 return Poll::Ready(Answer::shutting_down());
             }
@@ -197,17 +222,23 @@ impl Inbox {
     /// As [`Inbox::open`], for a caller in a tenant.
     pub fn open_in(&self, tenant: Option<&TenantName>, order: Order) -> (RequestSender, DeliveryReceiver) {
         let id = OutboxId(self.shared.next_outbox.fetch_add(1, Ordering::Relaxed));
-        let delivery_queue = DeliveryQueue::new(id, self.shared.outbox_limits);
+        let handover = self.shared.own_handover();
+        let delivery_queue = DeliveryQueue::new(id, self.shared.outbox_limits).with_handover(Arc::clone(handover));
         if let Some(tenant) = tenant {
             delivery_queue.enter_tenant(tenant.clone());
         }
         let delivery_queue = Arc::new(delivery_queue);
         let open = ClientItem::Open { delivery_queue: Arc::clone(&delivery_queue), order };
-        if self.shared.add_client_item(open).is_err() {
+        if self.shared.add_client_item(handover, open).is_err() {
             delivery_queue.close();
         }
-        let sender = RequestSender { shared: Arc::clone(&self.shared), delivery_queue: Arc::clone(&delivery_queue) };
-        (sender, DeliveryReceiver { shared: Arc::clone(&self.shared), delivery_queue })
+        let (shared, handover) = (Arc::clone(&self.shared), Arc::clone(handover));
+        let sender = RequestSender {
+            shared: Arc::clone(&shared),
+            handover: Arc::clone(&handover),
+            delivery_queue: Arc::clone(&delivery_queue),
+        };
+        (sender, DeliveryReceiver { shared, handover, delivery_queue })
     }
 
     /// Returns what sets the [`Request::origin`] of a client's requests.
@@ -227,12 +258,15 @@ impl Inbox {
 
     /// The lengths of the queues, for the metrics.
     pub fn queues(&self) -> Queues {
-        let arrivals = self.shared.arrivals.lock();
-        let arrived: usize = arrivals.clients.iter().map(|arrived| arrived.item.operations()).sum();
-        let inbox_operations = arrived + self.shared.queued.load(Ordering::Relaxed);
-        let inbox_peers = arrivals.peers.len();
-        drop(arrivals);
-        Queues { inbox_operations, inbox_peers, calls: self.shared.calls.len() }
+        let Shared { handovers, queued, arrivals, .. } = &*self.shared;
+        let operations = |items: &[Arrived]| items.iter().map(|arrived| arrived.item.operations()).sum::<usize>();
+        let arrived: usize = handovers.iter().map(|handover| handover.inspect(operations)).sum();
+        let calls = handovers.iter().map(|handover| handover.calls.len()).sum();
+        Queues {
+            inbox_operations: arrived + queued.load(Ordering::Relaxed),
+            inbox_peers: arrivals.lock().peers.len(),
+            calls,
+        }
     }
 
     /// Tells the replica that a backup has found its newest snapshot damaged.
@@ -269,11 +303,7 @@ impl Shared {
     /// woken.
     pub(crate) fn poll_drain(&self, cx: &mut Context<'_>, into: &mut Drained<PeerItem>) -> Poll<()> {
         let mut arrivals = self.arrivals.lock();
-        if arrivals.disk.is_empty()
-            && arrivals.peers.is_empty()
-            && arrivals.ready.is_empty()
-            && arrivals.clients.is_empty()
-        {
+        if arrivals.is_empty() {
             match &mut arrivals.driver {
                 Some(driver) => driver.clone_from(cx.waker()),
                 driver => *driver = Some(cx.waker().clone()),
@@ -284,8 +314,57 @@ impl Shared {
         std::mem::swap(&mut arrivals.disk, &mut into.disk);
         std::mem::swap(&mut arrivals.peers, &mut into.peers);
         std::mem::swap(&mut arrivals.ready, &mut into.ready);
-        std::mem::swap(&mut arrivals.clients, &mut into.clients);
+        let announced = std::mem::take(&mut arrivals.announced);
+        drop(arrivals);
+        for (_, handover) in self.handovers.iter().enumerate().filter(|(thread, _)| announced >> thread & 1 == 1) {
+            handover.take(&mut into.clients);
+        }
         Poll::Ready(())
+    }
+
+    /// Whether [`Shared::poll_drain`] would find anything.
+    pub(crate) fn has_arrivals(&self) -> bool {
+        !self.arrivals.lock().is_empty()
+    }
+
+    /// Wakes the API threads for which the driver has left something, each once.
+    pub(crate) fn end_turn(&self) {
+        self.handovers.iter().for_each(|handover| handover.end_turn());
+    }
+
+    /// Delivers replies to their unary calls.
+    pub(crate) fn answer_calls(&self, replies: impl Iterator<Item = Delivery>) {
+        for reply in replies {
+            let Delivery::Reply { tag, zxid, response } = reply else { continue };
+            let handover = &self.handovers[thread_of(tag)];
+            if let Some(task) = handover.calls.answer(tag, Answer { zxid, response }) {
+                handover.wake(task);
+            }
+        }
+    }
+
+    /// Whether a call still waits for its reply.
+    pub(crate) fn is_awaited(&self, tag: Tag) -> bool {
+        self.handovers[thread_of(tag)].calls.contains(tag)
+    }
+
+    /// Answers the calls whose deadline has passed. Those in `unbegun` have had no effect.
+    pub(crate) fn expire_calls(&self, unbegun: &[Tag], now_ms: u64) {
+        let error = || Error::new(Code::DeadlineExceeded, "the deadline has passed");
+        let refusal = |tag: &Tag| Delivery::Reply { tag: *tag, zxid: Zxid::ZERO, response: Err(error()) };
+        self.answer_calls(unbegun.iter().map(refusal));
+        self.fail_calls(now_ms, || error().with_maybe_applied(true));
+    }
+
+    /// Fails all calls, because the server stops.
+    pub(crate) fn fail_all_calls(&self) {
+        self.fail_calls(u64::MAX, || Error::new(Code::Unavailable, "the server has stopped").with_maybe_applied(true));
+    }
+
+    fn fail_calls(&self, due_ms: u64, error: impl Fn() -> Error) {
+        for handover in &self.handovers {
+            handover.calls.fail(due_ms, &error).into_iter().for_each(|task| handover.wake(task));
+        }
     }
 
     /// Waits until the audit log has capacity, if a line about one of these operations must not be lost.
@@ -295,12 +374,12 @@ impl Shared {
 
     /// Whether no client items wait here.
     pub(crate) fn is_drained(&self) -> bool {
-        self.arrivals.lock().clients.is_empty()
+        self.oldest_client_ms().is_none()
     }
 
     /// Lower bound of the monotonic time at which the oldest client item arrived. `None` if there are no client items.
     pub(crate) fn oldest_client_ms(&self) -> Option<u64> {
-        self.arrivals.lock().clients.first().map(|arrived| arrived.since_ms)
+        self.handovers.iter().filter_map(|handover| handover.inspect(|items| Some(items.first()?.since_ms))).min()
     }
 
     pub(crate) fn set_queued(&self, operations: usize) {
@@ -314,7 +393,7 @@ impl Shared {
 
     /// Makes the inbox reject further requests.
     pub(crate) fn close(&self) {
-        self.with_arrivals(|arrivals| arrivals.closed = true);
+        self.handovers.iter().for_each(|handover| handover.close());
     }
 
     fn report_ready(&self, outbox: OutboxId) {
@@ -323,25 +402,29 @@ impl Shared {
 
     /// # Errors
     /// If the server has stopped.
-    fn add_client_item(&self, item: ClientItem) -> Result<(), Closed> {
-        self.with_arrivals(|arrivals| {
-            if arrivals.closed {
-                return Err(Closed);
-            }
-            arrivals.clients.push(Arrived { item, since_ms: self.published.now_ms() });
-            Ok(())
-        })
+    fn add_client_item(&self, handover: &Handover, item: ClientItem) -> Result<(), Closed> {
+        if handover.add(Arrived { item, since_ms: self.published.now_ms() })? {
+            self.announce(handover);
+        }
+        Ok(())
+    }
+
+    fn own_handover(&self) -> &Arc<Handover> {
+        &self.handovers[threads::current()]
+    }
+
+    fn announce(&self, handover: &Handover) {
+        self.with_arrivals(|arrivals| arrivals.announced |= 1 << handover.thread);
     }
 
     /// Adds inputs, and wakes the driver.
-    fn with_arrivals<T>(&self, change: impl FnOnce(&mut Arrivals) -> T) -> T {
+    fn with_arrivals(&self, change: impl FnOnce(&mut Arrivals)) {
         let mut arrivals = self.arrivals.lock();
-        let result = change(&mut arrivals);
+        change(&mut arrivals);
         let driver = arrivals.driver.take();
         drop(arrivals);
         if let Some(driver) = driver {
             driver.wake();
         }
-        result
     }
 }

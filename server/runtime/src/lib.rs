@@ -3,6 +3,7 @@
 //! | queue | from | to | purpose |
 //! | --- | --- | --- | --- |
 //! | [`inbox`] | APIs, peers, disk threads | replica | the only input; of each client, it has at most one batch of requests |
+//! | `inbox/handover` | an API thread, and the driver | the other | one wake-up of a thread for many requests or replies |
 //! | `delivery_queue` | replica | one client's stream | limits the unread data of a client |
 //! | `pending_calls` | replica | unary calls | a slot in a table instead of an allocation for each call |
 //! | `DiskQueue` in [`disk`] | replica | a disk thread | taken as a whole, so that one sync serves many records |

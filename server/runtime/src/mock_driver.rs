@@ -34,6 +34,7 @@ impl MockDriver {
             cluster,
             server: ServerId(1),
             incarnation: 1,
+            threads: 0,
             clock: Clock::start(),
             outbox_limits: OutboxLimits::default(),
             metrics: Arc::default(),
@@ -44,7 +45,7 @@ impl MockDriver {
 
     /// Publishes the status of a leader.
     pub fn publish(&self, zxid: Zxid, is_serving: bool) {
-        self.handles.published.set(Role::Leading, Epoch(1), zxid, is_serving);
+        self.handles.published.set(Role::Leading, Epoch(1), zxid, None, is_serving);
     }
 
     pub fn publish_tenants(&self, tenants: &Arc<Tenants>) {
@@ -65,6 +66,6 @@ impl MockDriver {
 
     /// Replies to a unary call.
     pub fn reply(&self, tag: Tag, zxid: Zxid, response: Response) {
-        self.handles.inbox.shared().calls.deliver([Delivery::Reply { tag, zxid, response }].into_iter());
+        self.handles.inbox.shared().answer_calls([Delivery::Reply { tag, zxid, response }].into_iter());
     }
 }

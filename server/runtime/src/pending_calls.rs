@@ -1,17 +1,22 @@
-//! `PendingCalls`: unary calls that wait for their [`Answer`]. All of them share one outbox.
+//! `PendingCalls`: the unary calls of one thread that wait for their [`Answer`]. All calls share one outbox.
 //!
-//! A call uses a slot in a table instead of its own channel. The slot's key, which is never reused, is the tag of the
-//! call's request. So the reply to a dropped call is discarded.
+//! A call uses a slot in a table instead of its own channel. The tag of the call's request has the slot's key, which
+//! is never reused, and the number of the thread. So the reply to a dropped call is discarded.
 
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
-use quorate_replica::Delivery;
+use quorate_net::threads::THREADS_MAX;
 use quorate_types::{Code, Error, Response, Tag, Zxid};
 use slotmap::{DefaultKey, Key, KeyData, SlotMap};
 
-#[derive(Default)]
+/// The lower half of a key is the index of its slot. Its upper bits are free for the number of the thread, which leaves
+/// 33 million slots: more calls than fit into memory.
+const THREAD_SHIFT: u32 = (THREADS_MAX as u32).leading_zeros();
+const THREAD_MASK: u64 = (u32::MAX << THREAD_SHIFT) as u64;
+
 pub(crate) struct PendingCalls {
+    thread: usize,
     calls: Mutex<SlotMap<DefaultKey, Call>>,
 }
 
@@ -33,55 +38,41 @@ pub(crate) struct Ticket<'a> {
     key: DefaultKey,
 }
 
+/// Returns the number of the thread that has made a call.
+pub(crate) fn thread_of(tag: Tag) -> usize {
+    ((tag.0 & THREAD_MASK) >> THREAD_SHIFT) as usize
+}
+
+fn key_of(tag: Tag) -> DefaultKey {
+    KeyData::from_ffi(tag.0 & !THREAD_MASK).into()
+}
+
 impl PendingCalls {
+    pub(crate) fn new(thread: usize) -> PendingCalls {
+        PendingCalls { thread, calls: Mutex::default() }
+    }
+
     /// Registers a call, whose answer is due at `deadline_ms`.
     pub(crate) fn begin(&self, deadline_ms: u64) -> Ticket<'_> {
         let key = self.calls.lock().insert(Call { deadline_ms, state: State::Waiting(None) });
         Ticket { calls: self, key }
     }
 
-    /// Delivers replies to their calls.
-    pub(crate) fn deliver(&self, deliveries: impl Iterator<Item = Delivery>) {
-        for delivery in deliveries {
-            // Unary calls receive only replies.
-            let Delivery::Reply { tag, zxid, response } = delivery else { continue };
-            let key = DefaultKey::from(KeyData::from_ffi(tag.0));
-            let mut calls = self.calls.lock();
-            let waker = calls.get_mut(key).and_then(|call| call.answer(Answer { zxid, response }));
-            drop(calls);
-            if let Some(waker) = waker {
-                waker.wake();
-            }
-        }
+    /// Stores the answer to a call. Returns the task to wake.
+    pub(crate) fn answer(&self, tag: Tag, answer: Answer) -> Option<Waker> {
+        self.calls.lock().get_mut(key_of(tag))?.answer(answer)
     }
 
-    /// Answers the calls whose deadline has passed. Those in `unbegun` have had no effect.
-    pub(crate) fn expire(&self, unbegun: &[Tag], now_ms: u64) {
-        let error = || Error::new(Code::DeadlineExceeded, "the deadline has passed");
-        let refusal = |tag: &Tag| Delivery::Reply { tag: *tag, zxid: Zxid::ZERO, response: Err(error()) };
-        self.deliver(unbegun.iter().map(refusal));
-        self.fail(|call| call.deadline_ms <= now_ms, || error().with_maybe_applied(true));
-    }
-
-    /// Fails all calls, because the server stops.
-    pub(crate) fn fail_all(&self) {
-        let detail = "the server has stopped";
-        self.fail(|_| true, || Error::new(Code::Unavailable, detail).with_maybe_applied(true));
-    }
-
-    /// Fails the waiting calls that match `matches`.
-    fn fail(&self, matches: impl Fn(&Call) -> bool, error: impl Fn() -> Error) {
+    /// Fails the waiting calls whose deadline is not after `due_ms`. Returns the tasks to wake.
+    pub(crate) fn fail(&self, due_ms: u64, error: impl Fn() -> Error) -> Vec<Waker> {
         let mut calls = self.calls.lock();
-        let failed = calls.values_mut().filter(|call| matches(call));
-        let answer = || Answer { zxid: Zxid::ZERO, response: Err(error()) };
-        let wakers: Vec<Waker> = failed.filter_map(|call| call.answer(answer())).collect();
-        drop(calls);
-        wakers.into_iter().for_each(Waker::wake);
+        let failed = calls.values_mut().filter(|call| call.deadline_ms <= due_ms);
+        failed.filter_map(|call| call.answer(Answer { zxid: Zxid::ZERO, response: Err(error()) })).collect()
     }
 
     /// Whether a call still waits for its reply.
     pub(crate) fn contains(&self, tag: Tag) -> bool {
-        self.calls.lock().contains_key(DefaultKey::from(KeyData::from_ffi(tag.0)))
+        self.calls.lock().contains_key(key_of(tag))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -102,7 +93,9 @@ impl Call {
 impl Ticket<'_> {
     /// Tag that the reply must have.
     pub(crate) fn tag(&self) -> Tag {
-        Tag(self.key.data().as_ffi())
+        let key = self.key.data().as_ffi();
+        assert!(key & THREAD_MASK == 0, "the key {key:#x} of a call overlaps with {THREAD_MASK:#x}");
+        Tag(key | (self.calls.thread as u64) << THREAD_SHIFT)
     }
 
     /// Returns the answer. Must not be polled again afterwards.

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use crossbeam_utils::atomic::AtomicCell;
 use parking_lot::RwLock;
 use quorate_proto::v1::ConnectionFailure;
 use quorate_replica::Replica;
 use quorate_tree::Tenants;
-use quorate_types::{ClusterId, Epoch, Role, ServerId, Timeline, TimelineId, Zxid};
+use quorate_types::{ClusterId, Epoch, Role, ServerId, Timeline, Zxid};
 use tokio::sync::watch;
 
 use crate::takeover_view::TakeoverView;
@@ -34,15 +35,8 @@ pub(crate) type Registry = Arc<RwLock<Arc<Tenants>>>;
 /// status.
 #[derive(Debug)]
 pub struct Published {
-    cluster: ClusterId,
-    server: ServerId,
-    role: AtomicU8,
-    epoch: AtomicU32,
-    zxid: AtomicU64,
-    /// Id of the timeline; 0 for none.
-    timeline: AtomicU64,
-    /// See [`Timeline::last_zxid_without_id`].
-    last_zxid_without_id: AtomicU64,
+    /// Read as a whole, so that no thread sees the zxid of one timeline with the id of another. Readers take no lock.
+    header: AtomicCell<Header>,
     serving: AtomicBool,
     now_ms: AtomicU64,
     tenants: Registry,
@@ -56,13 +50,7 @@ pub struct Published {
 impl Published {
     pub fn new(cluster: ClusterId, server: ServerId) -> Published {
         Published {
-            cluster,
-            server,
-            role: AtomicU8::new(encode_role(Role::Looking)),
-            epoch: AtomicU32::new(0),
-            zxid: AtomicU64::new(0),
-            timeline: AtomicU64::new(0),
-            last_zxid_without_id: AtomicU64::new(0),
+            header: AtomicCell::new(Header { cluster, server, role: Role::Looking, ..Header::default() }),
             serving: AtomicBool::new(false),
             now_ms: AtomicU64::new(0),
             tenants: Registry::default(),
@@ -72,27 +60,31 @@ impl Published {
         }
     }
 
-    pub(crate) fn set(&self, role: Role, epoch: Epoch, zxid: Zxid, serving: bool) {
-        self.role.store(encode_role(role), Ordering::Relaxed);
-        self.epoch.store(epoch.0, Ordering::Relaxed);
-        self.serving.store(serving, Ordering::Relaxed);
-        self.zxid.store(zxid.0, Ordering::Release);
+    /// Writes only what has changed, because each write takes a cache line from all API threads.
+    pub(crate) fn set(&self, role: Role, epoch: Epoch, zxid: Zxid, timeline: Option<Timeline>, serving: bool) {
+        let before = self.header();
+        let header = Header { role, epoch, zxid, timeline, ..before };
+        if header != before {
+            self.header.store(header);
+        }
+        if serving != self.is_serving() {
+            self.serving.store(serving, Ordering::Release);
+        }
     }
 
-    pub(crate) fn set_timeline(&self, timeline: Option<Timeline>) {
-        let (id, through) = timeline.map_or((0, 0), |timeline| (timeline.id.0, timeline.last_zxid_without_id.0));
-        self.last_zxid_without_id.store(through, Ordering::Relaxed);
-        self.timeline.store(id, Ordering::Release);
-    }
-
-    /// Publishes what the APIs need before they accept calls: the state of a takeover, tenants and revoked tokens.
+    /// Publishes what the APIs need before they accept calls: the zxid, the state of a takeover, tenants and revoked
+    /// tokens.
     pub fn set_recovered(&self, replica: &Replica) {
+        let status = replica.status();
+        self.set(status.role, status.epoch, status.applied, replica.tree().timeline(), false);
         self.set_takeover(TakeoverView::of(replica, false));
         self.set_tenants(replica.tree().tenants());
     }
 
     pub(crate) fn set_now(&self, now_ms: u64) {
-        self.now_ms.store(now_ms, Ordering::Relaxed);
+        if now_ms != self.now_ms() {
+            self.now_ms.store(now_ms, Ordering::Relaxed);
+        }
     }
 
     pub(crate) fn set_tenants(&self, tenants: &Arc<Tenants>) {
@@ -142,38 +134,10 @@ impl Published {
 
     /// Whether the server serves writes.
     pub fn is_serving(&self) -> bool {
-        self.serving.load(Ordering::Relaxed)
+        self.serving.load(Ordering::Acquire)
     }
 
     pub fn header(&self) -> Header {
-        let zxid = Zxid(self.zxid.load(Ordering::Acquire));
-        let id = Some(TimelineId(self.timeline.load(Ordering::Acquire))).filter(|id| id.0 != 0);
-        let last_zxid_without_id = Zxid(self.last_zxid_without_id.load(Ordering::Relaxed));
-        Header {
-            cluster: self.cluster,
-            server: self.server,
-            role: decode_role(self.role.load(Ordering::Relaxed)),
-            epoch: Epoch(self.epoch.load(Ordering::Relaxed)),
-            zxid,
-            timeline: id.map(|id| Timeline { id, last_zxid_without_id }),
-        }
-    }
-}
-
-fn encode_role(role: Role) -> u8 {
-    match role {
-        Role::Looking => 0,
-        Role::Following => 1,
-        Role::Leading => 2,
-        Role::Observing => 3,
-    }
-}
-
-fn decode_role(role: u8) -> Role {
-    match role {
-        1 => Role::Following,
-        2 => Role::Leading,
-        3 => Role::Observing,
-        _ => Role::Looking,
+        self.header.load()
     }
 }

@@ -29,6 +29,7 @@ const NAMES: &[(&str, &str)] = &[
     ("quorate_server::takeover", "quorate_takeover"),
     ("quorate_server::takeover::follower", "quorate_takeover::observer"),
     ("quorate_server::telemetry", "quorate_runtime::telemetry"),
+    ("quorate_server::threads", "quorate_net::threads"),
     ("quorate_server::tls", "quorate_net::tls"),
     ("quorate_server::zookeeper", "quorate_zookeeper"),
 ];

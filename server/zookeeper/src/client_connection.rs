@@ -211,6 +211,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     fn run(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Flow {
         let mut batches = 0;
         loop {
+            self.check_registry(cx)?;
             if self.poll_write(&mut buffers.output, cx)?.is_pending() {
                 return Ok(());
             }
@@ -298,6 +299,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             if self.is_closing || self.is_blocked() || self.pending.len() >= OUTSTANDING_MAX {
                 return Ok(());
             }
+            self.check_registry(cx)?;
             if !self.handle_messages()? && self.poll_read(read, cx)?.is_pending() {
                 return Ok(());
             }
@@ -504,9 +506,6 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
-        if this.must_stop_skipping_acls() {
-            return Poll::Ready(());
-        }
         let flow = Buffers::with(|buffers| {
             let flow = this.run(buffers, cx);
             buffers.output.clear();

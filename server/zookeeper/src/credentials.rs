@@ -90,6 +90,11 @@ impl Credentials {
         }
     }
 
+    /// See [`RuleListener::has_new_registry`].
+    pub(super) fn has_new_registry(&self) -> bool {
+        self.changes.has_new_registry()
+    }
+
     /// Acquires one of the `permits` if the client has to authenticate. Returns `false` if all are in use.
     pub(super) fn acquire_permit(&mut self, caller: &Caller, permits: &Arc<Semaphore>) -> bool {
         if !must_authenticate(caller) {

@@ -1,16 +1,16 @@
 //! `Stage`: the three servers on which a burst runs, and the other clients that measure its effect.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use quorate_client::{Builder, Client, Role, Status, Tls};
+use quorate_client::{Builder, Client, Role, Status};
 use quorate_tests::harness::Server;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use crate::Plan;
+use crate::certificate::Certificate;
 use crate::ensemble::{DirectEnsemble, THREE_VOTERS};
 use crate::table::Table;
 use crate::zookeeper_api::UNLIMITED_CONNECTIONS;
@@ -34,41 +34,36 @@ const PATH: &str = "/other";
 
 pub(super) struct Stage {
     ensemble: DirectEnsemble,
-    has_tls: bool,
+    certificate: Option<Certificate>,
     /// The servers run the program of `--against`.
     is_other_build: bool,
-    dir: TempDir,
+    _dir: TempDir,
 }
 
 impl Stage {
-    /// Starts `program`, or the build under test. With TLS, the servers have an RSA key of 2,048 bits, which is the
-    /// most common kind, and takes several times as long to sign as an elliptic one.
+    /// Starts `program`, or the build under test.
     pub(super) async fn start(plan: &Plan, program: Option<&Path>, has_tls: bool) -> Stage {
         let dir = tempfile::tempdir_in(&plan.dir).unwrap();
-        let [cert, key] = ["cert.pem", "key.pem"].map(|name| dir.path().join(name).display().to_string());
+        let certificate = has_tls.then(|| Certificate::create(dir.path()));
         let mut arguments = UNLIMITED_CONNECTIONS.to_vec();
-        if has_tls {
-            let request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
-                           -addext basicConstraints=CA:FALSE";
-            let created =
-                Command::new("openssl").args(request.split(' ')).args(["-out", &cert, "-keyout", &key]).output();
-            assert!(created.expect("openssl is installed").status.success());
-            arguments.extend(["--tls-cert", &cert, "--tls-key", &key, "--zookeeper-tls", "127.0.0.1:0"]);
-        }
+        arguments.extend(certificate.iter().flat_map(Certificate::arguments));
         let plan = Plan { dir: dir.path().to_owned(), ..*plan };
         let ensemble = DirectEnsemble::spawn(program, &plan, "servers", THREE_VOTERS, &arguments);
-        let stage = Stage { ensemble, has_tls, is_other_build: program.is_some(), dir };
+        let stage = Stage { ensemble, certificate, is_other_build: program.is_some(), _dir: dir };
         stage.client(stage.leader().await).build().create(PATH, "").await.unwrap();
         stage
     }
 
-    pub(super) fn certificate(&self) -> PathBuf {
-        self.dir.path().join("cert.pem")
+    pub(super) fn certificate(&self) -> &Certificate {
+        self.certificate.as_ref().expect("the stage has TLS")
     }
 
     fn client(&self, server: &Server) -> Builder {
         let builder = Client::builder().addresses([server.address("grpc")]);
-        if self.has_tls { builder.tls(Tls::new().ca_file(self.certificate())) } else { builder }
+        match &self.certificate {
+            Some(certificate) => builder.tls(certificate.client_settings()),
+            None => builder,
+        }
     }
 
     /// Waits until all servers serve. Returns the leader with its status.
@@ -105,25 +100,30 @@ impl Stage {
         }
     }
 
-    /// Runs a burst, while one client of the leader reads and another one writes.
+    /// Runs a burst, while one client of the leader reads and another one writes. A third client syncs at a
+    /// follower, which needs an answer of the leader's main thread, but none of its API threads.
     pub(super) async fn measure(&self, name: &str, burst: impl Future, table: &mut Table) {
         sleep(SETTLE_TIME).await;
         let (leader, before) = self.find_leader().await;
-        let (clients, (connected, wait_for_connections)) = ([(); 2].map(|()| self.client(leader)), oneshot::channel());
+        let follower = self.ensemble.servers.iter().find(|server| server.pid() != leader.pid()).unwrap();
+        let clients = [leader, leader, follower].map(|server| self.client(server));
+        let (connected, wait_for_connections) = oneshot::channel();
         let (stop, stopped) = oneshot::channel::<()>();
         // A thread of their own, so that they do not wait for the clients of the burst.
         let others = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
-                let [reader, writer] = clients.map(Builder::build);
+                let [reader, writer, syncer] = clients.map(Builder::build);
                 tokio::try_join!(reader.get(PATH).into_future(), writer.get(PATH).into_future()).unwrap();
+                syncer.sync().await.unwrap();
                 connected.send(()).unwrap();
-                let mut waits = [Wait::new(), Wait::new()];
-                let [reads, writes] = &mut waits;
+                let mut waits = [Wait::new(), Wait::new(), Wait::new()];
+                let [reads, writes, syncs] = &mut waits;
                 tokio::select! {
                     _ = stopped => {}
                     () = reads.repeat(async || reader.get(PATH).await.is_ok()) => {}
                     () = writes.repeat(async || writer.set(PATH, "x").await.is_ok()) => {}
+                    () = syncs.repeat(async || syncer.sync().await.is_ok()) => {}
                 }
                 waits.map(|wait| wait.longest().as_secs_f64() * 1_000.0)
             })
@@ -134,11 +134,11 @@ impl Stage {
         let seconds = began.elapsed().as_secs_f64();
         sleep(SETTLE_TIME).await;
         drop(stop);
-        let [read_ms, write_ms] = others.join().unwrap();
+        let [read_ms, write_ms, sync_ms] = others.join().unwrap();
         let elections = self.find_leader().await.1.header.epoch - before.header.epoch;
         let name = if self.is_other_build { format!("{name} (the other build)") } else { name.to_owned() };
         table.add_at_most(&name, 0.0, elections.into(), "elections", &format!("took {seconds:.1} s"));
-        let note = format!("a read {read_ms:.0} ms, a write {write_ms:.0} ms");
+        let note = format!("a read {read_ms:.0} ms, a write {write_ms:.0} ms; a sync at a follower {sync_ms:.0} ms");
         table.add_at_most(&name, WAIT_MS_MAX, read_ms.max(write_ms), "ms of waiting", &note);
     }
 }

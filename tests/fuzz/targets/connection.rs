@@ -54,6 +54,7 @@ fn start_instance() -> Instance {
         data_dir: Some(dir.path().to_owned()),
         http: any_port(),
         grpc: any_port(),
+        threads: Some(0),
         zookeeper: ZooKeeperSettings {
             zookeeper: any_port(),
             zookeeper_words: Some(vec!["*".to_owned()]),

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use quorate_jute::{Acl, ConnectRequest, ConnectResponse, Request, RequestHeader, Text, frame};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// The user names and passwords that tests send in the scheme `digest`. No server may show them.
@@ -36,8 +36,8 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// A connection on which a `ConnectRequest` was sent.
 #[derive(Debug)]
-pub struct Connection {
-    stream: TcpStream,
+pub struct Connection<S = TcpStream> {
+    stream: S,
     /// Encoded requests that are not sent yet.
     outgoing: BytesMut,
     /// Received data that is not decoded yet.
@@ -68,6 +68,19 @@ impl Connection {
     ) -> io::Result<(Connection, Option<ConnectResponse>)> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
+        Connection::begin(stream, request).await
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// As [`Connection::connect`], on a stream that is connected, for example with TLS.
+    ///
+    /// # Errors
+    /// If the connection fails, or the response is invalid.
+    pub async fn begin(
+        stream: S,
+        request: &ConnectRequest<'_>,
+    ) -> io::Result<(Connection<S>, Option<ConnectResponse>)> {
         let mut connection = Connection { stream, outgoing: BytesMut::new(), incoming: BytesMut::new() };
         frame::put(&mut connection.outgoing, |out| request.encode(out));
         connection.flush().await?;
@@ -100,7 +113,7 @@ impl Connection {
     pub async fn flush(&mut self) -> io::Result<()> {
         self.stream.write_all(&self.outgoing).await?;
         self.outgoing.clear();
-        Ok(())
+        self.stream.flush().await
     }
 
     /// Waits for the next message, a reply or a notification; `None` if the server has closed the connection.

@@ -19,7 +19,8 @@ function findProgram() {
 
 /** The environment without settings of the program. */
 function environment() {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
+  const others = Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_"));
+  return { ...Object.fromEntries(others), QUORATE_THREADS: "3" };
 }
 
 /** Runs a command of the program, and returns its output. */

@@ -588,3 +588,15 @@ async fn call_accepts_the_maximum_timeout() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn client_with_own_connections_reads_the_writes_of_the_other() {
+    let fake = FakeEnsemble::default();
+    let client = fake.client();
+    let other = client.with_own_connections();
+    let zxid = client.set("/a", "0").await.expect("set").zxid;
+    other.get("/a").await.expect("read");
+    let Some(Operation::Get(read)) = operations(&fake).pop() else { panic!("no read") };
+    assert_eq!(read.options.and_then(|options| options.min_zxid), Some(v1::ZxidBound { cluster_id: CLUSTER_ID, zxid }));
+    assert!(!std::sync::Arc::ptr_eq(client.core.call_connections(), other.core.call_connections()));
+}

@@ -136,6 +136,11 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_AUDIT_WRITES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub audit_writes: Option<bool>,
 
+    /// Threads that serve clients, beside the main thread; 0: the main thread serves them [default: one less than the
+    /// usable cores, at most 16; 0 with up to two cores]
+    #[arg(long, env = "QUORATE_THREADS", value_name = "COUNT")]
+    pub threads: Option<usize>,
+
     /// Log requests that take at least this many milliseconds; 0: none [default: 1000]
     #[arg(long, env = "QUORATE_SLOW_REQUEST_MS", value_name = "MS")]
     pub slow_request_ms: Option<u64>,
@@ -304,6 +309,7 @@ impl Settings {
             auth: self.auth.or(other.auth),
             audit_log: self.audit_log.or(other.audit_log),
             audit_writes: self.audit_writes.or(other.audit_writes),
+            threads: self.threads.or(other.threads),
             slow_request_ms: self.slow_request_ms.or(other.slow_request_ms),
             ping_ms: self.ping_ms.or(other.ping_ms),
             sync_limit_ms: self.sync_limit_ms.or(other.sync_limit_ms),

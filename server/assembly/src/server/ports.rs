@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::listener::{self, ConnectionCounts, Listener};
+use quorate_net::threads::ApiThreads;
 use quorate_net::tls::Acceptor;
 use quorate_runtime::telemetry::metrics::Metrics;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -24,6 +25,7 @@ pub(super) struct ClientPorts {
     pub(super) tasks: Tasks,
     /// One for each connection.
     pub(super) permits: Arc<Semaphore>,
+    threads: ApiThreads,
     /// Of each port.
     connections_max: usize,
     read_timeout: Duration,
@@ -31,10 +33,17 @@ pub(super) struct ClientPorts {
 }
 
 impl ClientPorts {
-    pub(super) fn new(config: &Config, descriptors: &Descriptors, metrics: &Metrics, tasks: &Tasks) -> ClientPorts {
+    pub(super) fn new(
+        config: &Config,
+        descriptors: &Descriptors,
+        metrics: &Metrics,
+        threads: &ApiThreads,
+        tasks: &Tasks,
+    ) -> ClientPorts {
         ClientPorts {
             tasks: tasks.clone(),
             permits: descriptors.client_permits(),
+            threads: threads.clone(),
             connections_max: config.connections_max,
             read_timeout: config.read_timeout,
             counts: metrics.connections.clone(),
@@ -44,13 +53,18 @@ impl ClientPorts {
     /// Serves the clients of a port, until the server stops or the returned token is cancelled.
     pub(super) fn accept(
         &self,
-        listener: TcpListener,
-        serve: impl Fn(TcpStream, Connection, CancellationToken) -> BoxFuture<'static, ()> + Send + 'static,
+        socket: TcpListener,
+        serve: impl Fn(TcpStream, Connection, CancellationToken) -> BoxFuture<'static, ()> + Send + Sync + 'static,
     ) -> CancellationToken {
-        listener::detect_vanished_hosts(&listener, self.read_timeout);
-        let ClientPorts { tasks: Tasks { tracker, stop, abort }, permits, connections_max, counts, .. } = self.clone();
-        let listener = Listener { listener, connections_max, permits, counts, tasks: tracker, abort };
-        listener.start(&self.tasks.stop, Box::new(move |stream, connection| serve(stream, connection, stop.clone())))
+        listener::detect_vanished_hosts(&socket, self.read_timeout);
+        let ClientPorts { tasks: Tasks { tracker, stop, abort }, permits, threads, connections_max, counts, .. } =
+            self.clone();
+        let listener = Listener { threads, connections_max, permits, counts, tasks: tracker, abort };
+        listener.start(
+            socket,
+            &self.tasks.stop,
+            Arc::new(move |stream, connection| serve(stream, connection, stop.clone())),
+        )
     }
 
     /// Reloads the certificates of an API when their files change, and reports their expiry.

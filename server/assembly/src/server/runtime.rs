@@ -1,7 +1,8 @@
-//! Recovers the replica, and starts the disk threads. The driver starts last, when all other parts run.
+//! Recovers the replica, and starts the disk threads and the API threads. The driver starts last, when all other parts run.
 
 use std::sync::Arc;
 
+use quorate_net::threads::ApiThreads;
 use quorate_replica::Replica;
 use quorate_runtime::audit::AuditLog;
 use quorate_runtime::clock::Clock;
@@ -37,13 +38,21 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
 }
 
+pub(super) fn start_api_threads(config: &Config, handles: &Handles) -> Result<ApiThreads, StartError> {
+    let threads = ApiThreads::start(config.threads).map_err(StartError::Thread)?;
+    threads.spawn_on_each(|| handles.inbox.courier());
+    handles.metrics.register(|registry| registry.register_collector(Box::new(threads.clone())));
+    Ok(threads)
+}
+
 fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) -> Result<Arc<Handles>, StartError> {
     let (cluster, server, metrics) = (meta.cluster_id, meta.server_id, Arc::new(Metrics::default()));
     let audit = config.audit_log.as_ref().map(|file| AuditLog::start(file, config.audit_writes, server, &metrics));
     let audit = audit.transpose().map_err(StartError::Thread)?;
     metrics.recovery_ended(clock.uptime_ms());
     let (outbox_limits, slow_ms) = (config.outbox, config.slow_request.as_millis().try_into().unwrap_or(u64::MAX));
-    Ok(Handles::new(Options { cluster, server, incarnation, clock, outbox_limits, metrics, audit, slow_ms }))
+    let threads = config.threads;
+    Ok(Handles::new(Options { cluster, server, incarnation, threads, clock, outbox_limits, metrics, audit, slow_ms }))
 }
 
 /// Compares the recovered state with the settings of the takeover and of the members.

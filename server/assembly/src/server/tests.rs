@@ -27,6 +27,7 @@ fn settings(dir: &Path) -> Settings {
         data_dir: Some(dir.to_owned()),
         http: free(),
         grpc: free(),
+        threads: Some(0),
         zookeeper: ZooKeeperSettings { zookeeper: free(), ..ZooKeeperSettings::default() },
         segment_bytes: Some("1MiB".parse().unwrap()),
         ..Settings::default()

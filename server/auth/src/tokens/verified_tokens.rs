@@ -5,7 +5,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use ring::digest;
 
 use super::key_set::KeySet;
@@ -44,7 +44,7 @@ pub(crate) struct Entry {
 /// When `recent` has half of [`TOKENS_MAX`] tokens, it replaces `older`. Tokens in use stay, because a lookup moves
 /// them from `older` to `recent`.
 #[derive(Default)]
-pub(crate) struct VerifiedTokens(Mutex<Generations>);
+pub(crate) struct VerifiedTokens(RwLock<Generations>);
 
 #[derive(Default)]
 struct Generations {
@@ -58,29 +58,32 @@ struct Generations {
 impl VerifiedTokens {
     /// Returns the cache for a new auth file. The tokens in `previous` have to be verified again.
     pub(crate) fn successor_of(previous: &VerifiedTokens) -> VerifiedTokens {
-        let previous = previous.0.lock();
+        let previous = previous.0.read();
         let verified = previous.recent.keys().chain(previous.older.keys());
         let outdated = verified.chain(&previous.outdated).copied().take(TOKENS_MAX).collect();
-        VerifiedTokens(Mutex::new(Generations { outdated, ..Generations::default() }))
+        VerifiedTokens(RwLock::new(Generations { outdated, ..Generations::default() }))
     }
 
     pub(crate) fn get(&self, fingerprint: Fingerprint) -> Option<Entry> {
-        let mut generations = self.0.lock();
-        if let Some(entry) = generations.recent.get(&fingerprint) {
+        if let Some(entry) = self.0.read().recent.get(&fingerprint) {
             return Some(entry.clone());
         }
-        let entry = generations.older.remove(&fingerprint)?;
+        let mut generations = self.0.write();
+        // Another thread may have moved it meanwhile.
+        let Some(entry) = generations.older.remove(&fingerprint) else {
+            return generations.recent.get(&fingerprint).cloned();
+        };
         generations.insert(fingerprint, entry.clone());
         Some(entry)
     }
 
     pub(crate) fn insert(&self, fingerprint: Fingerprint, entry: Entry) {
-        self.0.lock().insert(fingerprint, entry);
+        self.0.write().insert(fingerprint, entry);
     }
 
     /// Removes a token. Returns whether it was verified earlier, perhaps with other keys.
     pub(crate) fn remove(&self, fingerprint: Fingerprint) -> bool {
-        let mut generations = self.0.lock();
+        let mut generations = self.0.write();
         generations.outdated.remove(&fingerprint)
             || generations.recent.remove(&fingerprint).is_some()
             || generations.older.remove(&fingerprint).is_some()
@@ -126,7 +129,7 @@ mod tests {
         }
         let last = 3 * TOKENS_MAX - 1;
         assert!(tokens.get(fingerprint(last)).is_some() && tokens.get(fingerprint(1)).is_none());
-        let generations = tokens.0.lock();
+        let generations = tokens.0.write();
         assert!(generations.recent.len() + generations.older.len() <= TOKENS_MAX);
         drop(generations);
 

@@ -12,6 +12,9 @@ use tokio::sync::Semaphore;
 /// other servers, and connections that are accepted only to be closed.
 const RESERVED_FILES: u64 = 80;
 
+/// Descriptors of an API thread: four for its runtime, and two for a gateway's connections to its servers.
+const THREAD_FILES: u64 = 6;
+
 /// Maximum number of snapshot intervals that the log covers: two between the three snapshots that are kept, one until
 /// the next snapshot begins, and one until that snapshot is complete.
 const LOG_INTERVALS: u64 = 4;
@@ -28,14 +31,14 @@ pub struct Descriptors {
 
 impl Descriptors {
     /// Raises the limit of open files, and divides it.
-    pub fn raise(segments_between_snapshots: u64) -> Descriptors {
-        Descriptors::divide(raise_limit(), segments_between_snapshots)
+    pub fn raise(segments_between_snapshots: u64, threads: usize) -> Descriptors {
+        Descriptors::divide(raise_limit(), segments_between_snapshots, threads)
     }
 
     /// Divides the limit of open files.
-    pub fn divide(limit: u64, segments_between_snapshots: u64) -> Descriptors {
+    pub fn divide(limit: u64, segments_between_snapshots: u64, threads: usize) -> Descriptors {
         let peers = (limit / 8).min(1_024);
-        let server_files = RESERVED_FILES + LOG_INTERVALS * segments_between_snapshots;
+        let server_files = RESERVED_FILES + LOG_INTERVALS * segments_between_snapshots + THREAD_FILES * threads as u64;
         // With a very low limit, clients still get a quarter, so that operators can connect and see the problem.
         let clients = limit.saturating_sub(peers + server_files).max(limit / 4);
         tracing::info!(open_files_max = limit, connections_max = clients, "file descriptors");
@@ -72,12 +75,12 @@ mod tests {
     #[test]
     fn connections_leave_descriptors_for_the_log_and_for_peers() {
         for (limit, segments_between_snapshots) in [(1_024, 4), (1_024, 64), (4_096, 256), (1 << 20, 4)] {
-            let Descriptors { clients, peers, .. } = Descriptors::divide(limit, segments_between_snapshots);
+            let Descriptors { clients, peers, .. } = Descriptors::divide(limit, segments_between_snapshots, 4);
             let taken = clients as u64 + peers as u64 + LOG_INTERVALS * segments_between_snapshots + RESERVED_FILES;
-            assert!(taken <= limit, "{taken} of {limit}");
+            assert!(taken + 4 * THREAD_FILES <= limit, "{taken} of {limit}");
             assert!(clients as u64 >= limit / 2, "{clients} of {limit}");
         }
-        assert_eq!(Descriptors::divide(64, 4).clients, 16);
-        assert_eq!(Descriptors::divide(u64::MAX, 4).peers, 1_024);
+        assert_eq!(Descriptors::divide(64, 4, 0).clients, 16);
+        assert_eq!(Descriptors::divide(u64::MAX, 4, 0).peers, 1_024);
     }
 }

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -18,8 +19,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::connections::connection::Connection;
-use crate::connections::time_shared::TimeShared;
 use crate::log_rate_limiter::LogRateLimiter;
+use crate::threads::ApiThreads;
 
 /// Length of the accept queue, for many clients that reconnect at the same time.
 pub const BACKLOG: u32 = 1_024;
@@ -117,11 +118,11 @@ pub struct ConnectionCounts {
 }
 
 /// Returns the future that serves an accepted connection.
-pub type Serve = Box<dyn Fn(TcpStream, Connection) -> BoxFuture<'static, ()> + Send>;
+pub type Serve = Arc<dyn Fn(TcpStream, Connection) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// A listening socket with its limits.
+/// The limits of a listening socket, and where its connections run.
 pub struct Listener {
-    pub listener: TcpListener,
+    pub threads: ApiThreads,
     pub connections_max: usize,
     /// Permits shared by all listeners of the process, see [`crate::connections::descriptors`].
     pub permits: Arc<Semaphore>,
@@ -134,20 +135,21 @@ pub struct Listener {
 
 impl Listener {
     /// Runs the listener in a task, until `stop` or the returned token is cancelled.
-    pub fn start(self, stop: &CancellationToken, serve: Serve) -> CancellationToken {
+    pub fn start(self, socket: TcpListener, stop: &CancellationToken, serve: Serve) -> CancellationToken {
         let closed = stop.child_token();
-        self.tasks.clone().spawn(self.run(closed.clone(), serve));
+        let (threads, tasks) = (self.threads.clone(), self.tasks.clone());
+        threads.spawn_listener(socket, |socket| tasks.track_future(self.run(socket, closed.clone(), serve)));
         closed
     }
 
     /// Accepts connections until `stop`, and runs `serve` for each in a task.
-    async fn run(self, stop: CancellationToken, serve: Serve) {
+    async fn run(self, socket: TcpListener, stop: CancellationToken, serve: Serve) {
         let permits = Arc::new(Semaphore::new(self.connections_max.min(Semaphore::MAX_PERMITS)));
         let log_limiter = LogRateLimiter::default();
         loop {
             let accepted = tokio::select! {
                 () = stop.cancelled() => return,
-                accepted = self.listener.accept() => accepted,
+                accepted = socket.accept() => accepted,
             };
             let (stream, client) = match accepted {
                 Ok(accepted) => accepted,
@@ -178,11 +180,10 @@ impl Listener {
                 continue;
             }
             let open = OpenConnection::new(self.counts.open.clone(), [permit, shared]);
-            let connection = serve(stream, Connection::new(Some(client), &self.abort));
-            self.tasks.spawn(async move {
-                TimeShared::new(connection).await;
-                drop(open);
-            });
+            let (serve, tracked) = (Arc::clone(&serve), self.tasks.token());
+            let connection = Connection::new(Some(client), &self.abort);
+            let serve = move |stream| serve(stream, connection).map(|()| drop((open, tracked))).boxed();
+            self.threads.spawn_connection(stream, Box::new(serve));
         }
     }
 }
@@ -220,7 +221,7 @@ mod tests {
         let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let socket = std::net::TcpListener::from(socket.as_fd().try_clone_to_owned().unwrap());
         let listener = Listener {
-            listener: TcpListener::from_std(socket).unwrap(),
+            threads: ApiThreads::start(0).unwrap(),
             connections_max: 1,
             permits: Arc::new(Semaphore::new(1)),
             counts: ConnectionCounts::default(),
@@ -228,7 +229,8 @@ mod tests {
             abort: CancellationToken::new(),
         };
         let log = CapturedLog::start();
-        let running = listener.run(CancellationToken::new(), Box::new(|_, _| Box::pin(async {})));
+        let socket = TcpListener::from_std(socket).unwrap();
+        let running = listener.run(socket, CancellationToken::new(), Arc::new(|_, _| Box::pin(async {})));
         tokio::time::timeout(5 * ACCEPT_PAUSE, running).await.unwrap_err();
         assert_eq!(log.count("accept failed"), 1);
     }

@@ -1,4 +1,5 @@
-//! `TimeShared`: a task of a client, which shares the thread with the driver, the tasks of peers, and other clients.
+//! `TimeShared`: a task of a client, which shares its thread with other clients. Without
+//! [API threads](crate::threads), it also shares it with the driver and the tasks of peers.
 //!
 //! Tokio runs tasks in the order in which they become ready, however many there are. After 10,000 connections have been
 //! woken, or a thousand clients have begun their handshakes, the driver would wait for all of them, and its followers

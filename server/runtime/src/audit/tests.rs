@@ -62,7 +62,7 @@ async fn call_has_a_deadline_while_it_waits_for_capacity() {
     let transfer = LeaderOp::TransferLeadership { target: None };
     let mut call = pin!(inbox.call(Request { deadline_ms: 5, ..Request::new(transfer, user("alice")) }));
     assert!(futures_util::poll!(call.as_mut()).is_pending());
-    inbox.shared().calls.expire(&[], 5);
+    inbox.shared().expire_calls(&[], 5);
     let answer = tokio::time::timeout(TIMEOUT, call).await.expect("the call waits longer than its deadline");
     let error = answer.response.unwrap_err();
     assert_eq!((error.code(), error.maybe_applied()), (Code::DeadlineExceeded, false));

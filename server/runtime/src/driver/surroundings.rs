@@ -57,6 +57,6 @@ impl Host for Surroundings {
     }
 
     fn answer_calls(&mut self, replies: impl Iterator<Item = Delivery>) {
-        self.handles.inbox.shared().calls.deliver(replies);
+        self.handles.inbox.shared().answer_calls(replies);
     }
 }

@@ -7,12 +7,13 @@ use quorate_net::connections::connection::Connection;
 use quorate_replica::Delivery;
 use quorate_types::{Op, Request, Tag, TenantName};
 
-use super::{ClientItem, Closed, Shared};
+use super::{ClientItem, Closed, Handover, Shared};
 use crate::delivery_queue::DeliveryQueue;
 
 /// Sends the requests of one outbox.
 pub struct RequestSender {
     pub(super) shared: Arc<Shared>,
+    pub(super) handover: Arc<Handover>,
     pub(super) delivery_queue: Arc<DeliveryQueue>,
 }
 
@@ -41,7 +42,7 @@ impl RequestSender {
     pub(crate) fn push(&self, batch: Vec<(Tag, Request)>) -> Result<(), Closed> {
         self.delivery_queue.hold();
         let delivery_queue = Arc::clone(&self.delivery_queue);
-        self.shared.add_client_item(ClientItem::Requests { delivery_queue, batch: batch.into() })
+        self.shared.add_client_item(&self.handover, ClientItem::Requests { delivery_queue, batch: batch.into() })
     }
 
     /// Sends requests in order, once that is possible.
@@ -57,6 +58,7 @@ impl RequestSender {
 /// Receives the replies and events of one outbox. Dropping it closes the outbox, and ends its watches.
 pub struct DeliveryReceiver {
     pub(super) shared: Arc<Shared>,
+    pub(super) handover: Arc<Handover>,
     pub(super) delivery_queue: Arc<DeliveryQueue>,
 }
 
@@ -78,7 +80,7 @@ impl DeliveryReceiver {
             if let Some(batch) = taken.continued {
                 let delivery_queue = Arc::clone(&self.delivery_queue);
                 // Fails if the server stops.
-                let _ = self.shared.add_client_item(ClientItem::Requests { delivery_queue, batch });
+                let _ = self.shared.add_client_item(&self.handover, ClientItem::Requests { delivery_queue, batch });
             }
             match (into.len() > before, taken.popped.closed) {
                 (true, _) => return Poll::Ready(Some(())),
@@ -104,6 +106,6 @@ impl Drop for DeliveryReceiver {
     fn drop(&mut self) {
         self.delivery_queue.close();
         // Fails if the server stops.
-        let _ = self.shared.add_client_item(ClientItem::Closed(Arc::clone(&self.delivery_queue)));
+        let _ = self.shared.add_client_item(&self.handover, ClientItem::Closed(Arc::clone(&self.delivery_queue)));
     }
 }

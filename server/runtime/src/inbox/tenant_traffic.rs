@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use foldhash::fast::FixedState;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use quorate_types::limits::TENANTS_MAX;
 use quorate_types::{Code, Error, HeapBytes, LocalOp, Op, TenantLimits, TenantName, Update, WatchOp};
 use tokio::time::Instant;
@@ -49,31 +49,30 @@ impl AddAssign for Cost {
 /// The traffic of all tenants with callers at this server.
 pub struct Traffic {
     registry: Registry,
-    by_tenant: Mutex<HashMap<TenantName, Arc<TenantTraffic>, FixedState>>,
+    by_tenant: RwLock<HashMap<TenantName, Arc<TenantTraffic>, FixedState>>,
 }
 
 impl Traffic {
     pub(crate) fn new(registry: Registry) -> Traffic {
-        Traffic { registry, by_tenant: Mutex::default() }
+        Traffic { registry, by_tenant: RwLock::default() }
     }
 
     /// Returns the traffic of a tenant.
     pub fn of(&self, tenant: &TenantName) -> Arc<TenantTraffic> {
-        let mut by_tenant = self.by_tenant.lock();
-        if let Some(known) = by_tenant.get(tenant) {
+        if let Some(known) = self.by_tenant.read().get(tenant) {
             return Arc::clone(known);
         }
+        let mut by_tenant = self.by_tenant.write();
         if by_tenant.len() >= TENANTS_MAX {
             // Forgets tenants without open streams. Otherwise, deleted tenants would stay here forever.
             by_tenant.retain(|_, traffic| Arc::strong_count(traffic) > 1);
         }
-        let traffic = Arc::new(TenantTraffic::new(tenant.clone(), Arc::clone(&self.registry)));
-        by_tenant.insert(tenant.clone(), Arc::clone(&traffic));
-        traffic
+        let new = || Arc::new(TenantTraffic::new(tenant.clone(), Arc::clone(&self.registry)));
+        Arc::clone(by_tenant.entry(tenant.clone()).or_insert_with(new))
     }
 
     pub(crate) fn counts_of(&self, tenant: &TenantName) -> TrafficCounts {
-        self.by_tenant.lock().get(tenant).map_or_else(TrafficCounts::default, |traffic| traffic.counts())
+        self.by_tenant.read().get(tenant).map_or_else(TrafficCounts::default, |traffic| traffic.counts())
     }
 }
 
@@ -165,8 +164,7 @@ impl TenantTraffic {
         if request_rate.is_none() && write_rate.is_none() {
             return Ok(());
         }
-        let now = Instant::now();
-        let mut buckets = self.buckets.lock();
+        let (mut buckets, now) = self.lock_buckets();
         let request_delay = buckets.requests.delay(cost.requests, request_rate, now);
         let write_delay = buckets.written_bytes.delay(cost.written_bytes, write_rate, now);
         let delay = request_delay.max(write_delay);
@@ -183,10 +181,15 @@ impl TenantTraffic {
         Err(Error::new(Code::Throttled, detail).with_retry_after_ms(delay_ms))
     }
 
+    /// Reads the time under the lock, so that it never goes back for the buckets.
+    fn lock_buckets(&self) -> (MutexGuard<'_, Buckets>, Instant) {
+        (self.buckets.lock(), Instant::now())
+    }
+
     /// Reserves the next place for requests that cannot be refused.
     pub(crate) fn reserve(&self, cost: Cost) -> Place {
-        let (TenantLimits { request_rate, write_rate, .. }, now) = (self.limits(), Instant::now());
-        let mut buckets = self.buckets.lock();
+        let TenantLimits { request_rate, write_rate, .. } = self.limits();
+        let (mut buckets, now) = self.lock_buckets();
         Place {
             requests: buckets.requests.take_place(cost.requests, request_rate, now),
             written_bytes: buckets.written_bytes.take_place(cost.written_bytes, write_rate, now),
@@ -203,8 +206,8 @@ impl TenantTraffic {
 
     /// Returns the time until the requests at a place can be served; zero if they can be now.
     pub(crate) fn delay(&self, place: Place) -> Duration {
-        let (TenantLimits { request_rate, write_rate, .. }, now) = (self.limits(), Instant::now());
-        let mut buckets = self.buckets.lock();
+        let TenantLimits { request_rate, write_rate, .. } = self.limits();
+        let (mut buckets, now) = self.lock_buckets();
         let request_delay = buckets.requests.delay_at(place.requests, request_rate, now);
         request_delay.max(buckets.written_bytes.delay_at(place.written_bytes, write_rate, now))
     }

@@ -235,6 +235,16 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.audit_refused(Code::AuthFailed, "missing");
     }
 
+    /// Ends the connection if the registry of tenants no longer admits it. The driver's thread can change the registry at
+    /// any moment, so this follows each read from the socket, and precedes each write.
+    pub(super) fn check_registry(&mut self, cx: &mut Context<'_>) -> Flow {
+        if self.must_stop_skipping_acls() {
+            return Err(Disconnected);
+        }
+        let is_new = self.credentials.as_ref().is_some_and(|credentials| credentials.has_new_registry());
+        if is_new { self.check_credentials(cx) } else { Ok(()) }
+    }
+
     /// Ends the connection when the client's credentials end.
     pub(super) fn check_credentials(&mut self, cx: &mut Context<'_>) -> Flow {
         let Some(credentials) = &mut self.credentials else { return Ok(()) };
