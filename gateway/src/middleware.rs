@@ -332,7 +332,7 @@ impl InFlightRequest {
             && let Some(newest) = self.newest_header()
         {
             let mut block = HeaderBlock::new();
-            block.push_zxid(newest.cluster_id, newest.zxid);
+            block.push_zxid(newest.cluster_id, self.gateway.client.newest_zxid());
             block.insert_into(response.headers_mut());
         }
         if let Some(problem) = response.extensions_mut().remove::<Problem>() {

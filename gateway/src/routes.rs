@@ -62,8 +62,7 @@ impl ResponseBuilder {
 
     /// Starts a response without a body, for a call whose reply has no zxid. It shows the newest known state.
     pub(crate) fn at_newest_zxid(gateway: &Gateway, status: StatusCode) -> ResponseBuilder {
-        let zxid = gateway.client.last_header().map_or(0, |header| header.zxid);
-        ResponseBuilder::new(gateway, status, zxid)
+        ResponseBuilder::new(gateway, status, gateway.client.newest_zxid())
     }
 
     /// Adds a znode's stat and the entity tag of `representation`.

@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use axum::Router;
 use clap::Args;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
@@ -155,7 +154,10 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
     let config = quorate_gateway::Config { shared_connections, placement: placement(&threads), ..config };
     let config = quorate_gateway::Config { exposition: Some(exposition(&config, &threads, tls.as_ref())), ..config };
     let shutdown = config.shutdown.clone();
-    let serving = tokio::spawn(serve(listener, routers(&options, &client, config.clone()), config, tls));
+    // The threads share one client. With one for each, they would multiply the streams that count in the limits of
+    // tenants, and each would have to find out by itself that a server has failed.
+    let router = quorate_gateway::router(servers_client(&options, &client), config.clone());
+    let serving = tokio::spawn(serve(listener, router.into(), config, tls));
     print_address(&options, &client, &Addresses { http }, &mut std::io::stdout().lock())
         .context("cannot print the address")?;
     tokio::select! {
@@ -204,16 +206,6 @@ fn servers_client(options: &Options, client: &quorate_cli::Global) -> Client {
     let builder = if options.tokens { builder.forwards_tokens() } else { builder };
     let builder = if options.insecure { builder.allow_token_without_tls() } else { builder };
     builder.build()
-}
-
-/// With tokens or a certificate, the gateway may call for a tenant, whose streams the servers limit. Then the threads
-/// share their Channels, so that the number of cores does not decide how many streams are left for the tenant.
-fn routers(options: &Options, client: &quorate_cli::Global, config: quorate_gateway::Config) -> Routers {
-    let servers = servers_client(options, client);
-    if options.tokens || client.cert.is_some() {
-        return quorate_gateway::router(servers, config).into();
-    }
-    Routers::new(quorate_gateway::router_for_each_thread(servers, config, Router::new()))
 }
 
 pub(crate) fn placement(threads: &ApiThreads) -> Placement {

@@ -167,6 +167,6 @@ async fn stopping_server_tells_the_clients_of_all_threads_the_truth() {
     for (number, (count, error)) in ends.into_iter().enumerate() {
         let exists = async |count| client.get(format!("/{number}-{count}")).await.is_ok();
         assert!(!join_all((0..count).map(exists)).await.contains(&false), "a write of {number} is lost");
-        assert!(error.maybe_applied() || !exists(count).await, "{number}-{count}: {error}");
+        assert!(!exists(count).await, "{number}-{count} was applied, and got {error}");
     }
 }

@@ -126,6 +126,13 @@ impl Client {
         self.core.observed.last_header()
     }
 
+    /// The newest zxid in any reply; 0 before the first. The [last reply](Client::last_header) can have an older one, if
+    /// it came on another stream.
+    #[must_use]
+    pub fn newest_zxid(&self) -> u64 {
+        self.core.observed.newer_than(0).map_or(0, |newest| newest.zxid)
+    }
+
     /// Timeline of the last reply; `None` if the server sent none, as servers of the first release do.
     #[must_use]
     pub fn timeline(&self) -> Option<Timeline> {

@@ -135,8 +135,7 @@ impl Client {
             Ok(_) => Err(Error::unexpected_reply()),
             // An earlier attempt closed the session, or it expired. Either way it has ended.
             Err(error) if error.maybe_applied() && error.reason() == Reason::SessionExpired => {
-                let last_zxid = || self.last_header().map_or(0, |header| header.zxid);
-                Ok(error.zxid().unwrap_or_else(last_zxid))
+                Ok(error.zxid().unwrap_or_else(|| self.newest_zxid()))
             }
             Err(error) => Err(error),
         }

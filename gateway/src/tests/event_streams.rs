@@ -300,8 +300,9 @@ async fn unread_streams_end_without_affecting_others() {
 #[tokio::test]
 async fn open_streams_are_limited_and_counted() {
     let config = Config { open_streams_max: 1, ..Config::default() };
-    let gateway = router(server().client(), config);
-    let reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
+    let router = crate::router_for_each_thread(server().client(), config, axum::Router::new());
+    let (gateway, of_other_thread) = (router(), router());
+    let reader = Reader::open(&of_other_thread, request("GET", "/v1/watch?path=/a")).await;
     assert_eq!(get(&gateway, "/v1/watch?path=/a").await.status_and_code(), (429, "THROTTLED".to_owned()));
     assert_eq!(open_streams(&gateway).await, "1");
     drop(reader);

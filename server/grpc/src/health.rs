@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http::Response;
 use quorate_net::connections::memory_budget::EXEMPT_BYTES;
-use quorate_runtime::published::Published;
+use quorate_runtime::handles::Handles;
 use tokio_stream::{Stream, StreamExt};
 use tonic::body::Body;
 use tonic::{Request, Status};
@@ -29,7 +29,7 @@ const SERVICES: &[&str] = &[
 ];
 
 pub(super) async fn serve(router: &Router, request: http::Request<IncomingBody>) -> Response<Body> {
-    let health = Health { published: Arc::clone(&router.handles.published), interval: router.config.health_interval };
+    let health = Health { handles: Arc::clone(&router.handles), interval: router.config.health_interval };
     let mut server = HealthServer::new(health).max_decoding_message_size(EXEMPT_BYTES);
     match tower::Service::call(&mut server, request).await {
         Ok(response) => response,
@@ -38,20 +38,24 @@ pub(super) async fn serve(router: &Router, request: http::Request<IncomingBody>)
 }
 
 /// Returns the service alone, for a listener without the other services.
-pub fn routes(published: Arc<Published>) -> axum::Router {
-    let health = Health { published, interval: Config::default().health_interval };
+pub fn routes(handles: Arc<Handles>) -> axum::Router {
+    let health = Health { handles, interval: Config::default().health_interval };
     let server = HealthServer::new(health).max_decoding_message_size(EXEMPT_BYTES);
     axum::Router::new().route_service("/grpc.health.v1.Health/{method}", server)
 }
 
 struct Health {
-    published: Arc<Published>,
+    handles: Arc<Handles>,
     interval: Duration,
 }
 
 impl Health {
-    fn status(published: &Published) -> ServingStatus {
-        if published.is_serving() { ServingStatus::Serving } else { ServingStatus::NotServing }
+    fn status(Handles { published, clock, .. }: &Handles) -> ServingStatus {
+        if published.is_serving() && !published.is_stalled(clock) {
+            ServingStatus::Serving
+        } else {
+            ServingStatus::NotServing
+        }
     }
 }
 
@@ -71,18 +75,40 @@ impl health_server::Health for Health {
         if !SERVICES.contains(&service.as_str()) {
             return Err(Status::not_found(format!("unknown service {service:?}")));
         }
-        Ok(tonic::Response::new(response(Health::status(&self.published))))
+        Ok(tonic::Response::new(response(Health::status(&self.handles))))
     }
 
     async fn watch(&self, request: Request<HealthCheckRequest>) -> Result<tonic::Response<Self::WatchStream>, Status> {
         let is_known = SERVICES.contains(&request.get_ref().service.as_str());
-        let published = Arc::clone(&self.published);
+        let handles = Arc::clone(&self.handles);
         let mut last = None;
         let ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(self.interval));
         let changes = ticks.filter_map(move |_| {
-            let now = if is_known { Health::status(&published) } else { ServingStatus::ServiceUnknown };
+            let now = if is_known { Health::status(&handles) } else { ServingStatus::ServiceUnknown };
             (last.replace(now) != Some(now)).then(|| Ok(response(now)))
         });
         Ok(tonic::Response::new(Box::pin(changes)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_runtime::mock_driver::MockDriver;
+    use quorate_types::Zxid;
+
+    use super::*;
+
+    #[test]
+    fn server_whose_driver_hangs_is_not_serving() {
+        let driver = MockDriver::default();
+        driver.publish(Zxid(1), true);
+        while driver.handles.clock.uptime_ms() < 2 {
+            std::thread::yield_now();
+        }
+        let now_ms = driver.handles.clock.now().monotonic_ms;
+        for (turn_ms, status) in [(now_ms - 1_001, ServingStatus::NotServing), (now_ms, ServingStatus::Serving)] {
+            driver.begin_turn(turn_ms);
+            assert_eq!(Health::status(&driver.handles), status);
+        }
     }
 }

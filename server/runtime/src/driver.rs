@@ -277,7 +277,7 @@ impl Driver {
     fn close_streams(&mut self) {
         let error = Error::new(Code::Unavailable, "the server is shutting down").with_maybe_applied(true);
         self.scheduler.close_all(&error, self.handles.published.now_ms());
-        self.handles.inbox.shared().fail_all_calls();
+        self.handles.inbox.shared().fail_all();
         self.handles.inbox.shared().end_turn();
         if let Some(audit) = &mut self.surroundings.audit {
             audit.on_stopped();

@@ -356,8 +356,15 @@ impl Shared {
         self.fail_calls(now_ms, || error().with_maybe_applied(true));
     }
 
-    /// Fails all calls, because the server stops.
-    pub(crate) fn fail_all_calls(&self) {
+    /// Fails all calls, and ends the outboxes whose items the driver has not taken, because the server stops.
+    pub(crate) fn fail_all(&self) {
+        let mut left = Vec::new();
+        self.handovers.iter().for_each(|handover| handover.take(&mut left));
+        for Arrived { item, .. } in left {
+            if let ClientItem::Open { delivery_queue, .. } = item {
+                delivery_queue.close();
+            }
+        }
         self.fail_calls(u64::MAX, || Error::new(Code::Unavailable, "the server has stopped").with_maybe_applied(true));
     }
 

@@ -48,6 +48,10 @@ impl MockDriver {
         self.handles.published.set(Role::Leading, Epoch(1), zxid, None, is_serving);
     }
 
+    pub fn begin_turn(&self, now_ms: u64) {
+        self.handles.published.set_now(now_ms);
+    }
+
     pub fn publish_tenants(&self, tenants: &Arc<Tenants>) {
         self.handles.published.set_tenants(tenants);
     }

@@ -12,7 +12,11 @@ use quorate_tree::Tenants;
 use quorate_types::{ClusterId, Epoch, Role, ServerId, Timeline, Zxid};
 use tokio::sync::watch;
 
+use crate::clock::Clock;
 use crate::takeover_view::TakeoverView;
+
+/// Time without a turn after which the driver counts as stalled: 20 ticks, and the time limit of most health checks.
+const STALLED_MS: u64 = 1_000;
 
 /// Current state of the server that sends a reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -130,6 +134,11 @@ impl Published {
     /// Start time of the driver's latest turn. It is close to the time of the clock, and cheaper to read.
     pub fn now_ms(&self) -> u64 {
         self.now_ms.load(Ordering::Relaxed)
+    }
+
+    /// Whether the driver has begun no turn for long. The status is then out of date, although API threads still answer.
+    pub fn is_stalled(&self, clock: &Clock) -> bool {
+        self.now_ms() != 0 && clock.monotonic_ms() > self.now_ms() + STALLED_MS
     }
 
     /// Whether the server serves writes.

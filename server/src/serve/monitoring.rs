@@ -123,7 +123,7 @@ async fn serve_routes(listening: Option<(TcpListener, Router)>, config: &quorate
 
 fn health_routes(server: &Server, client: Client, config: quorate_gateway::Config) -> Router {
     let http = quorate_gateway::router(client, config).layer(middleware::from_fn(serve_health_path));
-    http.merge(quorate_grpc::health_routes(server.handles().published.clone()))
+    http.merge(quorate_grpc::health_routes(server.handles().clone()))
 }
 
 /// Serves only [`HEALTH_PATHS`]. Closes the HTTP/1 connection after a probe: idle connections of many load balancers

@@ -12,8 +12,8 @@ use tokio::sync::Semaphore;
 /// other servers, and connections that are accepted only to be closed.
 const RESERVED_FILES: u64 = 80;
 
-/// Descriptors of an API thread: four for its runtime, and two for a gateway's connections to its servers.
-const THREAD_FILES: u64 = 6;
+/// Descriptors for the runtime of an API thread.
+const THREAD_FILES: u64 = 4;
 
 /// Maximum number of snapshot intervals that the log covers: two between the three snapshots that are kept, one until
 /// the next snapshot begins, and one until that snapshot is complete.

@@ -1,3 +1,5 @@
+//! Tests of the choice of a thread.
+
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
