@@ -59,11 +59,16 @@ pub fn router(client: Client, config: Config) -> Router {
     assemble(api().into(), Gateway::new(client, config), Router::new())
 }
 
-/// Returns a function that makes the routes for one thread, together with `others`. Each thread gets connections and
-/// Channels of its own to the servers of `client`. The same checks and headers apply to all routes, and the limits to all
-/// threads together.
-pub fn router_for_each_thread(client: Client, config: Config, others: Router) -> impl Fn() -> Router + Send + Sync {
-    let (routes, gateway) = (Router::from(api()), Gateway::new(client, config));
+/// Returns a function that makes the routes for one thread. Each thread gets connections and Channels of its own to the
+/// servers of `client`. `for_operators` gets the route `/metrics`, and may protect it and add others. The same checks and
+/// headers apply to all routes, and the limits to all threads together.
+pub fn router_for_each_thread(
+    client: Client,
+    config: Config,
+    for_operators: impl FnOnce(Router) -> Router,
+) -> impl Fn() -> Router + Send + Sync {
+    let (routes, gateway) = (Router::from(api_without_metrics()), Gateway::new(client, config));
+    let others = for_operators(Router::from(metrics_route()).with_state(gateway.clone()));
     move || assemble(routes.clone(), gateway.for_another_thread(), others.clone())
 }
 
@@ -90,6 +95,14 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
 
 /// The routes that the OpenAPI document describes.
 fn api() -> OpenApiRouter<Gateway> {
+    api_without_metrics().merge(metrics_route())
+}
+
+fn metrics_route() -> OpenApiRouter<Gateway> {
+    OpenApiRouter::default().routes(routes!(operations::metrics))
+}
+
+fn api_without_metrics() -> OpenApiRouter<Gateway> {
     OpenApiRouter::with_openapi(openapi::empty_document())
         .routes(routes!(znodes::get, znodes::head, znodes::put, znodes::post, znodes::delete))
         .routes(routes!(children::get))
@@ -117,7 +130,6 @@ fn api() -> OpenApiRouter<Gateway> {
         .routes(routes!(gateway_info::get))
         .routes(routes!(operations::livez))
         .routes(routes!(operations::readyz))
-        .routes(routes!(operations::metrics))
         .routes(routes!(operations::openapi))
         .routes(routes!(operations::docs))
 }

@@ -266,7 +266,8 @@ impl InFlightRequest {
         if !response.extensions().get().is_some_and(is_timeout) {
             return response;
         }
-        let Err(unready) = operations::check_ready(&self.gateway).await else { return response };
+        // Boxed, so that this rare call does not enlarge the future of every request.
+        let Err(unready) = Box::pin(operations::check_ready(&self.gateway)).await else { return response };
         match response.extensions_mut().remove::<Problem>() {
             Some(timeout) => timeout.caused_by(&unready, self.can_read_locally()).into_response(),
             None => response,

@@ -173,8 +173,8 @@ async fn run_once(
     let client = local_client(addresses.grpc, server.local(), gateway.passes_tokens);
     let monitoring = monitoring.serve(&server, &client, &gateway);
     let api = server.zookeeper().clone();
-    let router = quorate_gateway::router_for_each_thread(client, gateway.clone(), admin::routes(api.clone()));
-    let routers = Routers::new(move || admin::protect_metrics(router(), api.clone()));
+    let for_operators = |metrics| admin::routes(api, metrics);
+    let routers = Routers::new(quorate_gateway::router_for_each_thread(client, gateway.clone(), for_operators));
     let shutdown = gateway.shutdown.clone();
     let http = server.threads().spawn_listener(http, |http| gateway::serve(http, routers, gateway, tls));
     // The main thread accepts the connections of probes, so that they fail if the replica hangs.

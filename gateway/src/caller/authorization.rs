@@ -39,14 +39,14 @@ impl<'a> Authorization<'a> {
 
     /// Parses the value of the header.
     pub(crate) fn parse(value: &'a HeaderValue) -> Option<Authorization<'a>> {
-        let (scheme, text) = value.to_str().ok()?.trim().split_once(' ')?;
-        let text = text.trim_start();
-        let is_one_word = text.bytes().all(|byte| byte.is_ascii_graphic());
-        match scheme.to_ascii_lowercase().as_str() {
-            "bearer" if is_one_word => Some(Authorization::Token(text)),
-            "basic" if decode(text).is_some() => Some(Authorization::Password(text)),
-            _ => None,
+        let (scheme, text) = str::from_utf8(value.as_bytes()).ok()?.trim_ascii().split_once(' ')?;
+        let text = text.trim_ascii_start();
+        // A token has hundreds of bytes. Without an early exit, the processor checks many at a time.
+        let is_one_word = text.bytes().fold(true, |so_far, byte| so_far & byte.is_ascii_graphic());
+        if scheme.eq_ignore_ascii_case("bearer") && is_one_word {
+            return Some(Authorization::Token(text));
         }
+        (scheme.eq_ignore_ascii_case("basic") && decode(text).is_some()).then_some(Authorization::Password(text))
     }
 
     /// Returns a client that sends these credentials.

@@ -300,7 +300,7 @@ async fn unread_streams_end_without_affecting_others() {
 #[tokio::test]
 async fn open_streams_are_limited_and_counted() {
     let config = Config { open_streams_max: 1, ..Config::default() };
-    let router = crate::router_for_each_thread(server().client(), config, axum::Router::new());
+    let router = crate::router_for_each_thread(server().client(), config, |metrics| metrics);
     let (gateway, of_other_thread) = (router(), router());
     let reader = Reader::open(&of_other_thread, request("GET", "/v1/watch?path=/a")).await;
     assert_eq!(get(&gateway, "/v1/watch?path=/a").await.status_and_code(), (429, "THROTTLED".to_owned()));

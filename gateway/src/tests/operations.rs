@@ -77,7 +77,7 @@ async fn openapi_document_is_served() {
 #[tokio::test]
 async fn additional_routes_pass_the_middleware() {
     let others = Router::new().route("/admin/ping", axum::routing::get(async || "pong"));
-    let gateway = router_for_each_thread(znode_server().client(), Config::default(), others)();
+    let gateway = router_for_each_thread(znode_server().client(), Config::default(), |_| others)();
     let response = get(&gateway, "/admin/ping").await;
     assert_eq!(response.body, "pong");
     assert!(!response.header("x-request-id").is_empty());

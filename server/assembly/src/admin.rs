@@ -8,8 +8,8 @@ use axum::extract::{self, Path, State};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{self, MethodFilter};
+use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, RETRY_AFTER, WWW_AUTHENTICATE};
-use http::{Method, StatusCode};
 use quorate_auth::{HeaderError, TokenError, VerificationBudget, basic_credentials, bearer_token};
 use quorate_runtime::admission;
 use quorate_runtime::inbox::Inbox;
@@ -38,35 +38,21 @@ enum Refusal {
     Token(#[from] TokenError),
 }
 
-/// Routes of the AdminServer commands. They check no ACL: responses show sessions, and the paths of watches and of
-/// ephemeral znodes. With an auth file, callers need the scope `cluster:read`.
-pub fn routes(api: Api) -> Router {
+/// Adds the AdminServer commands to the route `metrics`. They check no ACL: responses show sessions, and the paths of
+/// watches and of ephemeral znodes. With an auth file, callers of all these routes need the scope `cluster:read`.
+pub fn routes(api: Api, metrics: Router) -> Router {
     Router::new()
         .route("/commands", routing::get(list_commands))
         .route("/commands/", routing::get(list_commands))
         .route("/commands/{name}", routing::on(MethodFilter::GET.or(MethodFilter::POST), run_command))
-        .with_state(api)
+        .with_state(api.clone())
+        .merge(metrics.route_layer(middleware::from_fn_with_state(api, authorize_metrics)))
 }
 
-/// Lets only callers with the scope `cluster:read` request `/metrics` from `router`. Without an auth file, returns
-/// `router` unchanged.
-pub fn protect_metrics(router: Router, api: Api) -> Router {
-    if !api.authenticator().is_enabled() {
-        return router;
-    }
-    router.layer(middleware::from_fn_with_state(api, authorize_metrics))
-}
-
-async fn authorize_metrics(State(api): State<Api>, request: extract::Request, next: Next) -> Response {
+async fn authorize_metrics(State(api): State<Api>, request: extract::Request, next: Next) -> Result<Response, Refusal> {
     let (parts, body) = request.into_parts();
-    // Browsers send no credentials with the preflight requests of CORS.
-    if parts.uri.path() == "/metrics"
-        && parts.method != Method::OPTIONS
-        && let Err(refusal) = authorize(&api, &parts.headers).await
-    {
-        return refusal.into_response();
-    }
-    next.run(extract::Request::from_parts(parts, body)).await
+    authorize(&api, &parts.headers).await?;
+    Ok(next.run(extract::Request::from_parts(parts, body)).await)
 }
 
 async fn list_commands(State(api): State<Api>, headers: HeaderMap) -> Result<Html<String>, Refusal> {

@@ -2,7 +2,7 @@
 //! its response has started.
 
 use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -72,10 +72,10 @@ pub(super) fn idempotency_of(path: &str) -> Idempotency {
 pub(super) async fn enforce(
     timeout: Duration,
     idempotency: Idempotency,
-    call: impl Future<Output = http::Response<Body>>,
+    call: impl Future<Output = http::Response<Body>> + Unpin,
 ) -> http::Response<Body> {
     let sleep = Box::pin(tokio::time::sleep(timeout));
-    match future::select(pin!(call), sleep).await {
+    match future::select(call, sleep).await {
         Either::Left((response, sleep)) => response.map(|body| {
             if http_body::Body::is_end_stream(&body) {
                 body

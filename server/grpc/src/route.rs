@@ -2,7 +2,7 @@
 //! and credentials.
 
 use std::future::Future;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
@@ -77,21 +77,24 @@ impl Router {
             Ok(Some(timeout)) => {
                 let deadline_ms = self.handles.inbox.deadline_ms(timeout);
                 let idempotency = deadline::idempotency_of(request.uri().path());
-                deadline::enforce(timeout, idempotency, self.dispatch(request, deadline_ms)).await
+                deadline::enforce(timeout, idempotency, pin!(self.dispatch(request, deadline_ms))).await
             }
         }
     }
 
+    /// The future of every call is as large as the largest of the handlers' futures, and is copied to the heap. So the
+    /// handlers of rare calls are boxed.
     async fn dispatch(&self, request: http::Request<IncomingBody>, deadline_ms: u64) -> http::Response<Body> {
-        let path = request.uri().path().to_owned();
+        let uri = request.uri().clone();
+        let path = uri.path();
         let Some((service, method)) = path.strip_prefix('/').and_then(|path| path.split_once('/')) else {
-            return unknown_method(&path);
+            return unknown_method(path);
         };
         // Open to all callers, for load balancers and tools.
         match service {
-            "grpc.health.v1.Health" => return health::serve(self, request).await,
-            "grpc.reflection.v1.ServerReflection" => return self.reflection.v1(request).await,
-            "grpc.reflection.v1alpha.ServerReflection" => return self.reflection.v1alpha(request).await,
+            "grpc.health.v1.Health" => return Box::pin(health::serve(self, request)).await,
+            "grpc.reflection.v1.ServerReflection" => return Box::pin(self.reflection.v1(request)).await,
+            "grpc.reflection.v1alpha.ServerReflection" => return Box::pin(self.reflection.v1alpha(request)).await,
             _ => {}
         }
         let (parts, body) = request.into_parts();
@@ -107,14 +110,14 @@ impl Router {
         let call = IncomingCall { router: self, deadline_ms, credentials, headers: parts.headers, body };
         let response = match service {
             "quorate.v1.ZnodeService" => znode::serve(method, call).await,
-            "quorate.v1.SessionService" => session::serve(method, call).await,
-            "quorate.v1.WatchService" => watch::serve(method, call).await,
-            "quorate.v1.ClusterService" => cluster::serve(method, call).await,
-            "quorate.v1.TenantService" => tenant::serve(method, call).await,
-            "quorate.v1.TakeoverService" => takeover::serve(method, call).await,
+            "quorate.v1.SessionService" => Box::pin(session::serve(method, call)).await,
+            "quorate.v1.WatchService" => Box::pin(watch::serve(method, call)).await,
+            "quorate.v1.ClusterService" => Box::pin(cluster::serve(method, call)).await,
+            "quorate.v1.TenantService" => Box::pin(tenant::serve(method, call)).await,
+            "quorate.v1.TakeoverService" => Box::pin(takeover::serve(method, call)).await,
             _ => None,
         };
-        response.unwrap_or_else(|| unknown_method(&path))
+        response.unwrap_or_else(|| unknown_method(path))
     }
 
     async fn authenticate(&self, headers: &HeaderMap) -> Result<Credentials, Status> {
@@ -201,10 +204,7 @@ impl IncomingCall<'_> {
             let (call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
             handler(call, receive_single(&mut requests).await?).await
         };
-        match response.await {
-            Ok(response) => respond::<R>(tokio_stream::once(Ok(response))),
-            Err(status) => status.into_http(),
-        }
+        respond_once(response.await)
     }
 
     /// Handles a stream of requests with one response.
@@ -218,10 +218,7 @@ impl IncomingCall<'_> {
             let (call, requests) = self.into_parts::<Q>(RequestCount::Any)?;
             handler(call, requests).await
         };
-        match response.await {
-            Ok(response) => respond::<R>(tokio_stream::once(Ok(response))),
-            Err(status) => status.into_http(),
-        }
+        respond_once(response.await)
     }
 
     /// Handles one request with a stream of responses.
@@ -252,11 +249,16 @@ impl IncomingCall<'_> {
         Q: Name + Default + 'static,
         R: Message + 'static,
     {
+        // Not through `unary`: each level of async functions keeps, and copies, its arguments once more.
         let handles = &self.router.handles;
-        self.unary(async move |call: Call, message: Q| {
-            call_replica(handles, &call, convert(message), convert_reply).await
+        let (call, mut requests) = match self.into_parts::<Q>(RequestCount::One) {
+            Ok(parts) => parts,
+            Err(status) => return status.into_http(),
+        };
+        respond_once(match receive_single(&mut requests).await {
+            Ok(message) => call_replica(handles, &call, convert(message), convert_reply).await,
+            Err(status) => Err(status),
         })
-        .await
     }
 
     /// Handles a stream of requests with a stream of responses.
@@ -414,6 +416,10 @@ pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
         timeline_id: timeline.map_or(0, |timeline| timeline.id.0),
         unnamed_zxid: timeline.map_or(0, |timeline| timeline.last_zxid_without_id.0),
     }
+}
+
+fn respond_once<R: Message + 'static>(response: Result<R, Status>) -> http::Response<Body> {
+    response.map_or_else(Status::into_http, |response| respond(tokio_stream::once(Ok(response))))
 }
 
 fn respond<R: Message + 'static>(

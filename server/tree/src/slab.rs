@@ -114,6 +114,7 @@ impl<Id: Copy + From<u32> + Into<u32>, T> GradualSlab<Id, T> {
         (slots - self.len) * size_of::<Slot<Id, T>>()
     }
 
+    #[inline]
     fn slot_mut(&mut self, id: Id) -> &mut Slot<Id, T> {
         let at = id.into() as usize;
         &mut self.chunks[at / CHUNK][at % CHUNK]
@@ -133,6 +134,7 @@ impl<Id, T> Slot<Id, T> {
 impl<Id: Copy + From<u32> + Into<u32>, T> Index<Id> for GradualSlab<Id, T> {
     type Output = T;
 
+    #[inline]
     fn index(&self, id: Id) -> &T {
         let at = id.into() as usize;
         let Slot::Used(value) = &self.chunks[at / CHUNK][at % CHUNK] else { panic!("ids in use refer to values") };
@@ -141,6 +143,7 @@ impl<Id: Copy + From<u32> + Into<u32>, T> Index<Id> for GradualSlab<Id, T> {
 }
 
 impl<Id: Copy + From<u32> + Into<u32>, T> IndexMut<Id> for GradualSlab<Id, T> {
+    #[inline]
     fn index_mut(&mut self, id: Id) -> &mut T {
         self.slot_mut(id).value_mut().expect("ids in use refer to values")
     }

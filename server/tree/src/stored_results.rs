@@ -122,6 +122,10 @@ impl ClientResults {
     }
 
     fn find(&self, sequence: u64) -> Result<usize, usize> {
+        // Nearly every request is newer than all results, and each step of a search would miss the processor's cache.
+        if self.results.back().is_none_or(|newest| newest.sequence < sequence) {
+            return Err(self.results.len());
+        }
         self.results.binary_search_by_key(&sequence, |result| result.sequence)
     }
 }

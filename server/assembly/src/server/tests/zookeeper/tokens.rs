@@ -326,10 +326,8 @@ async fn commands_and_metrics_need_scope() {
 }
 
 fn admin_router(api: Api) -> Router {
-    let routes = admin::routes(api.clone())
-        .route("/metrics", routing::get(|| async { "" }))
-        .route("/livez", routing::get(|| async { "" }));
-    admin::protect_metrics(routes, api)
+    let metrics = Router::new().route("/metrics", routing::get(|| async { "" }));
+    admin::routes(api, metrics).route("/livez", routing::get(|| async { "" }))
 }
 
 /// Returns the status, and the header `WWW-Authenticate`.
