@@ -9,6 +9,7 @@ const PUBLIC: &[&str] = &[
     "quorate/v1/znode.proto",
     "quorate/v1/watch.proto",
     "quorate/v1/session.proto",
+    "quorate/v1/lock.proto",
     "quorate/v1/cluster.proto",
     "quorate/v1/tenant.proto",
     "quorate/v1/takeover.proto",

@@ -246,7 +246,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         passes_passwords: true,
         is_read_only: config.http_read_only,
         has_console: config.console,
-        body_bytes_max: quorate_gateway::Config::body_bytes_for(config.zookeeper.write_limits().data_bytes),
+        body_bytes_max: quorate_gateway::Config::body_bytes_for(config.write_limits().data_bytes),
         connections_max: config.connections_max,
         shared_connections: server.connection_permits(),
         // Both names mean the time after which a client that does not read is disconnected.

@@ -2699,10 +2699,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x06Digest\x12\x19.quorate.v1.DigestRequest\x1a\x1a.quorate.v1.DigestResponse\x12G\n" +
 	"\bSnapshot\x12\x1b.quorate.v1.SnapshotRequest\x1a\x1c.quorate.v1.SnapshotResponse0\x01\x12Q\n" +
 	"\fReportBackup\x12\x1f.quorate.v1.ReportBackupRequest\x1a .quorate.v1.ReportBackupResponse\x12D\n" +
-	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse(\x01B\x98\x01\n" +
-	"\x0ecom.quorate.v1B\fClusterProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\aRestore\x12\x1a.quorate.v1.RestoreRequest\x1a\x1b.quorate.v1.RestoreResponse(\x01B1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_cluster_proto_rawDescOnce sync.Once

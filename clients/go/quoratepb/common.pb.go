@@ -1273,10 +1273,7 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"!ERROR_REASON_RECONFIG_IN_PROGRESS\x10 \x12\"\n" +
 	"\x1eERROR_REASON_SERVERS_NOT_READY\x10!\x12\x1a\n" +
 	"\x16ERROR_REASON_NO_SERVER\x10\"\x12$\n" +
-	" ERROR_REASON_RESTORE_IN_PROGRESS\x10#B\x97\x01\n" +
-	"\x0ecom.quorate.v1B\vCommonProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	" ERROR_REASON_RESTORE_IN_PROGRESS\x10#B1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_common_proto_rawDescOnce sync.Once

@@ -87,7 +87,7 @@ func (SessionState) EnumDescriptor() ([]byte, []int) {
 // See SessionService.Open.
 type OpenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Requested timeout. The server grants 1,000 to 300,000. 0 for 30,000.
+	// Requested timeout. The server grants 1,000 to `session_timeout_ms_max`, by default 300,000. 0 for 30,000.
 	TimeoutMs     uint32 `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -323,6 +323,107 @@ func (x *KeepAliveResponse) GetTimeoutMs() uint32 {
 	return 0
 }
 
+// See SessionService.Touch.
+type TouchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Default: the one in the metadata.
+	Session       *SessionCredential `protobuf:"bytes,1,opt,name=session,proto3,oneof" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TouchRequest) Reset() {
+	*x = TouchRequest{}
+	mi := &file_quorate_v1_session_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TouchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TouchRequest) ProtoMessage() {}
+
+func (x *TouchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TouchRequest.ProtoReflect.Descriptor instead.
+func (*TouchRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TouchRequest) GetSession() *SessionCredential {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+// See SessionService.Touch.
+type TouchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Granted timeout: the session lives at least for this time, counted from when the client sent the request.
+	TimeoutMs     uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TouchResponse) Reset() {
+	*x = TouchResponse{}
+	mi := &file_quorate_v1_session_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TouchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TouchResponse) ProtoMessage() {}
+
+func (x *TouchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_session_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TouchResponse.ProtoReflect.Descriptor instead.
+func (*TouchResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TouchResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *TouchResponse) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
 // See SessionService.Close.
 type CloseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -334,7 +435,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_quorate_v1_session_proto_msgTypes[4]
+	mi := &file_quorate_v1_session_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +447,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[4]
+	mi := &file_quorate_v1_session_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +460,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CloseRequest) GetSession() *SessionCredential {
@@ -380,7 +481,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_quorate_v1_session_proto_msgTypes[5]
+	mi := &file_quorate_v1_session_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +493,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[5]
+	mi := &file_quorate_v1_session_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +506,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CloseResponse) GetHeader() *ReplyHeader {
@@ -430,7 +531,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	mi := &file_quorate_v1_session_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +543,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[6]
+	mi := &file_quorate_v1_session_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +556,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListSessionsRequest) GetAfter() uint64 {
@@ -496,7 +597,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	mi := &file_quorate_v1_session_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +609,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[7]
+	mi := &file_quorate_v1_session_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +622,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListSessionsResponse) GetHeader() *ReplyHeader {
@@ -580,7 +681,7 @@ type ListedSession struct {
 
 func (x *ListedSession) Reset() {
 	*x = ListedSession{}
-	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	mi := &file_quorate_v1_session_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +693,7 @@ func (x *ListedSession) String() string {
 func (*ListedSession) ProtoMessage() {}
 
 func (x *ListedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[8]
+	mi := &file_quorate_v1_session_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +706,7 @@ func (x *ListedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedSession.ProtoReflect.Descriptor instead.
 func (*ListedSession) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListedSession) GetSessionId() uint64 {
@@ -690,7 +791,7 @@ type SessionClient struct {
 
 func (x *SessionClient) Reset() {
 	*x = SessionClient{}
-	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	mi := &file_quorate_v1_session_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +803,7 @@ func (x *SessionClient) String() string {
 func (*SessionClient) ProtoMessage() {}
 
 func (x *SessionClient) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[9]
+	mi := &file_quorate_v1_session_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +816,7 @@ func (x *SessionClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionClient.ProtoReflect.Descriptor instead.
 func (*SessionClient) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionClient) GetServerId() uint32 {
@@ -764,7 +865,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	mi := &file_quorate_v1_session_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +877,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[10]
+	mi := &file_quorate_v1_session_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +890,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EndSessionRequest) GetSessionId() uint64 {
@@ -810,7 +911,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_quorate_v1_session_proto_msgTypes[11]
+	mi := &file_quorate_v1_session_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +923,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[11]
+	mi := &file_quorate_v1_session_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +936,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EndSessionResponse) GetHeader() *ReplyHeader {
@@ -863,7 +964,7 @@ type ChannelRequest struct {
 
 func (x *ChannelRequest) Reset() {
 	*x = ChannelRequest{}
-	mi := &file_quorate_v1_session_proto_msgTypes[12]
+	mi := &file_quorate_v1_session_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +976,7 @@ func (x *ChannelRequest) String() string {
 func (*ChannelRequest) ProtoMessage() {}
 
 func (x *ChannelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[12]
+	mi := &file_quorate_v1_session_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +989,7 @@ func (x *ChannelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelRequest.ProtoReflect.Descriptor instead.
 func (*ChannelRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChannelRequest) GetAttach() *SessionCredential {
@@ -949,7 +1050,7 @@ type ChannelOperation struct {
 
 func (x *ChannelOperation) Reset() {
 	*x = ChannelOperation{}
-	mi := &file_quorate_v1_session_proto_msgTypes[13]
+	mi := &file_quorate_v1_session_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1062,7 @@ func (x *ChannelOperation) String() string {
 func (*ChannelOperation) ProtoMessage() {}
 
 func (x *ChannelOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[13]
+	mi := &file_quorate_v1_session_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1075,7 @@ func (x *ChannelOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelOperation.ProtoReflect.Descriptor instead.
 func (*ChannelOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChannelOperation) GetId() uint64 {
@@ -1319,7 +1420,7 @@ type ChannelResponse struct {
 
 func (x *ChannelResponse) Reset() {
 	*x = ChannelResponse{}
-	mi := &file_quorate_v1_session_proto_msgTypes[14]
+	mi := &file_quorate_v1_session_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1432,7 @@ func (x *ChannelResponse) String() string {
 func (*ChannelResponse) ProtoMessage() {}
 
 func (x *ChannelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[14]
+	mi := &file_quorate_v1_session_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1445,7 @@ func (x *ChannelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelResponse.ProtoReflect.Descriptor instead.
 func (*ChannelResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChannelResponse) GetHeader() *ReplyHeader {
@@ -1378,7 +1479,7 @@ type ChannelItem struct {
 
 func (x *ChannelItem) Reset() {
 	*x = ChannelItem{}
-	mi := &file_quorate_v1_session_proto_msgTypes[15]
+	mi := &file_quorate_v1_session_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1491,7 @@ func (x *ChannelItem) String() string {
 func (*ChannelItem) ProtoMessage() {}
 
 func (x *ChannelItem) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[15]
+	mi := &file_quorate_v1_session_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1504,7 @@ func (x *ChannelItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelItem.ProtoReflect.Descriptor instead.
 func (*ChannelItem) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChannelItem) GetItem() isChannelItem_Item {
@@ -1501,7 +1602,7 @@ type ChannelReply struct {
 
 func (x *ChannelReply) Reset() {
 	*x = ChannelReply{}
-	mi := &file_quorate_v1_session_proto_msgTypes[16]
+	mi := &file_quorate_v1_session_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1614,7 @@ func (x *ChannelReply) String() string {
 func (*ChannelReply) ProtoMessage() {}
 
 func (x *ChannelReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_session_proto_msgTypes[16]
+	mi := &file_quorate_v1_session_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1627,7 @@ func (x *ChannelReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelReply.ProtoReflect.Descriptor instead.
 func (*ChannelReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_session_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_session_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChannelReply) GetId() uint64 {
@@ -1869,6 +1970,14 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\x0e2\x18.quorate.v1.SessionStateR\x05state\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\"X\n" +
+	"\fTouchRequest\x12<\n" +
+	"\asession\x18\x01 \x01(\v2\x1d.quorate.v1.SessionCredentialH\x00R\asession\x88\x01\x01B\n" +
+	"\n" +
+	"\b_session\"_\n" +
+	"\rTouchResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\"X\n" +
 	"\fCloseRequest\x12<\n" +
 	"\asession\x18\x01 \x01(\v2\x1d.quorate.v1.SessionCredentialH\x00R\asession\x88\x01\x01B\n" +
 	"\n" +
@@ -1986,18 +2095,16 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\x13SESSION_STATE_ALIVE\x10\x01\x12\x19\n" +
 	"\x15SESSION_STATE_EXPIRED\x10\x02\x12\x18\n" +
 	"\x14SESSION_STATE_CLOSED\x10\x03\x12\x17\n" +
-	"\x13SESSION_STATE_MOVED\x10\x042\xbf\x03\n" +
+	"\x13SESSION_STATE_MOVED\x10\x042\xfd\x03\n" +
 	"\x0eSessionService\x129\n" +
 	"\x04Open\x12\x17.quorate.v1.OpenRequest\x1a\x18.quorate.v1.OpenResponse\x12L\n" +
 	"\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse(\x010\x01\x12<\n" +
+	"\x05Touch\x12\x18.quorate.v1.TouchRequest\x1a\x19.quorate.v1.TouchResponse\x12<\n" +
 	"\x05Close\x12\x18.quorate.v1.CloseRequest\x1a\x19.quorate.v1.CloseResponse\x12Q\n" +
 	"\fListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\x12K\n" +
 	"\n" +
 	"EndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\x12F\n" +
-	"\aChannel\x12\x1a.quorate.v1.ChannelRequest\x1a\x1b.quorate.v1.ChannelResponse(\x010\x01B\x98\x01\n" +
-	"\x0ecom.quorate.v1B\fSessionProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\aChannel\x12\x1a.quorate.v1.ChannelRequest\x1a\x1b.quorate.v1.ChannelResponse(\x010\x01B1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_session_proto_rawDescOnce sync.Once
@@ -2012,133 +2119,139 @@ func file_quorate_v1_session_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_session_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_quorate_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_quorate_v1_session_proto_goTypes = []any{
 	(SessionState)(0),                // 0: quorate.v1.SessionState
 	(*OpenRequest)(nil),              // 1: quorate.v1.OpenRequest
 	(*OpenResponse)(nil),             // 2: quorate.v1.OpenResponse
 	(*KeepAliveRequest)(nil),         // 3: quorate.v1.KeepAliveRequest
 	(*KeepAliveResponse)(nil),        // 4: quorate.v1.KeepAliveResponse
-	(*CloseRequest)(nil),             // 5: quorate.v1.CloseRequest
-	(*CloseResponse)(nil),            // 6: quorate.v1.CloseResponse
-	(*ListSessionsRequest)(nil),      // 7: quorate.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil),     // 8: quorate.v1.ListSessionsResponse
-	(*ListedSession)(nil),            // 9: quorate.v1.ListedSession
-	(*SessionClient)(nil),            // 10: quorate.v1.SessionClient
-	(*EndSessionRequest)(nil),        // 11: quorate.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),       // 12: quorate.v1.EndSessionResponse
-	(*ChannelRequest)(nil),           // 13: quorate.v1.ChannelRequest
-	(*ChannelOperation)(nil),         // 14: quorate.v1.ChannelOperation
-	(*ChannelResponse)(nil),          // 15: quorate.v1.ChannelResponse
-	(*ChannelItem)(nil),              // 16: quorate.v1.ChannelItem
-	(*ChannelReply)(nil),             // 17: quorate.v1.ChannelReply
-	(*ReplyHeader)(nil),              // 18: quorate.v1.ReplyHeader
-	(*SessionCredential)(nil),        // 19: quorate.v1.SessionCredential
-	(*GetRequest)(nil),               // 20: quorate.v1.GetRequest
-	(*SetDataRequest)(nil),           // 21: quorate.v1.SetDataRequest
-	(*CreateRequest)(nil),            // 22: quorate.v1.CreateRequest
-	(*DeleteRequest)(nil),            // 23: quorate.v1.DeleteRequest
-	(*ExistsRequest)(nil),            // 24: quorate.v1.ExistsRequest
-	(*ListChildrenRequest)(nil),      // 25: quorate.v1.ListChildrenRequest
-	(*GetAclRequest)(nil),            // 26: quorate.v1.GetAclRequest
-	(*SetAclRequest)(nil),            // 27: quorate.v1.SetAclRequest
-	(*MultiRequest)(nil),             // 28: quorate.v1.MultiRequest
-	(*MultiReadRequest)(nil),         // 29: quorate.v1.MultiReadRequest
-	(*SyncRequest)(nil),              // 30: quorate.v1.SyncRequest
-	(*GetEphemeralsRequest)(nil),     // 31: quorate.v1.GetEphemeralsRequest
-	(*CountDescendantsRequest)(nil),  // 32: quorate.v1.CountDescendantsRequest
-	(*CheckAccessRequest)(nil),       // 33: quorate.v1.CheckAccessRequest
-	(*WatchCreate)(nil),              // 34: quorate.v1.WatchCreate
-	(*WatchCancel)(nil),              // 35: quorate.v1.WatchCancel
-	(*WatchItem)(nil),                // 36: quorate.v1.WatchItem
-	(*GetResponse)(nil),              // 37: quorate.v1.GetResponse
-	(*SetDataResponse)(nil),          // 38: quorate.v1.SetDataResponse
-	(*CreateResponse)(nil),           // 39: quorate.v1.CreateResponse
-	(*DeleteResponse)(nil),           // 40: quorate.v1.DeleteResponse
-	(*ExistsResponse)(nil),           // 41: quorate.v1.ExistsResponse
-	(*ListChildrenResponse)(nil),     // 42: quorate.v1.ListChildrenResponse
-	(*GetAclResponse)(nil),           // 43: quorate.v1.GetAclResponse
-	(*SetAclResponse)(nil),           // 44: quorate.v1.SetAclResponse
-	(*MultiResponse)(nil),            // 45: quorate.v1.MultiResponse
-	(*MultiReadResponse)(nil),        // 46: quorate.v1.MultiReadResponse
-	(*SyncResponse)(nil),             // 47: quorate.v1.SyncResponse
-	(*GetEphemeralsResponse)(nil),    // 48: quorate.v1.GetEphemeralsResponse
-	(*CountDescendantsResponse)(nil), // 49: quorate.v1.CountDescendantsResponse
-	(*CheckAccessResponse)(nil),      // 50: quorate.v1.CheckAccessResponse
-	(*Error)(nil),                    // 51: quorate.v1.Error
+	(*TouchRequest)(nil),             // 5: quorate.v1.TouchRequest
+	(*TouchResponse)(nil),            // 6: quorate.v1.TouchResponse
+	(*CloseRequest)(nil),             // 7: quorate.v1.CloseRequest
+	(*CloseResponse)(nil),            // 8: quorate.v1.CloseResponse
+	(*ListSessionsRequest)(nil),      // 9: quorate.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil),     // 10: quorate.v1.ListSessionsResponse
+	(*ListedSession)(nil),            // 11: quorate.v1.ListedSession
+	(*SessionClient)(nil),            // 12: quorate.v1.SessionClient
+	(*EndSessionRequest)(nil),        // 13: quorate.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),       // 14: quorate.v1.EndSessionResponse
+	(*ChannelRequest)(nil),           // 15: quorate.v1.ChannelRequest
+	(*ChannelOperation)(nil),         // 16: quorate.v1.ChannelOperation
+	(*ChannelResponse)(nil),          // 17: quorate.v1.ChannelResponse
+	(*ChannelItem)(nil),              // 18: quorate.v1.ChannelItem
+	(*ChannelReply)(nil),             // 19: quorate.v1.ChannelReply
+	(*ReplyHeader)(nil),              // 20: quorate.v1.ReplyHeader
+	(*SessionCredential)(nil),        // 21: quorate.v1.SessionCredential
+	(*GetRequest)(nil),               // 22: quorate.v1.GetRequest
+	(*SetDataRequest)(nil),           // 23: quorate.v1.SetDataRequest
+	(*CreateRequest)(nil),            // 24: quorate.v1.CreateRequest
+	(*DeleteRequest)(nil),            // 25: quorate.v1.DeleteRequest
+	(*ExistsRequest)(nil),            // 26: quorate.v1.ExistsRequest
+	(*ListChildrenRequest)(nil),      // 27: quorate.v1.ListChildrenRequest
+	(*GetAclRequest)(nil),            // 28: quorate.v1.GetAclRequest
+	(*SetAclRequest)(nil),            // 29: quorate.v1.SetAclRequest
+	(*MultiRequest)(nil),             // 30: quorate.v1.MultiRequest
+	(*MultiReadRequest)(nil),         // 31: quorate.v1.MultiReadRequest
+	(*SyncRequest)(nil),              // 32: quorate.v1.SyncRequest
+	(*GetEphemeralsRequest)(nil),     // 33: quorate.v1.GetEphemeralsRequest
+	(*CountDescendantsRequest)(nil),  // 34: quorate.v1.CountDescendantsRequest
+	(*CheckAccessRequest)(nil),       // 35: quorate.v1.CheckAccessRequest
+	(*WatchCreate)(nil),              // 36: quorate.v1.WatchCreate
+	(*WatchCancel)(nil),              // 37: quorate.v1.WatchCancel
+	(*WatchItem)(nil),                // 38: quorate.v1.WatchItem
+	(*GetResponse)(nil),              // 39: quorate.v1.GetResponse
+	(*SetDataResponse)(nil),          // 40: quorate.v1.SetDataResponse
+	(*CreateResponse)(nil),           // 41: quorate.v1.CreateResponse
+	(*DeleteResponse)(nil),           // 42: quorate.v1.DeleteResponse
+	(*ExistsResponse)(nil),           // 43: quorate.v1.ExistsResponse
+	(*ListChildrenResponse)(nil),     // 44: quorate.v1.ListChildrenResponse
+	(*GetAclResponse)(nil),           // 45: quorate.v1.GetAclResponse
+	(*SetAclResponse)(nil),           // 46: quorate.v1.SetAclResponse
+	(*MultiResponse)(nil),            // 47: quorate.v1.MultiResponse
+	(*MultiReadResponse)(nil),        // 48: quorate.v1.MultiReadResponse
+	(*SyncResponse)(nil),             // 49: quorate.v1.SyncResponse
+	(*GetEphemeralsResponse)(nil),    // 50: quorate.v1.GetEphemeralsResponse
+	(*CountDescendantsResponse)(nil), // 51: quorate.v1.CountDescendantsResponse
+	(*CheckAccessResponse)(nil),      // 52: quorate.v1.CheckAccessResponse
+	(*Error)(nil),                    // 53: quorate.v1.Error
 }
 var file_quorate_v1_session_proto_depIdxs = []int32{
-	18, // 0: quorate.v1.OpenResponse.header:type_name -> quorate.v1.ReplyHeader
-	19, // 1: quorate.v1.KeepAliveRequest.session:type_name -> quorate.v1.SessionCredential
-	18, // 2: quorate.v1.KeepAliveResponse.header:type_name -> quorate.v1.ReplyHeader
+	20, // 0: quorate.v1.OpenResponse.header:type_name -> quorate.v1.ReplyHeader
+	21, // 1: quorate.v1.KeepAliveRequest.session:type_name -> quorate.v1.SessionCredential
+	20, // 2: quorate.v1.KeepAliveResponse.header:type_name -> quorate.v1.ReplyHeader
 	0,  // 3: quorate.v1.KeepAliveResponse.state:type_name -> quorate.v1.SessionState
-	19, // 4: quorate.v1.CloseRequest.session:type_name -> quorate.v1.SessionCredential
-	18, // 5: quorate.v1.CloseResponse.header:type_name -> quorate.v1.ReplyHeader
-	18, // 6: quorate.v1.ListSessionsResponse.header:type_name -> quorate.v1.ReplyHeader
-	9,  // 7: quorate.v1.ListSessionsResponse.sessions:type_name -> quorate.v1.ListedSession
-	10, // 8: quorate.v1.ListedSession.client:type_name -> quorate.v1.SessionClient
-	18, // 9: quorate.v1.EndSessionResponse.header:type_name -> quorate.v1.ReplyHeader
-	19, // 10: quorate.v1.ChannelRequest.attach:type_name -> quorate.v1.SessionCredential
-	14, // 11: quorate.v1.ChannelRequest.operations:type_name -> quorate.v1.ChannelOperation
-	20, // 12: quorate.v1.ChannelOperation.get:type_name -> quorate.v1.GetRequest
-	21, // 13: quorate.v1.ChannelOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	22, // 14: quorate.v1.ChannelOperation.create:type_name -> quorate.v1.CreateRequest
-	23, // 15: quorate.v1.ChannelOperation.delete:type_name -> quorate.v1.DeleteRequest
-	24, // 16: quorate.v1.ChannelOperation.exists:type_name -> quorate.v1.ExistsRequest
-	25, // 17: quorate.v1.ChannelOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	26, // 18: quorate.v1.ChannelOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	27, // 19: quorate.v1.ChannelOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	28, // 20: quorate.v1.ChannelOperation.multi:type_name -> quorate.v1.MultiRequest
-	29, // 21: quorate.v1.ChannelOperation.multi_read:type_name -> quorate.v1.MultiReadRequest
-	30, // 22: quorate.v1.ChannelOperation.sync:type_name -> quorate.v1.SyncRequest
-	31, // 23: quorate.v1.ChannelOperation.get_ephemerals:type_name -> quorate.v1.GetEphemeralsRequest
-	32, // 24: quorate.v1.ChannelOperation.count_descendants:type_name -> quorate.v1.CountDescendantsRequest
-	33, // 25: quorate.v1.ChannelOperation.check_access:type_name -> quorate.v1.CheckAccessRequest
-	1,  // 26: quorate.v1.ChannelOperation.open:type_name -> quorate.v1.OpenRequest
-	5,  // 27: quorate.v1.ChannelOperation.close:type_name -> quorate.v1.CloseRequest
-	3,  // 28: quorate.v1.ChannelOperation.keep_alive:type_name -> quorate.v1.KeepAliveRequest
-	34, // 29: quorate.v1.ChannelOperation.watch:type_name -> quorate.v1.WatchCreate
-	35, // 30: quorate.v1.ChannelOperation.cancel_watch:type_name -> quorate.v1.WatchCancel
-	18, // 31: quorate.v1.ChannelResponse.header:type_name -> quorate.v1.ReplyHeader
-	16, // 32: quorate.v1.ChannelResponse.items:type_name -> quorate.v1.ChannelItem
-	17, // 33: quorate.v1.ChannelItem.reply:type_name -> quorate.v1.ChannelReply
-	36, // 34: quorate.v1.ChannelItem.watch:type_name -> quorate.v1.WatchItem
-	4,  // 35: quorate.v1.ChannelItem.session:type_name -> quorate.v1.KeepAliveResponse
-	37, // 36: quorate.v1.ChannelReply.get:type_name -> quorate.v1.GetResponse
-	38, // 37: quorate.v1.ChannelReply.set_data:type_name -> quorate.v1.SetDataResponse
-	39, // 38: quorate.v1.ChannelReply.create:type_name -> quorate.v1.CreateResponse
-	40, // 39: quorate.v1.ChannelReply.delete:type_name -> quorate.v1.DeleteResponse
-	41, // 40: quorate.v1.ChannelReply.exists:type_name -> quorate.v1.ExistsResponse
-	42, // 41: quorate.v1.ChannelReply.list_children:type_name -> quorate.v1.ListChildrenResponse
-	43, // 42: quorate.v1.ChannelReply.get_acl:type_name -> quorate.v1.GetAclResponse
-	44, // 43: quorate.v1.ChannelReply.set_acl:type_name -> quorate.v1.SetAclResponse
-	45, // 44: quorate.v1.ChannelReply.multi:type_name -> quorate.v1.MultiResponse
-	46, // 45: quorate.v1.ChannelReply.multi_read:type_name -> quorate.v1.MultiReadResponse
-	47, // 46: quorate.v1.ChannelReply.sync:type_name -> quorate.v1.SyncResponse
-	48, // 47: quorate.v1.ChannelReply.get_ephemerals:type_name -> quorate.v1.GetEphemeralsResponse
-	49, // 48: quorate.v1.ChannelReply.count_descendants:type_name -> quorate.v1.CountDescendantsResponse
-	50, // 49: quorate.v1.ChannelReply.check_access:type_name -> quorate.v1.CheckAccessResponse
-	2,  // 50: quorate.v1.ChannelReply.open:type_name -> quorate.v1.OpenResponse
-	6,  // 51: quorate.v1.ChannelReply.close:type_name -> quorate.v1.CloseResponse
-	4,  // 52: quorate.v1.ChannelReply.keep_alive:type_name -> quorate.v1.KeepAliveResponse
-	51, // 53: quorate.v1.ChannelReply.error:type_name -> quorate.v1.Error
-	1,  // 54: quorate.v1.SessionService.Open:input_type -> quorate.v1.OpenRequest
-	3,  // 55: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
-	5,  // 56: quorate.v1.SessionService.Close:input_type -> quorate.v1.CloseRequest
-	7,  // 57: quorate.v1.SessionService.ListSessions:input_type -> quorate.v1.ListSessionsRequest
-	11, // 58: quorate.v1.SessionService.EndSession:input_type -> quorate.v1.EndSessionRequest
-	13, // 59: quorate.v1.SessionService.Channel:input_type -> quorate.v1.ChannelRequest
-	2,  // 60: quorate.v1.SessionService.Open:output_type -> quorate.v1.OpenResponse
-	4,  // 61: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
-	6,  // 62: quorate.v1.SessionService.Close:output_type -> quorate.v1.CloseResponse
-	8,  // 63: quorate.v1.SessionService.ListSessions:output_type -> quorate.v1.ListSessionsResponse
-	12, // 64: quorate.v1.SessionService.EndSession:output_type -> quorate.v1.EndSessionResponse
-	15, // 65: quorate.v1.SessionService.Channel:output_type -> quorate.v1.ChannelResponse
-	60, // [60:66] is the sub-list for method output_type
-	54, // [54:60] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	21, // 4: quorate.v1.TouchRequest.session:type_name -> quorate.v1.SessionCredential
+	20, // 5: quorate.v1.TouchResponse.header:type_name -> quorate.v1.ReplyHeader
+	21, // 6: quorate.v1.CloseRequest.session:type_name -> quorate.v1.SessionCredential
+	20, // 7: quorate.v1.CloseResponse.header:type_name -> quorate.v1.ReplyHeader
+	20, // 8: quorate.v1.ListSessionsResponse.header:type_name -> quorate.v1.ReplyHeader
+	11, // 9: quorate.v1.ListSessionsResponse.sessions:type_name -> quorate.v1.ListedSession
+	12, // 10: quorate.v1.ListedSession.client:type_name -> quorate.v1.SessionClient
+	20, // 11: quorate.v1.EndSessionResponse.header:type_name -> quorate.v1.ReplyHeader
+	21, // 12: quorate.v1.ChannelRequest.attach:type_name -> quorate.v1.SessionCredential
+	16, // 13: quorate.v1.ChannelRequest.operations:type_name -> quorate.v1.ChannelOperation
+	22, // 14: quorate.v1.ChannelOperation.get:type_name -> quorate.v1.GetRequest
+	23, // 15: quorate.v1.ChannelOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	24, // 16: quorate.v1.ChannelOperation.create:type_name -> quorate.v1.CreateRequest
+	25, // 17: quorate.v1.ChannelOperation.delete:type_name -> quorate.v1.DeleteRequest
+	26, // 18: quorate.v1.ChannelOperation.exists:type_name -> quorate.v1.ExistsRequest
+	27, // 19: quorate.v1.ChannelOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	28, // 20: quorate.v1.ChannelOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	29, // 21: quorate.v1.ChannelOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	30, // 22: quorate.v1.ChannelOperation.multi:type_name -> quorate.v1.MultiRequest
+	31, // 23: quorate.v1.ChannelOperation.multi_read:type_name -> quorate.v1.MultiReadRequest
+	32, // 24: quorate.v1.ChannelOperation.sync:type_name -> quorate.v1.SyncRequest
+	33, // 25: quorate.v1.ChannelOperation.get_ephemerals:type_name -> quorate.v1.GetEphemeralsRequest
+	34, // 26: quorate.v1.ChannelOperation.count_descendants:type_name -> quorate.v1.CountDescendantsRequest
+	35, // 27: quorate.v1.ChannelOperation.check_access:type_name -> quorate.v1.CheckAccessRequest
+	1,  // 28: quorate.v1.ChannelOperation.open:type_name -> quorate.v1.OpenRequest
+	7,  // 29: quorate.v1.ChannelOperation.close:type_name -> quorate.v1.CloseRequest
+	3,  // 30: quorate.v1.ChannelOperation.keep_alive:type_name -> quorate.v1.KeepAliveRequest
+	36, // 31: quorate.v1.ChannelOperation.watch:type_name -> quorate.v1.WatchCreate
+	37, // 32: quorate.v1.ChannelOperation.cancel_watch:type_name -> quorate.v1.WatchCancel
+	20, // 33: quorate.v1.ChannelResponse.header:type_name -> quorate.v1.ReplyHeader
+	18, // 34: quorate.v1.ChannelResponse.items:type_name -> quorate.v1.ChannelItem
+	19, // 35: quorate.v1.ChannelItem.reply:type_name -> quorate.v1.ChannelReply
+	38, // 36: quorate.v1.ChannelItem.watch:type_name -> quorate.v1.WatchItem
+	4,  // 37: quorate.v1.ChannelItem.session:type_name -> quorate.v1.KeepAliveResponse
+	39, // 38: quorate.v1.ChannelReply.get:type_name -> quorate.v1.GetResponse
+	40, // 39: quorate.v1.ChannelReply.set_data:type_name -> quorate.v1.SetDataResponse
+	41, // 40: quorate.v1.ChannelReply.create:type_name -> quorate.v1.CreateResponse
+	42, // 41: quorate.v1.ChannelReply.delete:type_name -> quorate.v1.DeleteResponse
+	43, // 42: quorate.v1.ChannelReply.exists:type_name -> quorate.v1.ExistsResponse
+	44, // 43: quorate.v1.ChannelReply.list_children:type_name -> quorate.v1.ListChildrenResponse
+	45, // 44: quorate.v1.ChannelReply.get_acl:type_name -> quorate.v1.GetAclResponse
+	46, // 45: quorate.v1.ChannelReply.set_acl:type_name -> quorate.v1.SetAclResponse
+	47, // 46: quorate.v1.ChannelReply.multi:type_name -> quorate.v1.MultiResponse
+	48, // 47: quorate.v1.ChannelReply.multi_read:type_name -> quorate.v1.MultiReadResponse
+	49, // 48: quorate.v1.ChannelReply.sync:type_name -> quorate.v1.SyncResponse
+	50, // 49: quorate.v1.ChannelReply.get_ephemerals:type_name -> quorate.v1.GetEphemeralsResponse
+	51, // 50: quorate.v1.ChannelReply.count_descendants:type_name -> quorate.v1.CountDescendantsResponse
+	52, // 51: quorate.v1.ChannelReply.check_access:type_name -> quorate.v1.CheckAccessResponse
+	2,  // 52: quorate.v1.ChannelReply.open:type_name -> quorate.v1.OpenResponse
+	8,  // 53: quorate.v1.ChannelReply.close:type_name -> quorate.v1.CloseResponse
+	4,  // 54: quorate.v1.ChannelReply.keep_alive:type_name -> quorate.v1.KeepAliveResponse
+	53, // 55: quorate.v1.ChannelReply.error:type_name -> quorate.v1.Error
+	1,  // 56: quorate.v1.SessionService.Open:input_type -> quorate.v1.OpenRequest
+	3,  // 57: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
+	5,  // 58: quorate.v1.SessionService.Touch:input_type -> quorate.v1.TouchRequest
+	7,  // 59: quorate.v1.SessionService.Close:input_type -> quorate.v1.CloseRequest
+	9,  // 60: quorate.v1.SessionService.ListSessions:input_type -> quorate.v1.ListSessionsRequest
+	13, // 61: quorate.v1.SessionService.EndSession:input_type -> quorate.v1.EndSessionRequest
+	15, // 62: quorate.v1.SessionService.Channel:input_type -> quorate.v1.ChannelRequest
+	2,  // 63: quorate.v1.SessionService.Open:output_type -> quorate.v1.OpenResponse
+	4,  // 64: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
+	6,  // 65: quorate.v1.SessionService.Touch:output_type -> quorate.v1.TouchResponse
+	8,  // 66: quorate.v1.SessionService.Close:output_type -> quorate.v1.CloseResponse
+	10, // 67: quorate.v1.SessionService.ListSessions:output_type -> quorate.v1.ListSessionsResponse
+	14, // 68: quorate.v1.SessionService.EndSession:output_type -> quorate.v1.EndSessionResponse
+	17, // 69: quorate.v1.SessionService.Channel:output_type -> quorate.v1.ChannelResponse
+	63, // [63:70] is the sub-list for method output_type
+	56, // [56:63] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_session_proto_init() }
@@ -2153,8 +2266,9 @@ func file_quorate_v1_session_proto_init() {
 	file_quorate_v1_session_proto_msgTypes[4].OneofWrappers = []any{}
 	file_quorate_v1_session_proto_msgTypes[6].OneofWrappers = []any{}
 	file_quorate_v1_session_proto_msgTypes[8].OneofWrappers = []any{}
-	file_quorate_v1_session_proto_msgTypes[12].OneofWrappers = []any{}
-	file_quorate_v1_session_proto_msgTypes[13].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[10].OneofWrappers = []any{}
+	file_quorate_v1_session_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorate_v1_session_proto_msgTypes[15].OneofWrappers = []any{
 		(*ChannelOperation_Get)(nil),
 		(*ChannelOperation_SetData)(nil),
 		(*ChannelOperation_Create)(nil),
@@ -2175,12 +2289,12 @@ func file_quorate_v1_session_proto_init() {
 		(*ChannelOperation_Watch)(nil),
 		(*ChannelOperation_CancelWatch)(nil),
 	}
-	file_quorate_v1_session_proto_msgTypes[15].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[17].OneofWrappers = []any{
 		(*ChannelItem_Reply)(nil),
 		(*ChannelItem_Watch)(nil),
 		(*ChannelItem_Session)(nil),
 	}
-	file_quorate_v1_session_proto_msgTypes[16].OneofWrappers = []any{
+	file_quorate_v1_session_proto_msgTypes[18].OneofWrappers = []any{
 		(*ChannelReply_Get)(nil),
 		(*ChannelReply_SetData)(nil),
 		(*ChannelReply_Create)(nil),
@@ -2206,7 +2320,7 @@ func file_quorate_v1_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_session_proto_rawDesc), len(file_quorate_v1_session_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	SessionService_Open_FullMethodName         = "/quorate.v1.SessionService/Open"
 	SessionService_KeepAlive_FullMethodName    = "/quorate.v1.SessionService/KeepAlive"
+	SessionService_Touch_FullMethodName        = "/quorate.v1.SessionService/Touch"
 	SessionService_Close_FullMethodName        = "/quorate.v1.SessionService/Close"
 	SessionService_ListSessions_FullMethodName = "/quorate.v1.SessionService/ListSessions"
 	SessionService_EndSession_FullMethodName   = "/quorate.v1.SessionService/EndSession"
@@ -41,6 +42,8 @@ type SessionServiceClient interface {
 	// Keeps a session alive. Each message gets one response, once the leader has heard of it; one more response reports
 	// the end of the session.
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
+	// One keep-alive, for clients that cannot stream requests. Fails with SESSION_EXPIRED if the session has ended.
+	Touch(ctx context.Context, in *TouchRequest, opts ...grpc.CallOption) (*TouchResponse, error)
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(ctx context.Context, in *CloseRequest, opts ...grpc.CallOption) (*CloseResponse, error)
 	// Lists the open sessions of the ensemble, ordered by id. Needs the scope `cluster:read`; a caller in a tenant needs
@@ -87,6 +90,16 @@ func (c *sessionServiceClient) KeepAlive(ctx context.Context, opts ...grpc.CallO
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type SessionService_KeepAliveClient = grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse]
+
+func (c *sessionServiceClient) Touch(ctx context.Context, in *TouchRequest, opts ...grpc.CallOption) (*TouchResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TouchResponse)
+	err := c.cc.Invoke(ctx, SessionService_Touch_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *sessionServiceClient) Close(ctx context.Context, in *CloseRequest, opts ...grpc.CallOption) (*CloseResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -143,6 +156,8 @@ type SessionServiceServer interface {
 	// Keeps a session alive. Each message gets one response, once the leader has heard of it; one more response reports
 	// the end of the session.
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
+	// One keep-alive, for clients that cannot stream requests. Fails with SESSION_EXPIRED if the session has ended.
+	Touch(context.Context, *TouchRequest) (*TouchResponse, error)
 	// Closes a session and deletes its ephemeral znodes in the same txn.
 	Close(context.Context, *CloseRequest) (*CloseResponse, error)
 	// Lists the open sessions of the ensemble, ordered by id. Needs the scope `cluster:read`; a caller in a tenant needs
@@ -172,6 +187,9 @@ func (UnimplementedSessionServiceServer) Open(context.Context, *OpenRequest) (*O
 }
 func (UnimplementedSessionServiceServer) KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error {
 	return status.Error(codes.Unimplemented, "method KeepAlive not implemented")
+}
+func (UnimplementedSessionServiceServer) Touch(context.Context, *TouchRequest) (*TouchResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Touch not implemented")
 }
 func (UnimplementedSessionServiceServer) Close(context.Context, *CloseRequest) (*CloseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Close not implemented")
@@ -230,6 +248,24 @@ func _SessionService_KeepAlive_Handler(srv interface{}, stream grpc.ServerStream
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type SessionService_KeepAliveServer = grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]
+
+func _SessionService_Touch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TouchRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionServiceServer).Touch(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SessionService_Touch_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionServiceServer).Touch(ctx, req.(*TouchRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _SessionService_Close_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CloseRequest)
@@ -302,6 +338,10 @@ var SessionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Open",
 			Handler:    _SessionService_Open_Handler,
+		},
+		{
+			MethodName: "Touch",
+			Handler:    _SessionService_Touch_Handler,
 		},
 		{
 			MethodName: "Close",

@@ -836,10 +836,7 @@ const file_quorate_v1_takeover_proto_rawDesc = "" +
 	"\vGetTakeover\x12\x1e.quorate.v1.GetTakeoverRequest\x1a\x1f.quorate.v1.GetTakeoverResponse\x12E\n" +
 	"\bTakeOver\x12\x1b.quorate.v1.TakeOverRequest\x1a\x1c.quorate.v1.TakeOverResponse\x12`\n" +
 	"\x11ReturnToZooKeeper\x12$.quorate.v1.ReturnToZooKeeperRequest\x1a%.quorate.v1.ReturnToZooKeeperResponse\x12N\n" +
-	"\vEndTakeover\x12\x1e.quorate.v1.EndTakeoverRequest\x1a\x1f.quorate.v1.EndTakeoverResponseB\x99\x01\n" +
-	"\x0ecom.quorate.v1B\rTakeoverProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\vEndTakeover\x12\x1e.quorate.v1.EndTakeoverRequest\x1a\x1f.quorate.v1.EndTakeoverResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_takeover_proto_rawDescOnce sync.Once

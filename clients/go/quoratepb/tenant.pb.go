@@ -1156,10 +1156,7 @@ const file_quorate_v1_tenant_proto_rawDesc = "" +
 	"\vListTenants\x12\x1e.quorate.v1.ListTenantsRequest\x1a\x1f.quorate.v1.ListTenantsResponse\x12Q\n" +
 	"\fUpdateTenant\x12\x1f.quorate.v1.UpdateTenantRequest\x1a .quorate.v1.UpdateTenantResponse\x12Q\n" +
 	"\fDeleteTenant\x12\x1f.quorate.v1.DeleteTenantRequest\x1a .quorate.v1.DeleteTenantResponse\x12Q\n" +
-	"\fRevokeTokens\x12\x1f.quorate.v1.RevokeTokensRequest\x1a .quorate.v1.RevokeTokensResponseB\x97\x01\n" +
-	"\x0ecom.quorate.v1B\vTenantProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\fRevokeTokens\x12\x1f.quorate.v1.RevokeTokensRequest\x1a .quorate.v1.RevokeTokensResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_tenant_proto_rawDescOnce sync.Once

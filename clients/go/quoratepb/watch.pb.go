@@ -1165,11 +1165,7 @@ const file_quorate_v1_watch_proto_rawDesc = "" +
 	"\x12EVENT_TYPE_CHANGED\x10\x032\x9c\x01\n" +
 	"\fWatchService\x12@\n" +
 	"\x05Watch\x12\x18.quorate.v1.WatchRequest\x1a\x19.quorate.v1.WatchResponse(\x010\x01\x12J\n" +
-	"\tSubscribe\x12\x1c.quorate.v1.SubscribeRequest\x1a\x1d.quorate.v1.SubscribeResponse0\x01B\x96\x01\n" +
-	"\x0ecom.quorate.v1B\n" +
-	"WatchProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\tSubscribe\x12\x1c.quorate.v1.SubscribeRequest\x1a\x1d.quorate.v1.SubscribeResponse0\x01B1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_watch_proto_rawDescOnce sync.Once

@@ -3569,11 +3569,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04Sync\x12\x17.quorate.v1.SyncRequest\x1a\x18.quorate.v1.SyncResponse\x12T\n" +
 	"\rGetEphemerals\x12 .quorate.v1.GetEphemeralsRequest\x1a!.quorate.v1.GetEphemeralsResponse\x12N\n" +
 	"\vCheckAccess\x12\x1e.quorate.v1.CheckAccessRequest\x1a\x1f.quorate.v1.CheckAccessResponse\x12]\n" +
-	"\x10CountDescendants\x12#.quorate.v1.CountDescendantsRequest\x1a$.quorate.v1.CountDescendantsResponseB\x96\x01\n" +
-	"\x0ecom.quorate.v1B\n" +
-	"ZnodeProtoP\x01Z/github.com/quorate/quorate/clients/go/quoratepb\xa2\x02\x03QXX\xaa\x02\n" +
-	"Quorate.V1\xca\x02\n" +
-	"Quorate\\V1\xe2\x02\x16Quorate\\V1\\GPBMetadata\xea\x02\vQuorate::V1b\x06proto3"
+	"\x10CountDescendants\x12#.quorate.v1.CountDescendantsRequest\x1a$.quorate.v1.CountDescendantsResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_znode_proto_rawDescOnce sync.Once

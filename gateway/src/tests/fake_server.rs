@@ -231,6 +231,10 @@ impl SessionService for FakeServer {
     type KeepAliveStream = ResponseStream<v1::KeepAliveResponse>;
     type ChannelStream = ResponseStream<v1::ChannelResponse>;
 
+    async fn touch(&self, _: Request<v1::TouchRequest>) -> Result<Response<v1::TouchResponse>, Status> {
+        with_real_servers()
+    }
+
     async fn list_sessions(
         &self,
         _: Request<v1::ListSessionsRequest>,

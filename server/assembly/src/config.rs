@@ -36,6 +36,7 @@ use quorate_storage::layout;
 use quorate_takeover::TakeoverConfig;
 use quorate_text::nearest::find_nearest;
 use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_MESSAGE_BYTES};
+use quorate_types::limits::{HIGHEST_SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MAX, WriteLimits};
 
 pub use self::browsers::{cors_origins, http_hosts};
 pub use self::ensemble::{Ensemble, cluster_id};
@@ -90,6 +91,8 @@ pub struct Config {
     pub audit_log: Option<PathBuf>,
     /// The audit log has all writes.
     pub audit_writes: bool,
+    /// Of gRPC and HTTP clients, unless the maximum of ZooKeeper's clients is longer.
+    pub session_timeout_ms_max: u32,
     /// Threshold for logging a request.
     pub slow_request: Duration,
     /// `None` for a standalone server.
@@ -135,6 +138,15 @@ pub struct Config {
     pub outbox: OutboxLimits,
     /// Time after which a client that reads none of its data is disconnected.
     pub read_timeout: Duration,
+}
+
+impl Config {
+    /// The limits that this server, as the leader, applies to the writes of all APIs.
+    #[must_use]
+    pub fn write_limits(&self) -> WriteLimits {
+        let session_timeout_ms = self.session_timeout_ms_max.max(*self.zookeeper.api.session_timeout_ms.end());
+        WriteLimits { session_timeout_ms, ..WriteLimits::for_messages(self.zookeeper.api.message_bytes_max) }
+    }
 }
 
 impl Settings {
@@ -284,6 +296,7 @@ impl Settings {
             requires_credentials,
             audit_log: self.audit_log,
             audit_writes,
+            session_timeout_ms_max: session_timeout_ms_max(self.session_timeout_ms_max)?,
             slow_request: slow_request(self.slow_request_ms.unwrap_or(SLOW_REQUEST_MS)),
             cors_origins: cors_origins(self.cors_origins)?,
             http_hosts: http_hosts(self.http_hosts)?,
@@ -333,6 +346,12 @@ impl Settings {
         let import = unimported.import_command(data_dir, server);
         Err(ConfigError::NotImported { dir: unimported.data_dir.clone(), import })
     }
+}
+
+fn session_timeout_ms_max(set: Option<u32>) -> Result<u32, ConfigError> {
+    let (ms, possible) = (set.unwrap_or(SESSION_TIMEOUT_MS_MAX), SESSION_TIMEOUT_MS_MAX..=HIGHEST_SESSION_TIMEOUT_MS);
+    let reason = format!("it must be {} to {}", possible.start(), possible.end());
+    check("session_timeout_ms_max", ms, possible.contains(&ms), &reason).map(|()| ms)
 }
 
 /// Returns the threshold for logging slow requests; 0 disables the log.

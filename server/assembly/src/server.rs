@@ -230,6 +230,7 @@ impl Server {
     /// Stops listening, completes pending requests, closes all streams, and closes the log and the audit log.
     pub async fn stop(self) {
         self.tasks.stop.cancel();
+        self.grpc.api.end_waits().await;
         self.stop_driver.cancel();
         if !self.has_ended
             && let Err(error) = self.driver.await

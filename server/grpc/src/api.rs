@@ -27,6 +27,7 @@ use tonic::body::Body;
 
 use super::Config;
 use super::credentials::{Authentication, CallAuthenticator};
+use super::lock::OpenedSessions;
 use super::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use super::reflection::Reflection;
 use super::request_body::DrainOnDrop;
@@ -42,6 +43,7 @@ pub struct Api {
     started: Instant,
     reflection: Reflection,
     snapshots: Arc<SnapshotFiles>,
+    opened_sessions: OpenedSessions,
     /// `None` on a server without an auth file.
     authentication: Option<Arc<Authentication>>,
 }
@@ -53,7 +55,8 @@ impl Api {
         let budget = Arc::new(MemoryBudget::new(config.receive_bytes_max));
         let (started, reflection, snapshots) =
             (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots)));
-        Api { handles, config: Arc::new(config), budget, started, reflection, snapshots, authentication: None }
+        let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
+        Api { handles, config, budget, started, reflection, snapshots, opened_sessions, authentication: None }
     }
 
     /// Sets the authenticator of all calls. The default is [`Authenticator::disabled`].
@@ -63,6 +66,11 @@ impl Api {
         self.authentication =
             is_enabled.then(|| Arc::new(Authentication::new(authenticator, digests, Arc::clone(&self.handles))));
         self
+    }
+
+    /// Ends the calls that wait for locks, and closes the sessions that they have opened. Call it before the driver stops.
+    pub async fn end_waits(&self) {
+        self.opened_sessions.close_all().await;
     }
 
     /// Serves an accepted connection, after its TLS handshake if required. The future is boxed, so that its code is
@@ -199,6 +207,7 @@ impl Api {
             connection,
             reflection: self.reflection.clone(),
             snapshots: Arc::clone(&self.snapshots),
+            opened_sessions: self.opened_sessions.clone(),
             started: self.started,
         })
     }

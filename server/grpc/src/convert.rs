@@ -55,7 +55,7 @@ impl ParsedRequest {
     }
 }
 
-fn parse_path(path: String) -> Result<Path, Refusal> {
+pub(super) fn parse_path(path: String) -> Result<Path, Refusal> {
     Path::new(path).map_err(|error| Refusal::new("path", Code::InvalidPath, error.to_string()))
 }
 

@@ -63,6 +63,8 @@ pub(super) fn idempotency_of(path: &str) -> Idempotency {
         | "/quorate.v1.TenantService/RevokeTokens" => Idempotency::Write,
         "/quorate.v1.SessionService/Open"
         | "/quorate.v1.SessionService/Close"
+        | "/quorate.v1.LockService/Acquire"
+        | "/quorate.v1.LockService/Release"
         | "/quorate.v1.SessionService/EndSession" => Idempotency::RepeatableWrite,
         _ => Idempotency::Read,
     }
@@ -157,8 +159,8 @@ mod tests {
         let (writes, reads): (Vec<_>, Vec<_>) = paths
             .filter(|path| path.starts_with("/quorate.v1"))
             .partition(|path| idempotency_of(path) != Idempotency::Read);
-        assert_eq!(writes.len(), 18, "{writes:?}");
-        assert_eq!(reads.len(), 27, "a method was added: classify it in `idempotency_of`: {reads:?}");
+        assert_eq!(writes.len(), 20, "{writes:?}");
+        assert_eq!(reads.len(), 30, "a method was added: classify it in `idempotency_of`: {reads:?}");
     }
 
     #[test]

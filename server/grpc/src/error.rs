@@ -78,6 +78,11 @@ pub(super) fn status(error: &Error, zxid: Zxid, header: Header, idempotency: Ide
     status_of_field(error, field_of(error.code()), zxid, header, idempotency)
 }
 
+/// As [`status`], for a call that is made of several requests. `name` is that of an error that only such calls have.
+pub(super) fn named(error: &Error, name: Option<&str>, header: Header, idempotency: Idempotency) -> Status {
+    build(error, Some(header), field_of(error.code()), name.or(name_of(error)), idempotency)
+}
+
 /// As [`status`], for a request whose `limited` field can exceed a limit of the leader, see [`limited_field`].
 pub(super) fn status_with_limit(
     error: &Error,

@@ -34,12 +34,13 @@ use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
 use super::error::{self, Idempotency};
 use super::exchange::{Exchange, StreamHandler};
+use super::lock::OpenedSessions;
 use super::options::Call;
 use super::reflection::Reflection;
 use super::request_body::{DrainOnDrop, RequestBody, RequestCount, UndecodedBytes};
 use super::snapshot::SnapshotFiles;
 use super::stream_credentials::StreamCredentials;
-use super::{Config, cluster, deadline, health, session, takeover, tenant, tenant_view, watch, web, znode};
+use super::{Config, cluster, deadline, health, lock, session, takeover, tenant, tenant_view, watch, web, znode};
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -57,6 +58,7 @@ pub(super) struct Router {
     pub(super) origin: ClientOrigin,
     pub(super) reflection: Reflection,
     pub(super) snapshots: Arc<SnapshotFiles>,
+    pub(super) opened_sessions: OpenedSessions,
     /// Start time of the server.
     pub(super) started: Instant,
 }
@@ -112,6 +114,7 @@ impl Router {
             "quorate.v1.ZnodeService" => znode::serve(method, call).await,
             "quorate.v1.SessionService" => Box::pin(session::serve(method, call)).await,
             "quorate.v1.WatchService" => Box::pin(watch::serve(method, call)).await,
+            "quorate.v1.LockService" => Box::pin(lock::serve(method, call)).await,
             "quorate.v1.ClusterService" => Box::pin(cluster::serve(method, call)).await,
             "quorate.v1.TenantService" => Box::pin(tenant::serve(method, call)).await,
             "quorate.v1.TakeoverService" => Box::pin(takeover::serve(method, call)).await,
@@ -267,7 +270,7 @@ impl IncomingCall<'_> {
         order: Order,
         new_handler: impl FnOnce(Call) -> H,
     ) -> http::Response<Body> {
-        let (router, credentials) = (self.router, self.stream_credentials::<H>());
+        let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
         // Requests above the rates of a tenant are refused or delayed. The operations that a gateway passes on do not
         // depend on each other, so they are refused one by one. Other operations are delayed, because later ones may
         // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another
@@ -299,7 +302,7 @@ impl IncomingCall<'_> {
     where
         Q: Name + Default + 'static,
     {
-        let (router, credentials) = (self.router, self.stream_credentials::<H>());
+        let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
         let started = async {
             let (mut call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
             let message = receive_single(&mut requests).await?;
@@ -325,9 +328,9 @@ impl IncomingCall<'_> {
     }
 
     /// Returns the credentials on which a stream depends. `None` on a server without an auth file.
-    fn stream_credentials<H: StreamHandler>(&self) -> Option<Box<StreamCredentials>> {
+    pub(super) fn stream_credentials(&self, ends_with_token: bool) -> Option<Box<StreamCredentials>> {
         let authenticator = Arc::clone(self.router.authenticator.as_ref()?);
-        Some(Box::new(StreamCredentials::new(authenticator, &self.credentials, &self.headers, H::ENDS_WITH_TOKEN)))
+        Some(Box::new(StreamCredentials::new(authenticator, &self.credentials, &self.headers, ends_with_token)))
     }
 
     /// Returns the context of the call, and its requests.

@@ -19,6 +19,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
     Some(match method {
         "Open" => call.request(open, response::open).await,
         "Close" => call.request(close, response::close).await,
+        "Touch" => call.request(touch_once, response::touch).await,
         "ListSessions" => call.request(convert::list_sessions, convert::list_sessions_response).await,
         "EndSession" => call.request(convert::end_session, convert::end_session_response).await,
         "KeepAlive" => call.exchange(Order::Fifo, KeepAlive::new),
@@ -44,6 +45,10 @@ pub(super) fn close(request: v1::CloseRequest) -> Result<ParsedRequest, Refusal>
 }
 
 pub(super) fn touch(request: v1::KeepAliveRequest) -> Result<ParsedRequest, Refusal> {
+    Ok(ParsedRequest::new(LocalOp::Touch, session_options(request.session)))
+}
+
+fn touch_once(request: v1::TouchRequest) -> Result<ParsedRequest, Refusal> {
     Ok(ParsedRequest::new(LocalOp::Touch, session_options(request.session)))
 }
 

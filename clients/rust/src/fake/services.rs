@@ -109,6 +109,10 @@ impl SessionService for FakeServer {
     type ChannelStream = ResponseStream<v1::ChannelResponse>;
     type KeepAliveStream = ResponseStream<v1::KeepAliveResponse>;
 
+    async fn touch(&self, _: Request<v1::TouchRequest>) -> Result<Response<v1::TouchResponse>, Status> {
+        unimplemented()
+    }
+
     async fn list_sessions(
         &self,
         _: Request<v1::ListSessionsRequest>,

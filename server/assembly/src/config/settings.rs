@@ -141,6 +141,11 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_THREADS", value_name = "COUNT")]
     pub threads: Option<usize>,
 
+    /// Maximum timeout of the sessions and locks of gRPC and HTTP clients, in milliseconds; at least the default
+    /// [default: 300000]
+    #[arg(long, env = "QUORATE_SESSION_TIMEOUT_MS_MAX", value_name = "MS")]
+    pub session_timeout_ms_max: Option<u32>,
+
     /// Log requests that take at least this many milliseconds; 0: none [default: 1000]
     #[arg(long, env = "QUORATE_SLOW_REQUEST_MS", value_name = "MS")]
     pub slow_request_ms: Option<u64>,
@@ -310,6 +315,7 @@ impl Settings {
             audit_log: self.audit_log.or(other.audit_log),
             audit_writes: self.audit_writes.or(other.audit_writes),
             threads: self.threads.or(other.threads),
+            session_timeout_ms_max: self.session_timeout_ms_max.or(other.session_timeout_ms_max),
             slow_request_ms: self.slow_request_ms.or(other.slow_request_ms),
             ping_ms: self.ping_ms.or(other.ping_ms),
             sync_limit_ms: self.sync_limit_ms.or(other.sync_limit_ms),

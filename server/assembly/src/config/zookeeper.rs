@@ -6,7 +6,7 @@ use clap::Args;
 use quorate_auth::Logins;
 use quorate_jute::frame;
 use quorate_net::tls::TlsFiles;
-use quorate_types::limits::{HIGHEST_SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN, WriteLimits};
+use quorate_types::limits::{HIGHEST_SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MIN};
 use quorate_zookeeper::AllowedWords;
 use serde::Deserialize;
 
@@ -111,15 +111,6 @@ pub struct ZooKeeperConfig {
     /// Address for metrics with ZooKeeper's names.
     pub metrics: Option<SocketAddr>,
     pub api: quorate_zookeeper::Config,
-}
-
-impl ZooKeeperConfig {
-    /// The limits that this server, as the leader, applies to the writes of all APIs.
-    #[must_use]
-    pub fn write_limits(&self) -> WriteLimits {
-        let session_timeout_ms = SESSION_TIMEOUT_MS_MAX.max(*self.api.session_timeout_ms.end());
-        WriteLimits { session_timeout_ms, ..WriteLimits::for_messages(self.api.message_bytes_max) }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -165,7 +165,7 @@ fn open(
             timing: ensemble.map_or(defaults.timing, |ensemble| ensemble.timing),
             history_bytes: config.history_bytes,
             enforce_quotas: config.enforce_quotas,
-            write_limits: config.zookeeper.write_limits(),
+            write_limits: config.write_limits(),
             expiry_interval_ms: config.expiry_interval_ms,
             memory_limit: config.memory_limit,
             follows_zookeeper: !config.takeover.follow.is_empty(),

@@ -92,6 +92,6 @@ fn api_config(config: &Config) -> quorate_grpc::Config {
         logins: config.zookeeper.api.logins.clone(),
         member_addresses: members.map(|(server, member)| (server, member.address.clone())).collect(),
         web_origins: config.cors_origins.clone(),
-        ..quorate_grpc::Config::for_txns(config.zookeeper.write_limits().txn_bytes)
+        ..quorate_grpc::Config::for_txns(config.write_limits().txn_bytes)
     }
 }

@@ -207,6 +207,11 @@ pub(crate) mod response {
         Some(v1::KeepAliveResponse { header, state: v1::SessionState::Alive.into(), timeout_ms })
     }
 
+    pub(crate) fn touch(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::TouchResponse> {
+        let Reply::Touched { timeout_ms } = reply else { return None };
+        Some(v1::TouchResponse { header, timeout_ms })
+    }
+
     pub(crate) fn close(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::CloseResponse> {
         let Reply::SessionClosed = reply else { return None };
         Some(v1::CloseResponse { header })

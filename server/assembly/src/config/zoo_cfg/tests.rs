@@ -528,7 +528,7 @@ fn all_addresses_include_both_families() {
 #[test]
 fn higher_limits_than_the_defaults_apply_to_writes() {
     let config = resolve_lines("maxSessionTimeout=3600000\njute.maxbuffer=4194304");
-    let limits = config.zookeeper.write_limits();
+    let limits = config.write_limits();
     // A reply to a ZooKeeper client has 88 bytes besides the data.
     assert_eq!((limits.session_timeout_ms, limits.data_bytes), (3_600_000, 4_194_304 - 88));
     // Above 16 MiB, this key raises only the size of messages, not that of znodes, so there is a warning.

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/session.proto.
  */
 export const file_quorate_v1_session: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL3Nlc3Npb24ucHJvdG8SCnF1b3JhdGUudjEiIQoLT3BlblJlcXVlc3QSEgoKdGltZW91dF9tcxgBIAEoDSJvCgxPcGVuUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgpzZXNzaW9uX2lkGAIgASgGEg4KBnNlY3JldBgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNInEKEEtlZXBBbGl2ZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBARISCgV0b2tlbhgCIAEoCUgBiAEBQgoKCF9zZXNzaW9uQggKBl90b2tlbiJ5ChFLZWVwQWxpdmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEicKBXN0YXRlGAIgASgOMhgucXVvcmF0ZS52MS5TZXNzaW9uU3RhdGUSEgoKdGltZW91dF9tcxgDIAEoDSJPCgxDbG9zZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBAUIKCghfc2Vzc2lvbiI4Cg1DbG9zZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXIiWwoTTGlzdFNlc3Npb25zUmVxdWVzdBINCgVhZnRlchgBIAEoBhINCgVsaW1pdBgCIAEoDRIXCgpzZXNzaW9uX2lkGAMgASgGSACIAQFCDQoLX3Nlc3Npb25faWQiiQEKFExpc3RTZXNzaW9uc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKwoIc2Vzc2lvbnMYAiADKAsyGS5xdW9yYXRlLnYxLkxpc3RlZFNlc3Npb24SDAoEbW9yZRgDIAEoCBINCgV0b3RhbBgEIAEoBCL+AQoNTGlzdGVkU2Vzc2lvbhISCgpzZXNzaW9uX2lkGAEgASgGEhIKCnRpbWVvdXRfbXMYAiABKA0SGQoMcmVtYWluaW5nX21zGAMgASgESACIAQESDgoGYWdlX21zGAQgASgEEhEKCWFnZV9leGFjdBgFIAEoCBIOCgZ0ZW5hbnQYBiABKAkSLgoGY2xpZW50GAcgASgLMhkucXVvcmF0ZS52MS5TZXNzaW9uQ2xpZW50SAGIAQESFwoPZXBoZW1lcmFsX2NvdW50GAggASgNEhIKCmVwaGVtZXJhbHMYCSADKAlCDwoNX3JlbWFpbmluZ19tc0IJCgdfY2xpZW50ImYKDVNlc3Npb25DbGllbnQSEQoJc2VydmVyX2lkGAEgASgNEgsKA2FwaRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg4KBmNhbGxlchgEIAEoCRIUCgxkaXNjb25uZWN0ZWQYBSABKAgiJwoRRW5kU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBiI9ChJFbmRTZXNzaW9uUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciKfAQoOQ2hhbm5lbFJlcXVlc3QSMgoGYXR0YWNoGAEgASgLMh0ucXVvcmF0ZS52MS5TZXNzaW9uQ3JlZGVudGlhbEgAiAEBEjAKCm9wZXJhdGlvbnMYAiADKAsyHC5xdW9yYXRlLnYxLkNoYW5uZWxPcGVyYXRpb24SEgoFdG9rZW4YAyABKAlIAYgBAUIJCgdfYXR0YWNoQggKBl90b2tlbiLUBwoQQ2hhbm5lbE9wZXJhdGlvbhIKCgJpZBgBIAEoBBISCgp0aW1lb3V0X21zGAIgASgNEiUKA2dldBgDIAEoCzIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdEgAEi4KCHNldF9kYXRhGAQgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEisKBmNyZWF0ZRgFIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgGIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEisKBmV4aXN0cxgHIAEoCzIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdEgAEjgKDWxpc3RfY2hpbGRyZW4YCCABKAsyHy5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlcXVlc3RIABIsCgdnZXRfYWNsGAkgASgLMhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0SAASLAoHc2V0X2FjbBgKIAEoCzIZLnF1b3JhdGUudjEuU2V0QWNsUmVxdWVzdEgAEikKBW11bHRpGAsgASgLMhgucXVvcmF0ZS52MS5NdWx0aVJlcXVlc3RIABIyCgptdWx0aV9yZWFkGAwgASgLMhwucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXF1ZXN0SAASJwoEc3luYxgNIAEoCzIXLnF1b3JhdGUudjEuU3luY1JlcXVlc3RIABI6Cg5nZXRfZXBoZW1lcmFscxgOIAEoCzIgLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1JlcXVlc3RIABJAChFjb3VudF9kZXNjZW5kYW50cxgPIAEoCzIjLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1JlcXVlc3RIABI2CgxjaGVja19hY2Nlc3MYFSABKAsyHi5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVxdWVzdEgAEicKBG9wZW4YECABKAsyFy5xdW9yYXRlLnYxLk9wZW5SZXF1ZXN0SAASKQoFY2xvc2UYESABKAsyGC5xdW9yYXRlLnYxLkNsb3NlUmVxdWVzdEgAEjIKCmtlZXBfYWxpdmUYEiABKAsyHC5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlcXVlc3RIABIoCgV3YXRjaBgTIAEoCzIXLnF1b3JhdGUudjEuV2F0Y2hDcmVhdGVIABIvCgxjYW5jZWxfd2F0Y2gYFCABKAsyFy5xdW9yYXRlLnYxLldhdGNoQ2FuY2VsSABCCwoJb3BlcmF0aW9uImIKD0NoYW5uZWxSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiYKBWl0ZW1zGAIgAygLMhcucXVvcmF0ZS52MS5DaGFubmVsSXRlbSKaAQoLQ2hhbm5lbEl0ZW0SKQoFcmVwbHkYASABKAsyGC5xdW9yYXRlLnYxLkNoYW5uZWxSZXBseUgAEiYKBXdhdGNoGAIgASgLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW1IABIwCgdzZXNzaW9uGAMgASgLMh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZUgAQgYKBGl0ZW0ioQcKDENoYW5uZWxSZXBseRIKCgJpZBgBIAEoBBIMCgR6eGlkGAIgASgEEiYKA2dldBgDIAEoCzIXLnF1b3JhdGUudjEuR2V0UmVzcG9uc2VIABIvCghzZXRfZGF0YRgEIAEoCzIbLnF1b3JhdGUudjEuU2V0RGF0YVJlc3BvbnNlSAASLAoGY3JlYXRlGAUgASgLMhoucXVvcmF0ZS52MS5DcmVhdGVSZXNwb25zZUgAEiwKBmRlbGV0ZRgGIAEoCzIaLnF1b3JhdGUudjEuRGVsZXRlUmVzcG9uc2VIABIsCgZleGlzdHMYByABKAsyGi5xdW9yYXRlLnYxLkV4aXN0c1Jlc3BvbnNlSAASOQoNbGlzdF9jaGlsZHJlbhgIIAEoCzIgLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVzcG9uc2VIABItCgdnZXRfYWNsGAkgASgLMhoucXVvcmF0ZS52MS5HZXRBY2xSZXNwb25zZUgAEi0KB3NldF9hY2wYCiABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFbXVsdGkYCyABKAsyGS5xdW9yYXRlLnYxLk11bHRpUmVzcG9uc2VIABIzCgptdWx0aV9yZWFkGAwgASgLMh0ucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXNwb25zZUgAEigKBHN5bmMYDSABKAsyGC5xdW9yYXRlLnYxLlN5bmNSZXNwb25zZUgAEjsKDmdldF9lcGhlbWVyYWxzGA4gASgLMiEucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVzcG9uc2VIABJBChFjb3VudF9kZXNjZW5kYW50cxgPIAEoCzIkLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlSAASNwoMY2hlY2tfYWNjZXNzGBUgASgLMh8ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1Jlc3BvbnNlSAASKAoEb3BlbhgQIAEoCzIYLnF1b3JhdGUudjEuT3BlblJlc3BvbnNlSAASKgoFY2xvc2UYESABKAsyGS5xdW9yYXRlLnYxLkNsb3NlUmVzcG9uc2VIABIzCgprZWVwX2FsaXZlGBIgASgLMh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZUgAEiIKBWVycm9yGB8gASgLMhEucXVvcmF0ZS52MS5FcnJvckgAQggKBnJlc3VsdCqUAQoMU2Vzc2lvblN0YXRlEh0KGVNFU1NJT05fU1RBVEVfVU5TUEVDSUZJRUQQABIXChNTRVNTSU9OX1NUQVRFX0FMSVZFEAESGQoVU0VTU0lPTl9TVEFURV9FWFBJUkVEEAISGAoUU0VTU0lPTl9TVEFURV9DTE9TRUQQAxIXChNTRVNTSU9OX1NUQVRFX01PVkVEEAQyvwMKDlNlc3Npb25TZXJ2aWNlEjkKBE9wZW4SFy5xdW9yYXRlLnYxLk9wZW5SZXF1ZXN0GhgucXVvcmF0ZS52MS5PcGVuUmVzcG9uc2USTAoJS2VlcEFsaXZlEhwucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZSgBMAESPAoFQ2xvc2USGC5xdW9yYXRlLnYxLkNsb3NlUmVxdWVzdBoZLnF1b3JhdGUudjEuQ2xvc2VSZXNwb25zZRJRCgxMaXN0U2Vzc2lvbnMSHy5xdW9yYXRlLnYxLkxpc3RTZXNzaW9uc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RTZXNzaW9uc1Jlc3BvbnNlEksKCkVuZFNlc3Npb24SHS5xdW9yYXRlLnYxLkVuZFNlc3Npb25SZXF1ZXN0Gh4ucXVvcmF0ZS52MS5FbmRTZXNzaW9uUmVzcG9uc2USRgoHQ2hhbm5lbBIaLnF1b3JhdGUudjEuQ2hhbm5lbFJlcXVlc3QaGy5xdW9yYXRlLnYxLkNoYW5uZWxSZXNwb25zZSgBMAFiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_watch, file_quorate_v1_znode]);
+  fileDesc("ChhxdW9yYXRlL3YxL3Nlc3Npb24ucHJvdG8SCnF1b3JhdGUudjEiIQoLT3BlblJlcXVlc3QSEgoKdGltZW91dF9tcxgBIAEoDSJvCgxPcGVuUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgpzZXNzaW9uX2lkGAIgASgGEg4KBnNlY3JldBgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNInEKEEtlZXBBbGl2ZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBARISCgV0b2tlbhgCIAEoCUgBiAEBQgoKCF9zZXNzaW9uQggKBl90b2tlbiJ5ChFLZWVwQWxpdmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEicKBXN0YXRlGAIgASgOMhgucXVvcmF0ZS52MS5TZXNzaW9uU3RhdGUSEgoKdGltZW91dF9tcxgDIAEoDSJPCgxUb3VjaFJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBAUIKCghfc2Vzc2lvbiJMCg1Ub3VjaFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEgoKdGltZW91dF9tcxgCIAEoDSJPCgxDbG9zZVJlcXVlc3QSMwoHc2Vzc2lvbhgBIAEoCzIdLnF1b3JhdGUudjEuU2Vzc2lvbkNyZWRlbnRpYWxIAIgBAUIKCghfc2Vzc2lvbiI4Cg1DbG9zZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXIiWwoTTGlzdFNlc3Npb25zUmVxdWVzdBINCgVhZnRlchgBIAEoBhINCgVsaW1pdBgCIAEoDRIXCgpzZXNzaW9uX2lkGAMgASgGSACIAQFCDQoLX3Nlc3Npb25faWQiiQEKFExpc3RTZXNzaW9uc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKwoIc2Vzc2lvbnMYAiADKAsyGS5xdW9yYXRlLnYxLkxpc3RlZFNlc3Npb24SDAoEbW9yZRgDIAEoCBINCgV0b3RhbBgEIAEoBCL+AQoNTGlzdGVkU2Vzc2lvbhISCgpzZXNzaW9uX2lkGAEgASgGEhIKCnRpbWVvdXRfbXMYAiABKA0SGQoMcmVtYWluaW5nX21zGAMgASgESACIAQESDgoGYWdlX21zGAQgASgEEhEKCWFnZV9leGFjdBgFIAEoCBIOCgZ0ZW5hbnQYBiABKAkSLgoGY2xpZW50GAcgASgLMhkucXVvcmF0ZS52MS5TZXNzaW9uQ2xpZW50SAGIAQESFwoPZXBoZW1lcmFsX2NvdW50GAggASgNEhIKCmVwaGVtZXJhbHMYCSADKAlCDwoNX3JlbWFpbmluZ19tc0IJCgdfY2xpZW50ImYKDVNlc3Npb25DbGllbnQSEQoJc2VydmVyX2lkGAEgASgNEgsKA2FwaRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg4KBmNhbGxlchgEIAEoCRIUCgxkaXNjb25uZWN0ZWQYBSABKAgiJwoRRW5kU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBiI9ChJFbmRTZXNzaW9uUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlciKfAQoOQ2hhbm5lbFJlcXVlc3QSMgoGYXR0YWNoGAEgASgLMh0ucXVvcmF0ZS52MS5TZXNzaW9uQ3JlZGVudGlhbEgAiAEBEjAKCm9wZXJhdGlvbnMYAiADKAsyHC5xdW9yYXRlLnYxLkNoYW5uZWxPcGVyYXRpb24SEgoFdG9rZW4YAyABKAlIAYgBAUIJCgdfYXR0YWNoQggKBl90b2tlbiLUBwoQQ2hhbm5lbE9wZXJhdGlvbhIKCgJpZBgBIAEoBBISCgp0aW1lb3V0X21zGAIgASgNEiUKA2dldBgDIAEoCzIWLnF1b3JhdGUudjEuR2V0UmVxdWVzdEgAEi4KCHNldF9kYXRhGAQgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEisKBmNyZWF0ZRgFIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgGIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEisKBmV4aXN0cxgHIAEoCzIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdEgAEjgKDWxpc3RfY2hpbGRyZW4YCCABKAsyHy5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlcXVlc3RIABIsCgdnZXRfYWNsGAkgASgLMhkucXVvcmF0ZS52MS5HZXRBY2xSZXF1ZXN0SAASLAoHc2V0X2FjbBgKIAEoCzIZLnF1b3JhdGUudjEuU2V0QWNsUmVxdWVzdEgAEikKBW11bHRpGAsgASgLMhgucXVvcmF0ZS52MS5NdWx0aVJlcXVlc3RIABIyCgptdWx0aV9yZWFkGAwgASgLMhwucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXF1ZXN0SAASJwoEc3luYxgNIAEoCzIXLnF1b3JhdGUudjEuU3luY1JlcXVlc3RIABI6Cg5nZXRfZXBoZW1lcmFscxgOIAEoCzIgLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1JlcXVlc3RIABJAChFjb3VudF9kZXNjZW5kYW50cxgPIAEoCzIjLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1JlcXVlc3RIABI2CgxjaGVja19hY2Nlc3MYFSABKAsyHi5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVxdWVzdEgAEicKBG9wZW4YECABKAsyFy5xdW9yYXRlLnYxLk9wZW5SZXF1ZXN0SAASKQoFY2xvc2UYESABKAsyGC5xdW9yYXRlLnYxLkNsb3NlUmVxdWVzdEgAEjIKCmtlZXBfYWxpdmUYEiABKAsyHC5xdW9yYXRlLnYxLktlZXBBbGl2ZVJlcXVlc3RIABIoCgV3YXRjaBgTIAEoCzIXLnF1b3JhdGUudjEuV2F0Y2hDcmVhdGVIABIvCgxjYW5jZWxfd2F0Y2gYFCABKAsyFy5xdW9yYXRlLnYxLldhdGNoQ2FuY2VsSABCCwoJb3BlcmF0aW9uImIKD0NoYW5uZWxSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiYKBWl0ZW1zGAIgAygLMhcucXVvcmF0ZS52MS5DaGFubmVsSXRlbSKaAQoLQ2hhbm5lbEl0ZW0SKQoFcmVwbHkYASABKAsyGC5xdW9yYXRlLnYxLkNoYW5uZWxSZXBseUgAEiYKBXdhdGNoGAIgASgLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW1IABIwCgdzZXNzaW9uGAMgASgLMh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZUgAQgYKBGl0ZW0ioQcKDENoYW5uZWxSZXBseRIKCgJpZBgBIAEoBBIMCgR6eGlkGAIgASgEEiYKA2dldBgDIAEoCzIXLnF1b3JhdGUudjEuR2V0UmVzcG9uc2VIABIvCghzZXRfZGF0YRgEIAEoCzIbLnF1b3JhdGUudjEuU2V0RGF0YVJlc3BvbnNlSAASLAoGY3JlYXRlGAUgASgLMhoucXVvcmF0ZS52MS5DcmVhdGVSZXNwb25zZUgAEiwKBmRlbGV0ZRgGIAEoCzIaLnF1b3JhdGUudjEuRGVsZXRlUmVzcG9uc2VIABIsCgZleGlzdHMYByABKAsyGi5xdW9yYXRlLnYxLkV4aXN0c1Jlc3BvbnNlSAASOQoNbGlzdF9jaGlsZHJlbhgIIAEoCzIgLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVzcG9uc2VIABItCgdnZXRfYWNsGAkgASgLMhoucXVvcmF0ZS52MS5HZXRBY2xSZXNwb25zZUgAEi0KB3NldF9hY2wYCiABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFbXVsdGkYCyABKAsyGS5xdW9yYXRlLnYxLk11bHRpUmVzcG9uc2VIABIzCgptdWx0aV9yZWFkGAwgASgLMh0ucXVvcmF0ZS52MS5NdWx0aVJlYWRSZXNwb25zZUgAEigKBHN5bmMYDSABKAsyGC5xdW9yYXRlLnYxLlN5bmNSZXNwb25zZUgAEjsKDmdldF9lcGhlbWVyYWxzGA4gASgLMiEucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVzcG9uc2VIABJBChFjb3VudF9kZXNjZW5kYW50cxgPIAEoCzIkLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlSAASNwoMY2hlY2tfYWNjZXNzGBUgASgLMh8ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1Jlc3BvbnNlSAASKAoEb3BlbhgQIAEoCzIYLnF1b3JhdGUudjEuT3BlblJlc3BvbnNlSAASKgoFY2xvc2UYESABKAsyGS5xdW9yYXRlLnYxLkNsb3NlUmVzcG9uc2VIABIzCgprZWVwX2FsaXZlGBIgASgLMh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZUgAEiIKBWVycm9yGB8gASgLMhEucXVvcmF0ZS52MS5FcnJvckgAQggKBnJlc3VsdCqUAQoMU2Vzc2lvblN0YXRlEh0KGVNFU1NJT05fU1RBVEVfVU5TUEVDSUZJRUQQABIXChNTRVNTSU9OX1NUQVRFX0FMSVZFEAESGQoVU0VTU0lPTl9TVEFURV9FWFBJUkVEEAISGAoUU0VTU0lPTl9TVEFURV9DTE9TRUQQAxIXChNTRVNTSU9OX1NUQVRFX01PVkVEEAQy/QMKDlNlc3Npb25TZXJ2aWNlEjkKBE9wZW4SFy5xdW9yYXRlLnYxLk9wZW5SZXF1ZXN0GhgucXVvcmF0ZS52MS5PcGVuUmVzcG9uc2USTAoJS2VlcEFsaXZlEhwucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5LZWVwQWxpdmVSZXNwb25zZSgBMAESPAoFVG91Y2gSGC5xdW9yYXRlLnYxLlRvdWNoUmVxdWVzdBoZLnF1b3JhdGUudjEuVG91Y2hSZXNwb25zZRI8CgVDbG9zZRIYLnF1b3JhdGUudjEuQ2xvc2VSZXF1ZXN0GhkucXVvcmF0ZS52MS5DbG9zZVJlc3BvbnNlElEKDExpc3RTZXNzaW9ucxIfLnF1b3JhdGUudjEuTGlzdFNlc3Npb25zUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdFNlc3Npb25zUmVzcG9uc2USSwoKRW5kU2Vzc2lvbhIdLnF1b3JhdGUudjEuRW5kU2Vzc2lvblJlcXVlc3QaHi5xdW9yYXRlLnYxLkVuZFNlc3Npb25SZXNwb25zZRJGCgdDaGFubmVsEhoucXVvcmF0ZS52MS5DaGFubmVsUmVxdWVzdBobLnF1b3JhdGUudjEuQ2hhbm5lbFJlc3BvbnNlKAEwAUIxWi9naXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9jbGllbnRzL2dvL3F1b3JhdGVwYmIGcHJvdG8z", [file_quorate_v1_common, file_quorate_v1_watch, file_quorate_v1_znode]);
 
 /**
  * See SessionService.Open.
@@ -27,7 +27,7 @@ export const file_quorate_v1_session: GenFile = /*@__PURE__*/
  */
 export type OpenRequest = Message<"quorate.v1.OpenRequest"> & {
   /**
-   * Requested timeout. The server grants 1,000 to 300,000. 0 for 30,000.
+   * Requested timeout. The server grants 1,000 to `session_timeout_ms_max`, by default 300,000. 0 for 30,000.
    *
    * @generated from field: uint32 timeout_ms = 1;
    */
@@ -148,6 +148,55 @@ export const KeepAliveResponseSchema: GenMessage<KeepAliveResponse> = /*@__PURE_
   messageDesc(file_quorate_v1_session, 3);
 
 /**
+ * See SessionService.Touch.
+ *
+ * @generated from message quorate.v1.TouchRequest
+ */
+export type TouchRequest = Message<"quorate.v1.TouchRequest"> & {
+  /**
+   * Default: the one in the metadata.
+   *
+   * @generated from field: optional quorate.v1.SessionCredential session = 1;
+   */
+  session?: SessionCredential | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.TouchRequest.
+ * Use `create(TouchRequestSchema)` to create a new message.
+ */
+export const TouchRequestSchema: GenMessage<TouchRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 4);
+
+/**
+ * See SessionService.Touch.
+ *
+ * @generated from message quorate.v1.TouchResponse
+ */
+export type TouchResponse = Message<"quorate.v1.TouchResponse"> & {
+  /**
+   * The server that replied.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+
+  /**
+   * Granted timeout: the session lives at least for this time, counted from when the client sent the request.
+   *
+   * @generated from field: uint32 timeout_ms = 2;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message quorate.v1.TouchResponse.
+ * Use `create(TouchResponseSchema)` to create a new message.
+ */
+export const TouchResponseSchema: GenMessage<TouchResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_session, 5);
+
+/**
  * See SessionService.Close.
  *
  * @generated from message quorate.v1.CloseRequest
@@ -166,7 +215,7 @@ export type CloseRequest = Message<"quorate.v1.CloseRequest"> & {
  * Use `create(CloseRequestSchema)` to create a new message.
  */
 export const CloseRequestSchema: GenMessage<CloseRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 4);
+  messageDesc(file_quorate_v1_session, 6);
 
 /**
  * See SessionService.Close.
@@ -187,7 +236,7 @@ export type CloseResponse = Message<"quorate.v1.CloseResponse"> & {
  * Use `create(CloseResponseSchema)` to create a new message.
  */
 export const CloseResponseSchema: GenMessage<CloseResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 5);
+  messageDesc(file_quorate_v1_session, 7);
 
 /**
  * See SessionService.ListSessions.
@@ -222,7 +271,7 @@ export type ListSessionsRequest = Message<"quorate.v1.ListSessionsRequest"> & {
  * Use `create(ListSessionsRequestSchema)` to create a new message.
  */
 export const ListSessionsRequestSchema: GenMessage<ListSessionsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 6);
+  messageDesc(file_quorate_v1_session, 8);
 
 /**
  * See SessionService.ListSessions.
@@ -264,7 +313,7 @@ export type ListSessionsResponse = Message<"quorate.v1.ListSessionsResponse"> & 
  * Use `create(ListSessionsResponseSchema)` to create a new message.
  */
 export const ListSessionsResponseSchema: GenMessage<ListSessionsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 7);
+  messageDesc(file_quorate_v1_session, 9);
 
 /**
  * An open session.
@@ -342,7 +391,7 @@ export type ListedSession = Message<"quorate.v1.ListedSession"> & {
  * Use `create(ListedSessionSchema)` to create a new message.
  */
 export const ListedSessionSchema: GenMessage<ListedSession> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 8);
+  messageDesc(file_quorate_v1_session, 10);
 
 /**
  * The client that has last kept a session alive.
@@ -391,7 +440,7 @@ export type SessionClient = Message<"quorate.v1.SessionClient"> & {
  * Use `create(SessionClientSchema)` to create a new message.
  */
 export const SessionClientSchema: GenMessage<SessionClient> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 9);
+  messageDesc(file_quorate_v1_session, 11);
 
 /**
  * See SessionService.EndSession.
@@ -412,7 +461,7 @@ export type EndSessionRequest = Message<"quorate.v1.EndSessionRequest"> & {
  * Use `create(EndSessionRequestSchema)` to create a new message.
  */
 export const EndSessionRequestSchema: GenMessage<EndSessionRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 10);
+  messageDesc(file_quorate_v1_session, 12);
 
 /**
  * See SessionService.EndSession.
@@ -433,7 +482,7 @@ export type EndSessionResponse = Message<"quorate.v1.EndSessionResponse"> & {
  * Use `create(EndSessionResponseSchema)` to create a new message.
  */
 export const EndSessionResponseSchema: GenMessage<EndSessionResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 11);
+  messageDesc(file_quorate_v1_session, 13);
 
 /**
  * See SessionService.Channel.
@@ -471,7 +520,7 @@ export type ChannelRequest = Message<"quorate.v1.ChannelRequest"> & {
  * Use `create(ChannelRequestSchema)` to create a new message.
  */
 export const ChannelRequestSchema: GenMessage<ChannelRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 12);
+  messageDesc(file_quorate_v1_session, 14);
 
 /**
  * One operation on a Channel.
@@ -658,7 +707,7 @@ export type ChannelOperation = Message<"quorate.v1.ChannelOperation"> & {
  * Use `create(ChannelOperationSchema)` to create a new message.
  */
 export const ChannelOperationSchema: GenMessage<ChannelOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 13);
+  messageDesc(file_quorate_v1_session, 15);
 
 /**
  * See SessionService.Channel.
@@ -686,7 +735,7 @@ export type ChannelResponse = Message<"quorate.v1.ChannelResponse"> & {
  * Use `create(ChannelResponseSchema)` to create a new message.
  */
 export const ChannelResponseSchema: GenMessage<ChannelResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 14);
+  messageDesc(file_quorate_v1_session, 16);
 
 /**
  * One item on a Channel, from the server.
@@ -731,7 +780,7 @@ export type ChannelItem = Message<"quorate.v1.ChannelItem"> & {
  * Use `create(ChannelItemSchema)` to create a new message.
  */
 export const ChannelItemSchema: GenMessage<ChannelItem> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 15);
+  messageDesc(file_quorate_v1_session, 17);
 
 /**
  * The answer to one operation on a Channel.
@@ -910,7 +959,7 @@ export type ChannelReply = Message<"quorate.v1.ChannelReply"> & {
  * Use `create(ChannelReplySchema)` to create a new message.
  */
 export const ChannelReplySchema: GenMessage<ChannelReply> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_session, 16);
+  messageDesc(file_quorate_v1_session, 18);
 
 /**
  * The state of a session.
@@ -987,6 +1036,16 @@ export const SessionService: GenService<{
     methodKind: "bidi_streaming";
     input: typeof KeepAliveRequestSchema;
     output: typeof KeepAliveResponseSchema;
+  },
+  /**
+   * One keep-alive, for clients that cannot stream requests. Fails with SESSION_EXPIRED if the session has ended.
+   *
+   * @generated from rpc quorate.v1.SessionService.Touch
+   */
+  touch: {
+    methodKind: "unary";
+    input: typeof TouchRequestSchema;
+    output: typeof TouchResponseSchema;
   },
   /**
    * Closes a session and deletes its ephemeral znodes in the same txn.
