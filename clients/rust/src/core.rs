@@ -150,15 +150,23 @@ impl Core {
 
     /// Returns the connection for calls. Waits for it until the deadline, unless the client is set to fail fast.
     pub(crate) async fn connection(&self, deadline: Instant) -> Result<Arc<Connection>, Error> {
+        self.connection_of(self.call_connections(), deadline).await
+    }
+
+    pub(crate) async fn connection_of(
+        &self,
+        connections: &ConnectionManager,
+        deadline: Instant,
+    ) -> Result<Arc<Connection>, Error> {
         let connecting = async {
             loop {
-                match self.call_connections().get().await {
+                match connections.get().await {
                     Err(error) if error.reason() == Reason::Unreachable && !self.fail_fast => {}
                     outcome => return outcome,
                 }
             }
         };
-        timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(self.unsent_error()))
+        timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(connections.unsent_error()))
     }
 
     /// Returns the connection for calls with the present token. Waits for the token file until the deadline.
@@ -215,6 +223,16 @@ impl Core {
     /// Records the state in the error. Retires the connection if the error or the elapsed time shows that the server
     /// cannot serve.
     pub(crate) async fn on_failure(&self, connection: &Arc<Connection>, sent_at: Instant, error: &Error) {
+        self.on_failure_of(self.call_connections(), connection, sent_at, error).await;
+    }
+
+    pub(crate) async fn on_failure_of(
+        &self,
+        connections: &ConnectionManager,
+        connection: &Arc<Connection>,
+        sent_at: Instant,
+        error: &Error,
+    ) {
         if let Some(header) = error.header() {
             self.observed.record(Header::from(&header), Timeline::of(&header));
         }
@@ -225,7 +243,6 @@ impl Core {
             Reason::Timeout | Reason::DeadlineExceeded => sent_at.elapsed() >= self.stall_timeout,
             _ => false,
         };
-        let connections = self.call_connections();
         if !server_may_have_failed || connections.check_health_for_other_callers(connection).await {
             return;
         }

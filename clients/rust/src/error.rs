@@ -34,6 +34,12 @@ struct Body {
 }
 
 impl Error {
+    /// [`Error::reason_name`] if an earlier contender holds a lock or waits for it. The reason is [`Reason::NodeExists`].
+    pub const LOCK_HELD: &str = "LOCK_HELD";
+
+    /// [`Error::reason_name`] if a [`crate::Hold`] is no longer in its lock's queue. The reason is [`Reason::NoNode`].
+    pub const LOCK_LOST: &str = "LOCK_LOST";
+
     /// Creates an error, for tests of programs that use this crate and for libraries on top of it.
     #[must_use]
     pub fn new(reason: Reason, message: impl Into<String>) -> Error {

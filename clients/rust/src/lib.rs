@@ -27,6 +27,7 @@
 //! - [`Client`] makes calls. Each call is a builder that is awaited.
 //! - [`Session`] is a client with ephemeral znodes, which exist as long as the session.
 //! - [`recipes`] has locks, elections, queues, caches and more.
+//! - [`Client::lock_holders`] asks and follows who holds a lock, or leads an election.
 //! - [`Watch`] is a stream of changes without gaps.
 //! - [`Tls`] has the certificates of servers and of this client.
 //! - [`Builder::token_file`] names a file with the token that authenticates the caller.
@@ -73,8 +74,8 @@ pub use self::cluster::who_am_i::{Caller, Identity, WhoAmI};
 pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};
 pub use self::ops::{
-    Call, Check, ClusterCall, History, ListedSession, Match, Matches, Restored, SessionClient, SessionPage, Snapshot,
-    Status, TenantCall, Tree,
+    AcquireLock, Acquired, Call, Check, ClusterCall, History, Hold, Holder, Holders, ListedSession, LockMode, Match,
+    Matches, Released, Renewed, Restored, SessionClient, SessionPage, Snapshot, Status, TenantCall, Tree,
 };
 pub use self::options::trace::{Span, TraceContext};
 pub use self::options::{CallOptions, Consistency, RequestId, SessionCredential, ZxidBound};

@@ -3,6 +3,7 @@
 mod call;
 mod cluster;
 mod history;
+mod lock;
 mod lost_data;
 mod read;
 mod restore;
@@ -24,6 +25,9 @@ pub use self::cluster::{
     Reconfigure, StatusDetails, TransferLeadership,
 };
 pub use self::history::{History, ListChanges};
+pub use self::lock::{
+    AcquireLock, Acquired, Hold, HoldCall, Holder, Holders, LockMode, ObserveLock, Released, Renewed,
+};
 pub use self::read::{
     CheckAccess, CountDescendants, Exists, Get, GetAcl, GetEphemerals, ListChildren, MultiRead, MultiReadOperation,
     Sync,

@@ -167,10 +167,11 @@ impl Session {
         let channel = core.new_session_channel(attachment, outstanding_max, keep_alive_interval(raw.timeout));
         channel.start();
         let ids = core.idempotent_writes.then(RequestIds::for_session);
-        let transport = CallTransport::Session(Arc::new(SessionTransport { channel, ids }));
-        let client = Client { transport, ..opener.clone() };
+        let transport =
+            Arc::new(SessionTransport { channel, ids, credential: raw.credential.clone(), state, alive_until });
+        let client = Client { transport: CallTransport::Session(Arc::clone(&transport)), ..opener.clone() };
         let (end, ended) = oneshot::channel();
-        let handle = SessionHandle { client, session_id: raw.credential.session_id, state, alive_until };
+        let handle = SessionHandle::new(client, &transport);
         // The task ends with the session: when `end` is used or dropped, or when the server reports the end of the
         // session.
         tokio::spawn(keep_alive(handle.clone(), raw.clone(), alive_until_sender, ended));

@@ -7,10 +7,13 @@ pub(crate) mod unary;
 
 use std::sync::{Arc, OnceLock};
 
+use tokio::sync::watch;
+use tokio::time::Instant;
+
 use self::channel::Channel;
 use self::request::{FailedAttempt, Request, Response};
-use crate::SessionState;
 use crate::core::request_ids::RequestIds;
+use crate::{SessionCredential, SessionState};
 
 #[derive(Clone, Debug)]
 pub(crate) enum CallTransport {
@@ -40,6 +43,9 @@ pub(crate) struct SessionTransport {
     pub(crate) channel: Channel,
     /// Request ids of the session's writes; `None` if writes are not idempotent.
     pub(crate) ids: Option<Arc<RequestIds>>,
+    pub(crate) credential: SessionCredential,
+    pub(crate) state: watch::Receiver<SessionState>,
+    pub(crate) alive_until: watch::Receiver<Instant>,
 }
 
 impl SessionTransport {

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use quorate_proto::v1;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::RequestId;
 use crate::transport::operation::{self, WireOperation};
 
 /// Maximum span of the sequence numbers in flight. The ensemble stores the results of a client's last 256 writes. So a
@@ -111,6 +112,13 @@ impl RequestIdGuard {
     /// Returns the guard of a write that was not sent yet.
     pub(crate) fn new(ids: &Arc<RequestIds>) -> RequestIdGuard {
         RequestIdGuard { ids: Arc::clone(ids), sequence: 0, maybe_applied: false }
+    }
+
+    /// Generates an id at once, for a session's write that its Channel does not carry.
+    pub(crate) fn begin_in_session(ids: &Arc<RequestIds>) -> (RequestIdGuard, RequestId) {
+        let (sequence, acknowledged_through) = ids.window.lock().begin();
+        let guard = RequestIdGuard { ids: Arc::clone(ids), sequence, maybe_applied: false };
+        (guard, RequestId { client_id: Bytes::new(), sequence, acknowledged_through })
     }
 
     /// Whether the id is generated.

@@ -6,6 +6,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::session::clock::{self, sleep_until};
+use crate::transport::SessionTransport;
 use crate::{Client, Error, Reason, SessionState};
 
 #[derive(Clone, Debug)]
@@ -19,6 +20,12 @@ pub(crate) struct SessionHandle {
 }
 
 impl SessionHandle {
+    /// `transport` is that of the client.
+    pub(crate) fn new(client: Client, transport: &SessionTransport) -> SessionHandle {
+        let (state, alive_until) = (transport.state.clone(), transport.alive_until.clone());
+        SessionHandle { client, session_id: transport.credential.session_id, state, alive_until }
+    }
+
     /// Returns an error if the session has ended, or may have expired.
     ///
     /// # Errors

@@ -1,0 +1,115 @@
+//! `Attempts`: sends a call of `LockService` until a server has answered it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_proto::v1::lock_service_client::LockServiceClient;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX};
+use crate::core::execute::wait_before_retry;
+use crate::credentials::token::Token;
+use crate::ops::rpc::Reply;
+use crate::transport::request::no_reply_error;
+use crate::{Client, Error, Reason};
+
+/// What the copies of a call change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    None,
+    /// All together change as much as one.
+    Once,
+    /// Each makes a change of its own, so the call is repeated only if it was certainly not applied.
+    EachTime,
+}
+
+pub(super) struct Attempts<'a> {
+    client: &'a Client,
+    connections: &'a ConnectionManager,
+    effect: Effect,
+    /// Until then, a server that does not reply is only waiting for the lock. HTTP/2 pings show whether it hangs.
+    wait_until: Instant,
+    deadline: Instant,
+}
+
+/// The attempt that has succeeded.
+pub(super) struct Answered<T> {
+    pub(super) content: T,
+    pub(super) zxid: u64,
+    pub(super) connection: Arc<Connection>,
+    pub(super) token: Option<Token>,
+}
+
+impl<'a> Attempts<'a> {
+    pub(super) fn new(client: &'a Client, effect: Effect, timeout: Option<Duration>) -> Attempts<'a> {
+        let (connections, deadline) = (client.core.call_connections(), client.core.deadline(timeout));
+        Attempts { client, connections, effect, wait_until: Instant::now(), deadline }
+    }
+
+    /// For a call that stays open. It needs a lease from the pool of the watches, so that it takes no stream away from
+    /// ordinary calls.
+    pub(super) fn lasting(self, lease: &'a ConnectionManager, wait: Duration) -> Attempts<'a> {
+        Attempts { connections: lease, wait_until: self.wait_until + wait, deadline: self.deadline + wait, ..self }
+    }
+
+    /// `call` gets the time until the deadline.
+    pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
+        self,
+        call: impl Fn(LockServiceClient<AuthorizedChannel>, Duration) -> C,
+    ) -> Result<Answered<T>, Error> {
+        let Attempts { client: Client { core, root, .. }, effect, deadline, .. } = self;
+        let (mut failures, mut in_doubt) = (0, false);
+        loop {
+            let mut token = None;
+            let error = match self.attempt(&call, &mut token).await {
+                Ok(answered) => return Ok(answered),
+                Err(error) => root.remove_from_error(error),
+            };
+            // These two state the outcome of all copies.
+            let is_settled = matches!(error.reason_name(), Error::LOCK_HELD | Error::LOCK_LOST);
+            let error = if in_doubt && !is_settled { error.in_doubt() } else { error };
+            (failures, in_doubt) = (failures + 1, error.maybe_applied());
+            if in_doubt && effect == Effect::EachTime {
+                return Err(error.without_unsafe_retry_delay());
+            }
+            let can_retry = matches!(error.reason(), Reason::Throttled | Reason::Unavailable | Reason::ConnectionLost)
+                || (token.is_some()
+                    && timeout_at(deadline, core.credentials.try_replace(token.as_ref(), &error)).await == Ok(true));
+            match wait_before_retry(core, &error, failures, effect != Effect::None, deadline) {
+                Some(wait) if can_retry => sleep(wait).await,
+                Some(_) | None => return Err(error),
+            }
+        }
+    }
+
+    /// Sets `token` to the one that it has sent.
+    async fn attempt<T, C: Future<Output = Reply<T>>>(
+        &self,
+        call: &impl Fn(LockServiceClient<AuthorizedChannel>, Duration) -> C,
+        token: &mut Option<Token>,
+    ) -> Result<Answered<T>, Error> {
+        let Attempts { client: Client { core, .. }, connections, effect, wait_until, deadline } = *self;
+        let connection = core.connection_of(connections, deadline).await?;
+        let channel = core.authorize(deadline, &connection).await?;
+        *token = channel.token().cloned();
+        let service = LockServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let due = wait_until.max(Instant::now());
+        let leave_at = if effect == Effect::EachTime { deadline } else { deadline.min(due + core.stall_timeout) };
+        let error = match timeout_at(leave_at, call(service, deadline - Instant::now())).await {
+            Ok(Ok((header, content))) => {
+                connections.record_header(&connection, header.as_ref());
+                let zxid = header.map_or(0, |header| header.zxid);
+                return Ok(Answered { content, zxid, connection, token: token.take() });
+            }
+            Ok(Err(status)) if status.code() == tonic::Code::Unimplemented && status.details().is_empty() => {
+                Error::new(Reason::Unimplemented, "this server has no LockService: update the servers")
+            }
+            Ok(Err(status)) => connection.mark_if_unapplied(status.into()),
+            Err(_) if leave_at < deadline => Error::new(Reason::ConnectionLost, "the server stopped replying"),
+            Err(_) => no_reply_error(),
+        };
+        core.on_failure_of(connections, &connection, due, &error).await;
+        Err(if effect == Effect::None { error } else { error.of_sent_write() })
+    }
+}
