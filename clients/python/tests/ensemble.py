@@ -29,6 +29,9 @@ class Ensemble:
     def kill(self, server_id):
         os.kill(self._pids.pop(server_id), signal.SIGKILL)
 
+    def send_signal(self, server_id, number):
+        os.kill(self._pids[server_id], number)
+
     def stop(self):
         self._process.terminate()
         self._process.wait()

@@ -26,6 +26,7 @@ from quorate_client.errors import (
     Timeout,
 )
 from quorate_client.model import Access, Acl, AclEntry, Child, Permission, Stat, TreeNode, Znode
+from quorate_client.recipes.leader import Leader
 from quorate_client.watch_state import Event
 
 __all__ = [
@@ -39,6 +40,7 @@ __all__ = [
     "Client",
     "Event",
     "Instances",
+    "Leader",
     "Lock",
     "NoAuth",
     "NoNode",

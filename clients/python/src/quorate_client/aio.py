@@ -13,6 +13,7 @@ from quorate_client.errors import (
 )
 from quorate_client.model import Access, Acl, AclEntry, Child, Permission, Stat, TreeNode, Znode
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
+from quorate_client.recipes.leader import Leader
 from quorate_client.recipes.lock import Lock
 from quorate_client.recipes.services import Instances, Registration, Services
 from quorate_client.session import Session
@@ -31,6 +32,7 @@ __all__ = [
     "Client",
     "Event",
     "Instances",
+    "Leader",
     "Lock",
     "NoAuth",
     "NoNode",

@@ -99,6 +99,7 @@ class Session(Znodes[aio.Session]):
     states = iterate(aio.Session.states)
     ephemerals = call(aio.Session.ephemerals)
     lock = open_as(Lock, aio.Session.lock)
+    shared_lock = open_as(Lock, aio.Session.shared_lock)
 
     @property
     def id(self) -> int:
@@ -203,6 +204,8 @@ class Client(Znodes[aio.Client]):
         super().__init__(_Core(*args, **kwargs))
 
     session = open_as(Session, aio.Client.session)
+    leader = call(aio.Client.leader)
+    follow_leader = iterate(aio.Client.follow_leader)
     services = wrap(Services, aio.Client.services)
     cache_children = open_as(CachedZnodes, aio.Client.cache_children)
     cache_tree = open_as(CachedZnodes, aio.Client.cache_tree)

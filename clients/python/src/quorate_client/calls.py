@@ -6,7 +6,8 @@ import logging
 import math
 import os
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar
@@ -164,7 +165,7 @@ class Calls:
         """Returns the calls of a session. Its writes take effect in the order in which they are awaited."""
         return Calls(self.context, RequestOptions(session=credential), session=state)
 
-    def _ensure_open(self) -> None:
+    def ensure_open(self) -> None:
         """Raises the reason if the client is closed or the session has ended."""
         self.context.runtime.ensure_open()
         if self._session is not None:
@@ -174,7 +175,7 @@ class Calls:
         self, method: Method, *, consistency: Consistency = "session", timeout: float | None = None, **fields: Any
     ) -> Message:
         """Makes a call that changes nothing. `fields` are those of the request."""
-        self._ensure_open()
+        self.ensure_open()
         options, kind = self._reads.get(consistency) or self._prepare_reads(consistency)
         kind = "read" if method is SYNC else kind
         message, freshness = method.request(options=options, **fields), Freshness(self.context.observed)
@@ -202,7 +203,7 @@ class Calls:
 
     async def write(self, method: Method, *, timeout: float | None = None, **fields: Any) -> Message:
         """Makes a call that changes znodes."""
-        self._ensure_open()
+        self.ensure_open()
         deadline = self._deadline(timeout)
         message = method.request(options=self._options, **fields)
         if self._turns is None:
@@ -218,6 +219,19 @@ class Calls:
             return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True))
         finally:
             self._ids.finish(sequence)
+
+    @asynccontextmanager
+    async def as_write(self, options: Message) -> AsyncIterator[None]:
+        """Makes the block one write of the session, which the caller sends itself. Fills in its `options`."""
+        assert self._turns is not None
+        assert self._ids is not None
+        options.MergeFrom(self._options)
+        async with self._turns.next():
+            sequence = await self._ids.begin(options.request_id, math.inf)
+            try:
+                yield
+            finally:
+                self._ids.finish(sequence)
 
     async def manage_session(self, method: Method, *, timeout: float | None = None, **fields: Any) -> Message:
         """Opens or closes a session. Both can be repeated: if two sessions are opened, the unused one expires."""

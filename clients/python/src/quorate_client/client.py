@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from typing import Any, ClassVar, TypeVar, overload
 
 from quorate_client.address import Address
@@ -12,6 +12,7 @@ from quorate_client.credentials import Credentials, TokenSource
 from quorate_client.errors import QuorateError
 from quorate_client.observed_state import ObservedState
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
+from quorate_client.recipes.leader import Leader, ask, follow
 from quorate_client.recipes.services import Services
 from quorate_client.resource import Opening
 from quorate_client.runtime import Runtime
@@ -77,6 +78,18 @@ class Client(Znodes):
         If this process fails, the session ends after `timeout` seconds. The ensemble grants 1 s to 300 s.
         """
         return Opening(open_session(self._calls, timeout))
+
+    async def leader(self, path: str, *, timeout: float | None = None) -> Leader | None:
+        """Returns who leads the election of `Session.lead` on a path; `None` if nobody does."""
+        return await ask(self._calls.context, path, timeout)
+
+    def follow_leader(self, path: str) -> AsyncIterator[Leader | None]:
+        """Iterates over the leaders, beginning with the present one; `None` means that nobody leads.
+
+        A leader of only some milliseconds may be skipped. When a server fails, the iteration continues on another one.
+        It fails with `CLOSED` when the client is closed.
+        """
+        return follow(self._calls.context, path)
 
     def services(self, path: str) -> Services:
         """Returns the services below a path, for registration and discovery."""

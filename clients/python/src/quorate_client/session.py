@@ -16,7 +16,8 @@ from quorate_client.errors import QuorateError, Reason, SessionExpired
 from quorate_client.future import Future
 from quorate_client.messages import Message, enum_name
 from quorate_client.recipes.election import lead
-from quorate_client.recipes.lock import Lock, acquire
+from quorate_client.recipes.lock import Contender, Lock, acquire
+from quorate_client.recipes.reader import Reader
 from quorate_client.resource import Opening
 from quorate_client.retry import Attempts
 from quorate_client.session_state import SessionState, State, now
@@ -142,10 +143,17 @@ class Session(Znodes):
     def lock(self, path: str, *, timeout: float | None = None, data: bytes | None = None) -> Opening[Lock]:
         """Waits for a lock, and holds it during `with`.
 
-        If others hold it for longer than `timeout` seconds, the call fails with `Timeout`. Other clients can read
-        `data`, for example the name of the holder. The lock is not reentrant.
+        If others hold it for longer than `timeout` seconds, the call fails with `Timeout`; `timeout=0` takes the lock
+        only if it is free. Others can read `data` with `Client.leader`. The lock is not reentrant.
         """
-        return Opening(acquire(self, path, timeout, data))
+        return Opening(acquire(self, Contender(self, path), path, timeout, data))
+
+    def shared_lock(self, path: str, *, timeout: float | None = None, data: bytes | None = None) -> Opening[Lock]:
+        """As `lock`, but many can hold it at once, though none together with a holder of `lock` on the same path.
+
+        It also waits for callers of `lock` that asked earlier, so these do not starve.
+        """
+        return Opening(acquire(self, Reader(self._calls, path), path, timeout, data))
 
     async def lead(self, path: str, work: Callable[[Lock], Awaitable[T]], *, data: bytes | None = None) -> T:
         """Waits for leadership, runs `work(leadership)`, and gives leadership up. Returns the result of `work`.

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import time
 import weakref
 
-from quorate_client.calls import Context
+from quorate_client.calls import STALL_TOLERANCE, Context
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
 from quorate_client.messages import KEEP_ALIVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
@@ -68,9 +69,14 @@ class Stream:
             raise await self.fail(QuorateError("CONNECTION_LOST", "the client has left the server"))
         return None
 
-    async def receive_within(self, timeout: float) -> Message:
-        """Returns the next message. If none arrives before the timeout, leaves the server."""
-        message = await self.receive(timeout)
+    async def receive_within(self, timeout: float, deadline: float = math.inf) -> Message:
+        """Returns the next message. If none arrives before the timeout, leaves the server. An earlier deadline only
+        ends the wait."""
+        remaining = deadline - time.monotonic()
+        message = await self.receive(min(timeout, remaining))
+        if message is None and remaining < timeout:
+            error = QuorateError("TIMEOUT", "no reply before the deadline")
+            raise error if remaining + STALL_TOLERANCE < timeout else await self.fail(error)
         if message is None:
             raise await self.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))
         return message

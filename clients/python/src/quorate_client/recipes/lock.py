@@ -19,6 +19,7 @@ from quorate_client.resource import Resource
 if TYPE_CHECKING:
     from types import TracebackType
 
+    from quorate_client.recipes.reader import Reader
     from quorate_client.session import Session
 
 LEAVE_TIMEOUT = 1.0
@@ -30,19 +31,20 @@ RELEASE_TIMEOUT = 2.0
 log = logging.getLogger("quorate_client")
 
 
-async def acquire(session: Session, path: str, timeout: float | None, data: bytes | None) -> Lock:
+async def acquire(
+    session: Session, contender: Contender | Reader, path: str, timeout: float | None, data: bytes | None
+) -> Lock:
     """Waits for the lock: see `Session.lock`."""
-    contender = Contender(session, path)
     try:
         # With a timeout of 0, the contender itself gives up if the lock is not free.
-        znode = await session.while_alive(contender.acquire(data, can_wait=timeout != 0), timeout or None)
+        znode, token = await session.while_alive(contender.acquire(data, can_wait=timeout != 0), timeout or None)
     except Timeout:
         await session.runtime.wait_any(session.runtime.spawn(contender.leave()), timeout=LEAVE_TIMEOUT)
         raise QuorateError("TIMEOUT", f"the lock was not free within {timeout:g} s", path=path) from None
     except BaseException:
         session.runtime.spawn(contender.leave())
         raise
-    return Lock(session, contender, znode)
+    return Lock(session, contender, znode, token)
 
 
 class Lock(Resource):
@@ -57,13 +59,13 @@ class Lock(Resource):
       than the largest so far.
     """
 
-    def __init__(self, session: Session, contender: Contender, znode: Znode) -> None:
+    def __init__(self, session: Session, contender: Contender | Reader, path: str, token: int) -> None:
         self._session = session
         self._contender = contender
         self._is_released = False
-        self.path = znode.path
+        self.path = path
         """The znode that holds the lock."""
-        self.token = znode.stat.czxid
+        self.token = token
         """The fencing token: greater than those of all earlier holders."""
 
     @property
@@ -125,14 +127,14 @@ class Contender:
         self._znode: Znode | None = None
         self._may_have_znode = False
 
-    async def acquire(self, data: bytes | None, *, can_wait: bool) -> Znode:
-        """Joins the queue, and waits until all earlier contenders are gone."""
+    async def acquire(self, data: bytes | None, *, can_wait: bool) -> tuple[str, int]:
+        """Joins the queue, and waits until all earlier contenders are gone. Returns the znode's path, and the token."""
         self._znode = znode = await persist(self._session.runtime, lambda: self._join(data))
         while blocker := await persist(self._session.runtime, lambda: self._find_blocker(znode)):
             if not can_wait:
                 raise QuorateError("TIMEOUT", "another session holds the lock")
             await wait_until_gone(self._session, blocker)
-        return znode
+        return znode.path, znode.stat.czxid
 
     async def leave(self) -> None:
         """Deletes the znode, even if the reply to its creation was lost. Retries until the session has ended."""

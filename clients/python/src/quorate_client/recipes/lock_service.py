@@ -1,0 +1,31 @@
+"""The calls of `LockService`. Each is a `Stream`, because it can last long and has to end when its server is left."""
+
+from __future__ import annotations
+
+import math
+
+from quorate_client.calls import Context
+from quorate_client.errors import QuorateError
+from quorate_client.messages import Message, Method
+from quorate_client.stream import Stream
+
+
+async def first_reply(stream: Stream, request: Message, patience: float, deadline: float = math.inf) -> Message:
+    """Sends the only request of a stream. Leaves the server if it does not reply within `patience` seconds."""
+    stream.send(request, is_last=True)
+    try:
+        return await stream.receive_within(patience, deadline)
+    except QuorateError as error:
+        if error.reason != "UNIMPLEMENTED":
+            raise
+    text = "the server has no LockService: update it, or let the proxy before it pass quorate.v1.LockService on"
+    raise QuorateError("UNIMPLEMENTED", text)
+
+
+async def call(context: Context, method: Method, request: Message, wait: float = 0) -> Message:
+    """Sends a request once. `wait` is the time in seconds for which it asks the server to wait."""
+    stream = await Stream.open(context, method, context.timeout)
+    try:
+        return await first_reply(stream, request, wait + context.stall_timeout)
+    finally:
+        stream.close()
