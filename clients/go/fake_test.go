@@ -34,6 +34,8 @@ type fakeServer struct {
 	keepAlive func() (*quoratepb.KeepAliveResponse, error)
 	// channel serves a Channel; nil for serveChannel.
 	channel func(channelServer) error
+	// locks is nil for a server without LockService.
+	locks quoratepb.LockServiceServer
 	// channels counts the Channels, and openChannels those that have not ended.
 	channels, openChannels atomic.Int32
 	// sessions counts the opened sessions, and keepAlives the requests to keep one alive.
@@ -63,6 +65,9 @@ func (f *fakeServer) serve(t *testing.T, listener net.Listener, options ...grpc.
 	quoratepb.RegisterWatchServiceServer(f.grpc, f)
 	quoratepb.RegisterSessionServiceServer(f.grpc, f)
 	grpc_reflection_v1.RegisterServerReflectionServer(f.grpc, f)
+	if f.locks != nil {
+		quoratepb.RegisterLockServiceServer(f.grpc, f.locks)
+	}
 	go f.grpc.Serve(listener)
 	t.Cleanup(f.grpc.Stop)
 }

@@ -37,14 +37,10 @@ type Lock struct {
 // The path becomes a container. The lock also excludes the command "quorate lock", Curator's InterProcessMutex, and
 // kazoo's Lock with extra_lock_patterns=["-lock-"].
 func (s *Session) Lock(ctx context.Context, path string, options ...LockOption) (*Lock, error) {
-	var data []byte
-	for _, option := range options {
-		data = option.data
-	}
 	c := &contender{session: s, directory: path, prefix: newContenderPrefix()}
 	waiting, cancel := s.whileAlive(ctx)
 	defer cancel()
-	err := c.join(waiting, data)
+	err := c.join(waiting, holderData(options))
 	if err == nil {
 		err = c.wait(waiting)
 	}
@@ -54,16 +50,28 @@ func (s *Session) Lock(ctx context.Context, path string, options ...LockOption) 
 		}
 		return nil, err
 	}
+	return newLock(ctx, c), nil
+}
+
+// newLock returns the lock that a contender holds. Its context has the values of ctx.
+func newLock(ctx context.Context, c *contender) *Lock {
 	l := &Lock{Fence: c.fence, contender: c}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	go l.watch()
-	return l, nil
+	return l
 }
 
-// LockOption is an option of [Session.Lock] and [Session.Lead].
+// LockOption is an option of [Session.Lock], its variants, and [Session.Lead].
 type LockOption struct{ data []byte }
 
-// DescribeHolder sets the data of the holder's znode, which others can read. Default: none.
+func holderData(options []LockOption) (data []byte) {
+	for _, option := range options {
+		data = option.data
+	}
+	return data
+}
+
+// DescribeHolder sets the data of the holder's znode, which others can read with [Client.Leader]. Default: none.
 func DescribeHolder(text string) LockOption { return LockOption{[]byte(text)} }
 
 // Context returns a context that ends when the lock is lost or released, with the reason as its [context.Cause]. Use it

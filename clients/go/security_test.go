@@ -42,6 +42,13 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	check(t, lock.Unlock(ctx))
 
 	olga := s.connect(t, quorate.Config{TLS: tls, Token: operator, Tenant: "shop"})
+	lock, err = openSession(t, alice).SharedLock(ctx, "/lock")
+	check(t, err)
+	if holder, err := olga.Leader(ctx, "/lock"); holder == nil || holder.Path != lock.Path() {
+		t.Errorf("%v, %v", holder, err)
+	}
+	_, err = alice.Transaction(ctx, lock.Check())
+	check(t, err)
 	for event, err := range olga.Watch(ctx, "/color", quorate.Initial(), quorate.WithData()) {
 		if err != nil || string(event.Data) != "blue" {
 			t.Errorf("%s, %v", event.Data, err)
