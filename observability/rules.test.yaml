@@ -286,7 +286,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="QuorateVersionsDiffer"}', value: 1 }
 
-  # Half of the requests of gateway `g` fail and take over 1 s. The watches of gateway `w` may take any time.
+  # Half of the requests of gateway `g` fail and take over 1 s. The watches and waits of gateway `w` may take any time.
   - interval: 15s
     input_series:
       - series: 'quorate_gateway_requests_total{job="gw", instance="g", resource="znodes", status="2xx"}'
@@ -301,7 +301,15 @@ tests:
         values: "0+100x80"
       - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="watch", le="1"}'
         values: "0x80"
+      - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="watch", le="5"}'
+        values: "0+100x80"
       - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="watch", le="+Inf"}'
+        values: "0+100x80"
+      - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="lock-waits", le="1"}'
+        values: "0x80"
+      - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="lock-waits", le="5"}'
+        values: "0+100x80"
+      - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="w", resource="lock-waits", le="+Inf"}'
         values: "0+100x80"
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})

@@ -20,6 +20,8 @@ pub(crate) const MIN_ZXID: HeaderName = HeaderName::from_static("quorate-min-zxi
 pub(crate) const SESSION: HeaderName = HeaderName::from_static("quorate-session");
 /// Proves ownership of the session.
 pub(crate) const SESSION_SECRET: HeaderName = HeaderName::from_static("quorate-session-secret");
+/// On requests: the lock to renew or release. Contains the secret of a session.
+pub(crate) const HOLD: HeaderName = HeaderName::from_static("quorate-hold");
 /// On requests: the tenant that the caller chooses. See [`crate::caller::chosen_tenant`].
 pub(crate) const TENANT: HeaderName = HeaderName::from_static("quorate-tenant");
 pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");

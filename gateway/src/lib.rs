@@ -41,8 +41,8 @@ use crate::middleware::MiddlewareLayer;
 use crate::problem::{Problem, Rejection};
 use crate::representation::accepts_page;
 use crate::routes::{
-    access_checks, acls, children, cluster, gateway_info, history, members, multi, operations, revocations, search,
-    sessions, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
+    access_checks, acls, children, cluster, gateway_info, history, holders, locks, members, multi, operations,
+    revocations, search, sessions, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
 };
 
 pub use crate::config::{Config, Origins};
@@ -114,6 +114,8 @@ fn api_without_metrics() -> OpenApiRouter<Gateway> {
         .routes(routes!(history::get))
         .routes(routes!(multi::post))
         .routes(routes!(watch::get))
+        .routes(routes!(holders::get, locks::acquire, locks::renew, locks::release))
+        .routes(routes!(holders::observe))
         .routes(routes!(sessions::list, sessions::open))
         .routes(routes!(sessions::get, sessions::close))
         .routes(routes!(sessions::keep_alive))

@@ -27,13 +27,17 @@ pub(crate) enum Resource {
     History,
     Multi,
     Watch,
+    Locks,
+    /// The requests to `Locks` that may wait for other contenders, so that their duration says nothing about the servers.
+    LockWaits,
+    Holders,
     Sessions,
     Cluster,
     Other,
 }
 
 impl Resource {
-    const ALL: [Resource; 13] = [
+    const ALL: [Resource; 16] = [
         Resource::Znodes,
         Resource::Children,
         Resource::Stats,
@@ -44,6 +48,9 @@ impl Resource {
         Resource::History,
         Resource::Multi,
         Resource::Watch,
+        Resource::Locks,
+        Resource::LockWaits,
+        Resource::Holders,
         Resource::Sessions,
         Resource::Cluster,
         Resource::Other,
@@ -63,6 +70,8 @@ impl Resource {
             "history" => Resource::History,
             "multi" => Resource::Multi,
             "watch" => Resource::Watch,
+            "locks" => Resource::Locks,
+            "holders" => Resource::Holders,
             "sessions" => Resource::Sessions,
             "cluster" => Resource::Cluster,
             _ => Resource::Other,
@@ -81,6 +90,9 @@ impl Resource {
             Resource::History => "history",
             Resource::Multi => "multi",
             Resource::Watch => "watch",
+            Resource::Locks => "locks",
+            Resource::LockWaits => "lock-waits",
+            Resource::Holders => "holders",
             Resource::Sessions => "sessions",
             Resource::Cluster => "cluster",
             Resource::Other => "other",

@@ -8,6 +8,7 @@ mod compression;
 pub(crate) mod cors;
 mod grpc_refusal;
 mod large_response;
+pub(crate) mod lent_permits;
 mod location;
 pub(crate) mod omitted_body;
 mod origin_check;
@@ -35,6 +36,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tower::{Layer, Service};
 
 use self::large_response::LargeResponse;
+use self::lent_permits::LentPermits;
 use self::omitted_body::OmittedBody;
 use crate::caller::authorization::Authorization;
 use crate::caller::permits::CallerPermit;
@@ -112,12 +114,17 @@ where
         let is_http2 = parts.version == Version::HTTP_2;
         match in_flight.admit(&mut parts) {
             Ok(Admission::Responded(response)) => Box::pin(std::future::ready(Ok(in_flight.finish(response)))),
-            Ok(Admission::ToRoute(permits)) => {
+            Ok(Admission::ToRoute(mut permits)) => {
+                let lent = permits.take_if(|_| in_flight.resource == Resource::Locks);
+                let lent = lent.map(|permits| LentPermits::new(permits, &mut parts));
                 // There is no time limit here: the body and the calls to the servers have their own.
                 let response = self.routes.call(Request::from_parts(parts, body));
                 Box::pin(async move {
                     let response = in_flight.explain_timeout(response.await?).await;
                     drop(permits);
+                    if lent.is_some_and(|lent| lent.has_waited()) {
+                        in_flight.resource = Resource::LockWaits;
+                    }
                     if response.status().is_client_error() || response.status().is_server_error() {
                         unread.discard(body_timeout).await;
                     } else if is_http2 {
@@ -166,6 +173,7 @@ struct InFlightRequest {
     tenant: Option<HeaderValue>,
     method: Method,
     uri: Uri,
+    resource: Resource,
     request_id: HeaderValue,
     problem_format: ProblemFormat,
     /// See [`event_source::is_event_source`].
@@ -191,6 +199,7 @@ impl InFlightRequest {
         InFlightRequest {
             method: request.method().clone(),
             uri: request.uri().clone(),
+            resource: Resource::of(request.uri().path()),
             request_id: request_id(request.headers()).unwrap_or_else(|| gateway.next_request_id()),
             problem_format: if accepts_page(request.headers()) { ProblemFormat::Html } else { ProblemFormat::Json },
             is_event_source: event_source::is_event_source(request),
@@ -276,9 +285,8 @@ impl InFlightRequest {
 
     /// Whether `consistency=local` could answer the request without a quorum.
     fn can_read_locally(&self) -> bool {
-        let resource = Resource::of(self.uri.path());
         let is_tree = matches!(
-            resource,
+            self.resource,
             Resource::Znodes
                 | Resource::Children
                 | Resource::Stats
@@ -357,12 +365,11 @@ impl InFlightRequest {
                 problem.render(&context, &mut response);
             }
         }
-        let resource = Resource::of(self.uri.path());
-        let (status, elapsed) = (response.status(), self.started.elapsed());
+        let (resource, status, elapsed) = (self.resource, response.status(), self.started.elapsed());
         self.gateway.config.metrics.record_response(resource, status, elapsed);
         let (method, url, request_id) = (&self.method, self.uri.path(), &self.request_id);
         let traceparent = self.trace.as_ref().map(tracing::field::display);
-        if elapsed >= self.gateway.config.slow_request && resource != Resource::Watch {
+        if elapsed >= self.gateway.config.slow_request && !matches!(resource, Resource::Watch | Resource::LockWaits) {
             // The path is confidential: readers of the log may lack access to the znode. Only the level `debug` shows
             // paths. The other APIs log the same event, also without the path. Its field `door` names the API.
             let (resource, path_bytes) = (resource.label(), url.len());
@@ -413,7 +420,7 @@ impl InFlightRequest {
         let traceparent = self.trace.as_ref().map(tracing::field::display);
         if problem.status() == http::StatusCode::INTERNAL_SERVER_ERROR {
             // Without the path, as for slow requests.
-            let resource = Resource::of(url).label();
+            let resource = self.resource.label();
             tracing::error!(%method, resource, status, code, detail, ?request_id, traceparent, "request failed");
         } else {
             tracing::debug!(%method, url, status, code, detail, ?request_id, traceparent, "request failed");
@@ -452,5 +459,6 @@ fn request_id(headers: &HeaderMap) -> Option<HeaderValue> {
 fn is_idempotent(request: &Request) -> bool {
     request.method().is_safe()
         || request.headers().contains_key(header::IDEMPOTENCY_KEY)
+        || Resource::of(request.uri().path()) == Resource::Locks && request.method() != Method::POST
         || Resource::of(request.uri().path()) == Resource::Sessions
 }

@@ -249,7 +249,8 @@ pub(crate) struct RequestContext<'a> {
     pub(crate) request_id: &'a str,
     /// The newest zxid that this gateway has seen.
     pub(crate) zxid: Option<Hex>,
-    /// Whether the request can be repeated without harm: it is a read, has an `Idempotency-Key`, or is about a session.
+    /// Whether the request can be repeated without harm: it is a read, has an `Idempotency-Key`, or is about a session
+    /// or a hold.
     pub(crate) is_idempotent: bool,
     /// Whether the gateway passed a token of the caller on to the servers.
     pub(crate) has_token: bool,
@@ -284,7 +285,8 @@ impl From<PathError> for Problem {
 }
 
 /// Names of gRPC request fields at the start of servers' messages, and what replaces them in this API.
-const FIELDS: [(&str, &str); 2] = [("options.min_zxid: ", "Quorate-Min-Zxid: "), ("piece: ", "")];
+const FIELDS: [(&str, &str); 3] =
+    [("options.min_zxid: ", "Quorate-Min-Zxid: "), ("options.request_id: ", "Idempotency-Key: "), ("piece: ", "")];
 
 impl From<quorate_client::Error> for Problem {
     fn from(error: quorate_client::Error) -> Problem {

@@ -6,6 +6,8 @@ pub(crate) mod children;
 pub(crate) mod cluster;
 pub(crate) mod gateway_info;
 pub(crate) mod history;
+pub(crate) mod holders;
+pub(crate) mod locks;
 pub(crate) mod members;
 pub(crate) mod multi;
 pub(crate) mod operations;

@@ -18,7 +18,8 @@ use crate::representation::EVENT_STREAM;
 /// Whether the request can be that of an `EventSource`, which always has this `Accept`.
 pub(crate) fn is_event_source(request: &Request) -> bool {
     let accept = request.headers().get(ACCEPT).map(HeaderValue::as_bytes).unwrap_or_default();
-    accept.starts_with(EVENT_STREAM.as_bytes()) && Resource::of(request.uri().path()) == Resource::Watch
+    accept.starts_with(EVENT_STREAM.as_bytes())
+        && matches!(Resource::of(request.uri().path()), Resource::Watch | Resource::Holders)
 }
 
 /// Whether the client should reconnect after this problem.

@@ -1,4 +1,4 @@
-//! The JSON of znodes, ACLs, sessions, members and tenants: the same in the output of the command line and in the HTTP API.
+//! The JSON of znodes, ACLs, sessions, locks, members and tenants: the same for the command line and the HTTP API.
 //!
 //! Documents that only one of the two has are in its own crate. The comments are descriptions in the OpenAPI document.
 
@@ -8,6 +8,7 @@ pub mod acl;
 mod change;
 mod data;
 mod hex;
+mod holders;
 mod members;
 mod mode;
 mod search;
@@ -20,6 +21,7 @@ mod who_am_i;
 pub use self::change::ChangeDocument;
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;
+pub use self::holders::{HoldersDocument, LockMode};
 pub use self::members::{
     AddressesDocument, ConfigurationDocument, ConfiguredMemberDocument, CutLinkDocument, LeaderDocument,
     MemberDocument, MembersDocument,
