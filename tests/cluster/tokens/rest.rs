@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use http::{Method, StatusCode};
-use quorate_tests::harness::{HttpResponse, RestClient, Server};
+use quorate_tests::harness::{Gateway, HttpResponse, RestClient, Server};
 
 use super::access::{Access, Answer, CLUSTER_ADMIN, CLUSTER_READ, Caller, Callers, Outcome, ZNODE_READ, ZNODE_WRITE};
 use super::issuer::{Issuer, SCOPES};
 use super::tenant_access::{SHOP, TenantCallers};
 use super::{get, request_metrics};
+use crate::cluster::curl::routes::{check_refusals, check_vanishing_waiter};
+use crate::cluster::curl::{expect, hold_of};
 
 /// Each row has an operation as in the OpenAPI document, what the operation needs, and the target and the body of a
 /// request. In both, `~` stands for the parent of the znodes: see [`below`].
@@ -36,6 +38,12 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     // No `~`, since callers without a tenant would get the status 200 with an error for the read, not the status 403.
     ("POST /v1/multi", ZNODE_READ, "/v1/multi", r#"{"operations":[{"op":"get","path":"/"}]}"#),
     ("GET /v1/watch", ZNODE_READ, "/v1/watch?path=~/a&wait=1ms", ""),
+    ("GET /v1/locks/{path}", ZNODE_READ, "/v1/locks~/lock", ""),
+    ("GET /v1/holders/{path}", ZNODE_READ, "/v1/holders~/lock", ""),
+    // With a session that does not exist, these end after their first read. A test below has the scope for their writes.
+    ("POST /v1/locks/{path}", ZNODE_READ, "/v1/locks/attempt", ""),
+    ("PUT /v1/locks/{path}", ZNODE_READ, "/v1/locks/attempt", ""),
+    ("DELETE /v1/locks/{path}", ZNODE_READ, "/v1/locks/attempt", ""),
     ("POST /v1/sessions", ZNODE_READ, "/v1/sessions", ""),
     ("GET /v1/sessions/{id}", ZNODE_READ, "/v1/sessions/0x1", ""),
     ("DELETE /v1/sessions/{id}", ZNODE_READ, "/v1/sessions/0x1", ""),
@@ -68,13 +76,18 @@ fn below(root: &str, target: &str, body: &str) -> [String; 2] {
 
 async fn send(rest: &RestClient, operation: &str, [target, body]: &[String; 2], caller: &Caller) -> HttpResponse {
     let (method, _) = operation.split_once(' ').unwrap();
-    let method = Method::from_bytes(method.as_bytes()).unwrap();
+    // The body of this stream has no end.
+    let method = if target.starts_with("/v1/holders") { Method::HEAD } else { method.parse().unwrap() };
     let fields = caller.headers();
     let mut headers: Vec<(&str, &str)> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
     if body.starts_with('{') {
         headers.push(("content-type", "application/json"));
     }
-    if target.starts_with("/v1/sessions/0x1") {
+    let is_attempt = target == "/v1/locks/attempt";
+    if is_attempt {
+        headers.extend([("quorate-session", "0x1"), ("idempotency-key", "1")]);
+    }
+    if is_attempt || target.starts_with("/v1/sessions/0x1") {
         headers.push(("quorate-session-secret", "AAECAwQFBgcICQoLDA0ODw"));
     }
     rest.send(method, target, &headers, body.clone()).await.unwrap()
@@ -143,7 +156,7 @@ async fn each_operation_needs_its_scope() {
     request_metrics(&server, &callers.issuer).await;
 }
 
-/// All operations that need a scope for changes are refused, and no others but those of sessions.
+/// All operations that need a scope for changes are refused, and no others but those of sessions and locks.
 #[tokio::test]
 async fn read_only_gateway_refuses_each_change() {
     let issuer = Issuer::new(&[]);
@@ -151,7 +164,9 @@ async fn read_only_gateway_refuses_each_change() {
     let caller = Caller { token: Some(issuer.token(&SCOPES)), tenant: None };
     for &(operation, access, target, body) in ROWS {
         let response = send(&server.rest(), operation, &below("", target, body), &caller).await;
-        let is_write = [ZNODE_WRITE, CLUSTER_ADMIN].contains(&access) || operation.contains(" /v1/sessions");
+        let is_write = [ZNODE_WRITE, CLUSTER_ADMIN].contains(&access)
+            || operation.contains(" /v1/sessions")
+            || operation.contains(" /v1/locks");
         let is_refused = response.status == StatusCode::FORBIDDEN && response.reason() == "READ_ONLY";
         assert_eq!(is_refused, is_write && !operation.starts_with("GET"), "{operation}: {response:?}");
     }
@@ -191,4 +206,33 @@ async fn each_operation_checks_the_tenant() {
             .await;
     }
     request_metrics(&tenants.server, &tenants.callers.issuer).await;
+}
+
+#[tokio::test]
+async fn separate_gateway_takes_locks_as_its_caller() {
+    let TenantCallers { callers: Callers { issuer, .. }, server } = &TenantCallers::start(&[]).await;
+    let gateway = Gateway::start(&[server.address("grpc")], &["--tokens"]);
+    let token = issuer.token(&SCOPES);
+    let rest = gateway.rest().with_token(&token);
+    expect(&gateway.rest(), "POST /v1/locks/new", &[], 401).await;
+    for [has, lacks] in [["znode:read", "znode:write"], ["znode:write", "znode:read"]] {
+        let refused = expect(&rest.with_token(&issuer.token(&[has])), "POST /v1/locks/new", &[], 403).await;
+        assert!(refused["detail"].as_str().unwrap().contains(lacks), "{refused}");
+    }
+    check_refusals(&rest).await;
+    check_vanishing_waiter(&rest, gateway.address(), &format!("Authorization: Bearer {token}")).await;
+
+    let [shop, other] = ["shop", "other"].map(|tenant| rest.with_token(&issuer.token_in(tenant)));
+    let mut events = shop.events("/v1/holders/a", None).await.unwrap();
+    let mut next_holder = async || events.next().await.unwrap().unwrap().json()["holders"][0]["path"].clone();
+    assert!(next_holder().await.is_null());
+    expect(&other, "POST /v1/locks/a", &[], 201).await;
+    let held = expect(&shop, "POST /v1/locks/a", &[], 201).await;
+    assert!(held["check"]["path"].as_str().unwrap().starts_with("/a/"));
+    assert_eq!(next_holder().await, held["check"]["path"]);
+    // Another tenant cannot use the session of the hold.
+    expect(&other, "DELETE /v1/locks/a", &hold_of(&held), 401).await;
+    expect(&shop, "PUT /v1/locks/a", &hold_of(&held), 200).await;
+    expect(&shop, "DELETE /v1/locks/a", &hold_of(&held), 204).await;
+    assert!(next_holder().await.is_null());
 }

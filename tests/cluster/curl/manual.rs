@@ -1,0 +1,136 @@
+//! Runs the scripts of `docs/curl.md` as they are printed.
+
+use quorate_tests::harness::{Server, ServerOptions, free_address, is_running, send_signal};
+use serde_json::{Value, json};
+
+use super::{Shell, children, eventually, expect, queue_becomes, sessions_become};
+
+const PAGE: &str = include_str!("../../../docs/curl.md");
+
+/// Returns all scripts below a heading.
+fn scripts<const N: usize>(heading: &str) -> [&'static str; N] {
+    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let scripts = section.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    scripts.collect::<Vec<_>>().try_into().unwrap()
+}
+
+/// Starts a server that keeps its HTTP port.
+fn restartable_server() -> Server {
+    let arguments = vec!["--http".to_owned(), free_address().to_string()];
+    Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
+}
+
+#[tokio::test]
+async fn lock_takes_three_lines() {
+    let [lock] = scripts("Take a lock");
+    assert_eq!(lock.lines().count(), 3);
+    let server = Server::start();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    shell.define("my-report", "echo $2 >>tokens; until [ -e go ]; do sleep 0.05; done; echo $2 >>tokens");
+    let contenders = [(); 3].map(|()| shell.start(lock, &[]));
+    let state = queue_becomes(&rest, "/report", 1, 2).await;
+    shell.run("touch go").await;
+    for mut contender in contenders {
+        assert!(contender.succeeds().await);
+    }
+    let tokens: Vec<u64> = shell.read("tokens").lines().map(|token| token.parse().unwrap()).collect();
+    assert!(tokens.is_sorted() && tokens.chunk_by(u64::eq).map(<[u64]>::len).eq([2; 3]), "{tokens:?}");
+    assert_eq!(state["holders"][0]["token"], tokens[0].to_string());
+    assert_eq!(expect(&rest, "GET /v1/sessions", &[], 200).await["sessions"], json!([]));
+
+    rest.put("/v1/znodes/report", "a value").await.unwrap();
+    assert!(!shell.start(lock, &[]).succeeds().await);
+    assert_eq!(shell.read("tokens").lines().count(), tokens.len(), "no work without the lock");
+}
+
+#[tokio::test]
+async fn leaders_are_elected_and_observed_in_one_line() {
+    let ([elect], [observe, ask]) = (scripts("Elect a leader"), scripts("Observe the leader"));
+    assert_eq!([observe, ask].map(|script| script.lines().count()), [1, 1]);
+    let mut server = restartable_server();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    shell.define("my-scheduler", "echo $$ >$ADDRESS; exec sleep 600");
+    let observer = shell.start(observe, &[]);
+    let observed = async |leader: Value| {
+        let last = || serde_json::from_str::<Value>(observer.output().lines().last()?).ok();
+        eventually("the observer's line", async || last().is_some_and(|it| it["holders"][0]["data"] == leader)).await;
+    };
+    let program_of = async |address: &str| {
+        observed(json!(address)).await;
+        eventually("the leader's program", async || shell.read(address).ends_with('\n')).await;
+        shell.read(address).trim().parse::<u32>().unwrap()
+    };
+    observed(Value::Null).await;
+    server.kill();
+    server.restart();
+
+    let first = shell.start(elect, &[("ADDRESS", "a:1")]);
+    let program = program_of("a:1").await;
+    let mut second = shell.start(elect, &[("ADDRESS", "b:2")]);
+    queue_becomes(&rest, "/scheduler", 1, 1).await;
+    assert_eq!([shell.run(ask).await, shell.read("b:2")], ["a:1\n", ""]);
+    send_signal(first.child.id(), "TERM");
+    let next_program = program_of("b:2").await;
+    assert!(!is_running(program));
+
+    // An operator takes the lock away.
+    expect(&rest, "DELETE /v1/znodes/scheduler?recursive=true", &[], 204).await;
+    eventually("the end of the program", async || !is_running(next_program)).await;
+    second.succeeds().await;
+    observed(Value::Null).await;
+    assert_eq!(shell.run(ask).await, "");
+    assert_eq!(expect(&rest, "GET /v1/sessions", &[], 200).await["sessions"], json!([]));
+}
+
+#[tokio::test]
+async fn service_is_registered_in_three_lines() {
+    let [register, discover] = scripts("Register and discover");
+    assert_eq!(register.lines().count(), 3);
+    let server = Server::start();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    // The check of `b` passes only once.
+    shell.define("my-health-check", "[ $ADDRESS = a:1 ] || { [ ! -e sick ] && touch sick; }");
+    let _instances = ["a:1", "b:2"].map(|address| shell.start(register, &[("ADDRESS", address)]));
+    for expected in ["a:1\nb:2\n", "a:1\n"] {
+        eventually(expected, async || children(&rest, "/services/web").await == expected.lines().count()).await;
+        assert_eq!(shell.run(discover).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn configuration_is_followed_across_an_outage() {
+    let [follow] = scripts("Follow configuration");
+    let mut server = restartable_server();
+    let shell = Shell::new(server.address("http"));
+    shell.define("my-reload", "cp config loaded");
+    let _follower = shell.start(follow, &[]);
+    for text in ["a = 1", "b = \"\\ *\"\n\n  c\n", "after the outage"] {
+        if text == "after the outage" {
+            server.kill();
+            server.restart();
+        }
+        assert!(server.rest().put("/v1/znodes/app/config?parents=true", text).await.unwrap().status.is_success());
+        eventually(text, async || shell.read("loaded") == text).await;
+    }
+}
+
+#[tokio::test]
+async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
+    let [add, work] = scripts("Work through a queue");
+    let server = Server::start();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let job = r#"echo "$1" >>started
+        mkdir "$1" 2>/dev/null || exit 0
+        case $1 in
+          fails) exit 1 ;;
+          loses) curl -fsS -X DELETE "$Q/v1/znodes/claims/job-0000000000?recursive=true" ;;
+        esac"#;
+    shell.define("my-job", job);
+    for task in ["loses", "fails", "@a b", "c"] {
+        assert!(shell.start(add, &[("TASK", task)]).succeeds().await);
+    }
+    let _workers = [(); 2].map(|()| shell.start(work, &[]));
+    eventually("an empty queue", async || children(&rest, "/jobs").await == 0).await;
+    assert_eq!(shell.run("LC_ALL=C sort started").await, "@a b\nc\nfails\nfails\nloses\nloses\n");
+    sessions_become(&rest, 0).await;
+}
