@@ -9,6 +9,7 @@ mod program;
 mod reports;
 mod rust_proxies;
 mod servers;
+mod shared_lock;
 
 use std::process::Command;
 use std::time::Duration;

@@ -77,7 +77,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
     ("Permissions and quotas", &["getAcl", "setAcl", "whoami", "setquota", "listquota", "delquota"]),
     ("Tokens and tenants", &["token", "tenant"]),
     ("Changes", &["watch", "history", "addWatch", "removewatches"]),
-    ("Locks, elections and sessions", &["lock", "elect", "sessions"]),
+    ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),
     ("Ensemble", &["status", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
     ("Backups", &["backup", "restore", "recover", "snapshot", "log"]),
     ("From and to ZooKeeper", &["import-zookeeper", "takeover", "export-zookeeper"]),

@@ -17,6 +17,7 @@
 //! | `events` | server-sent events of the gateway |
 //! | `sessions` | memory and CPU time of idle sessions |
 //! | `serial_channel` | a client that sends one operation at a time over `SessionService.Channel` |
+//! | `locks` | a thousand contenders for a lock, compared with etcd |
 //! | `churn` | short sessions, compared with ZooKeeper |
 //! | `ensemble` | several servers: total CPU time, latency, a server that restarts or joins |
 //! | `failover` | time without writes when a leader fails |
@@ -48,6 +49,7 @@ mod failover;
 mod flood;
 mod latency;
 mod load;
+mod locks;
 mod million;
 mod serial_channel;
 mod sessions;
@@ -99,6 +101,8 @@ enum Group {
     Sessions,
     /// Short sessions, compared with ZooKeeper.
     Churn,
+    /// Handovers of a lock among a thousand contenders.
+    Locks,
     /// gRPC Channels, compared with ZooKeeper.
     #[value(alias = "rivals")]
     Comparisons,
@@ -155,6 +159,9 @@ struct Arguments {
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
     #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
     burst: Vec<Burst>,
+    /// The program of etcd, with which the group `locks` compares.
+    #[arg(long, value_name = "PROGRAM")]
+    etcd: Option<PathBuf>,
     /// Set by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
@@ -273,6 +280,9 @@ fn main() {
         }
         if is_selected(Group::Churn) {
             churn::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Locks) {
+            locks::measure(&plan, arguments.etcd.as_deref(), &mut table).await;
         }
         if is_selected(Group::Ensemble) {
             ensemble::measure(&plan, &mut table).await;

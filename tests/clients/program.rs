@@ -36,7 +36,13 @@ impl Program {
     ) -> Program {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(name).join("contender");
         let mut command = Command::new(path);
-        command.args(options).arg(addresses.join(",")).stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+        command.args(options).arg(addresses.join(","));
+        Program::spawn(index, command, lines)
+    }
+
+    /// As [`Program::start`], for any program that writes such lines.
+    pub(super) fn spawn(index: usize, mut command: Command, lines: UnboundedSender<Line>) -> Program {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         let title = format!("{command:?}");
         let mut process = command.spawn().unwrap_or_else(|error| panic!("cannot start {title}: {error}"));
         let (input, output) = (process.stdin.take(), BufReader::new(process.stdout.take().unwrap()));

@@ -18,7 +18,7 @@ use http::Response;
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
-use quorate_types::{Code, Error, LocalOp, RequestId, Update};
+use quorate_types::{Code, Error, LocalOp, Path, RequestId, Update};
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
@@ -37,6 +37,9 @@ const WAIT_MS_MAX: u32 = 60_000;
 
 /// Maximum size of a contender's data, which each observer gets at each change: far more than an address.
 const DATA_BYTES_MAX: usize = 64 * 1024;
+
+/// Maximum number of names in the path of a lock. A call may make one request for each.
+const LEVELS_MAX: usize = 64;
 
 /// How often a call with a session of its own continues after a change of the leader. Its caller would lose its place by
 /// repeating the call.
@@ -128,7 +131,7 @@ async fn ended(credentials: &mut Option<Box<StreamCredentials>>, idempotency: Id
 
 async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -> Result<v1::AcquireResponse, Failure> {
     let arrived = Instant::now();
-    let (path, wish) = (convert::parse_path(request.path.clone())?, parse_wish(&request, arrived)?);
+    let (path, wish) = (parse_directory(&request.path)?, parse_wish(&request, arrived)?);
     // The rates of a tenant admit the call as a whole, so that they never keep it from cleaning up.
     let traffic = call.traffic.take();
     let create = Update::Write(wish.create(&path, &names::prefix(Default::default(), 0), &[])?);
@@ -174,6 +177,12 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         valid_ms: valid_ms(&held, arrived),
         check: Some(v1::CheckRequest { path: held.znode.into_string(), precondition }),
     })
+}
+
+fn parse_directory(path: &str) -> Result<Path, Refusal> {
+    let path = convert::parse_path(path.to_owned())?;
+    let too_deep = || Refusal::new("path", Code::InvalidPath, format!("a lock has at most {LEVELS_MAX} levels"));
+    (path.components().count() <= LEVELS_MAX).then_some(path).ok_or_else(too_deep)
 }
 
 fn parse_wish(request: &v1::AcquireRequest, arrived: Instant) -> Result<Wish, Refusal> {
@@ -236,7 +245,7 @@ fn admit(call: &Call) -> Result<(), Error> {
 
 fn attempt_of(router: &Router, call: &Call, hold: Option<&v1::Hold>) -> Result<Attempt, Refusal> {
     let v1::Hold { path, session, sequence, .. } = hold.ok_or_else(|| Refusal::bad("hold", "missing"))?;
-    let path = convert::parse_path(path.clone()).map_err(|refusal| refusal.within("hold"))?;
+    let path = parse_directory(path).map_err(|refusal| refusal.within("hold"))?;
     let session = session.as_ref().ok_or_else(|| Refusal::bad("hold.session", "missing"))?;
     let session = options::credential(session).map_err(|refusal| refusal.within("hold.session"))?;
     if *sequence == 0 {

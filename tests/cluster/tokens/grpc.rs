@@ -91,6 +91,12 @@ fn rows(path: &str) -> Vec<Row> {
     let acl = v1::SetAclRequest { path: path.into(), acl: Some(v1::Acl::default()), ..Default::default() };
     let search = v1::SearchRequest { path: path.into(), text: "x".into(), ..Default::default() };
     let session = Some(v1::SessionCredential { session_id: 1, secret: vec![0; 16].into() });
+    // The session does not exist, so these calls end after their first read. `cluster::locks::access` has the others.
+    let request_id = Some(v1::RequestId { sequence: 1, ..Default::default() });
+    let options = Some(v1::RequestOptions { session: session.clone(), request_id, ..Default::default() });
+    let acquire = v1::AcquireRequest { path: "/lock".into(), options, ..Default::default() };
+    let hold = Some(v1::Hold { path: "/lock".into(), session: session.clone(), sequence: 1, owns_session: false });
+    let hold = v1::RenewRequest { hold }.encode_to_vec();
     let session = v1::CloseRequest { session }.encode_to_vec();
     let watch = v1::WatchCreate { path: path.into(), ..Default::default() };
     let watches = v1::SubscribeRequest { watches: vec![watch.clone()] }.encode_to_vec();
@@ -115,7 +121,12 @@ fn rows(path: &str) -> Vec<Row> {
         ("ZnodeService/Sync", ZNODE_READ, vec![]),
         ("ZnodeService/GetEphemerals", ZNODE_READ, vec![]),
         ("ZnodeService/CheckAccess", ZNODE_READ, znode.clone()),
-        ("ZnodeService/CountDescendants", ZNODE_READ, znode),
+        ("ZnodeService/CountDescendants", ZNODE_READ, znode.clone()),
+        ("LockService/Acquire", ZNODE_READ, acquire.encode_to_vec()),
+        ("LockService/Renew", ZNODE_READ, hold.clone()),
+        ("LockService/Release", ZNODE_READ, hold),
+        ("LockService/Observe", ZNODE_READ, znode),
+        ("SessionService/Touch", ZNODE_READ, session.clone()),
         ("SessionService/Open", ZNODE_READ, vec![]),
         ("SessionService/KeepAlive", ZNODE_READ, session.clone()),
         ("SessionService/Close", ZNODE_READ, session),

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use quorate_proto::v1::LockMode;
 use quorate_types::{
     Acl, AclEntry, Child, Code, Consistency, CreateMode, Error, LocalOp, Path, Perms, Precondition, ReadOp, Reply,
-    Request, RequestId, Response, SessionId, Update, WatchScope, WriteOp, Zxid, path,
+    Request, RequestId, Response, SessionId, Stat, Update, WatchScope, WriteOp, Zxid, path,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -41,7 +41,7 @@ pub(super) struct Wish {
 }
 
 impl Wish {
-    /// The creation of the contender. Whoever may read the directory may read it. Nobody may change it, because the
+    /// The creation of the contender. The readers of the directory may read it. No caller may change it, because the
     /// holder's check compares its mzxid.
     pub(super) fn create(&self, directory: &Path, prefix: &str, acl: &[AclEntry]) -> Result<WriteOp, Error> {
         let path = Path::new_sequential_prefix(path::join(directory.as_str(), prefix) + names::marker(self.mode));
@@ -146,24 +146,20 @@ impl Attempt {
     /// Returns the operations of one txn, so that a failure leaves nothing behind.
     async fn plan_joining(&mut self, wish: &Wish) -> Result<Vec<WriteOp>, Error> {
         let path = self.directory.path.clone();
-        let access = self.directory.read(ReadOp::Access { path: path.clone() })?;
-        let access = Request { consistency: Consistency::Linearizable, ..access };
-        // For the caller, digests would be masked. They only get into the contender's ACL, where they are masked for all.
-        let acl = ignoring_acls(self.directory.read(ReadOp::GetAcl { path: path.clone() })?);
-        let [access, acl] = self.directory.call_all([access, acl]).await?;
         let mut ops = Vec::new();
-        let (acl, is_permitted) = match access.response.and_then(|access| Ok((access, acl.response?))) {
-            Ok((Reply::Access { perms, .. }, Reply::Acl { acl, stat })) => {
+        let (acl, is_permitted) = match self.read_directory().await {
+            Ok((perms, acl, stat)) => {
                 if stat.data_length > 0 && perms.intersects(Perms::READ) {
                     let detail = "this znode has a value, so it is no lock: choose a path of its own for the lock";
                     return Err(self.error(Code::BadArguments, detail));
                 }
                 (acl, perms.intersection(NEEDED) == NEEDED)
             }
-            Ok(_) => return Err(unexpected_reply()),
             Err(error) if error.code() == Code::NoNode => {
-                let (acl, mode) = (wish.acl.clone().unwrap_or_else(|| Acl::OPEN.entries()), CreateMode::Container);
-                ops.push(WriteOp::Create { path: path.clone(), data: None, acl: acl.clone(), mode, parents: true });
+                let acl = wish.acl.clone().unwrap_or_else(|| Acl::OPEN.entries());
+                let parents = self.missing_parents().await?.into_iter().rev();
+                ops.extend(parents.map(|parent| create(parent, CreateMode::Persistent, acl.clone())));
+                ops.push(create(path.clone(), CreateMode::Container, acl.clone()));
                 (acl, wish.acl.is_none())
             }
             Err(error) => return Err(error),
@@ -175,6 +171,34 @@ impl Attempt {
         }
         ops.push(wish.create(&path, &self.prefix, &acl)?);
         Ok(ops)
+    }
+
+    /// Returns the caller's permissions on the directory, its ACL and its stat.
+    async fn read_directory(&mut self) -> Result<(Perms, Vec<AclEntry>, Stat), Error> {
+        let path = self.directory.path.clone();
+        let access = self.directory.read(ReadOp::Access { path: path.clone() })?;
+        let [access] = self.directory.call_all([Request { consistency: Consistency::Linearizable, ..access }]).await?;
+        let Reply::Access { perms, .. } = access.response? else { return Err(unexpected_reply()) };
+        // For the caller, digests would be masked. They only get into the contender's ACL, where they are masked for all.
+        let [acl] = self.directory.call_all([ignoring_acls(self.directory.read(ReadOp::GetAcl { path })?)]).await?;
+        let Reply::Acl { acl, stat } = acl.response? else { return Err(unexpected_reply()) };
+        Ok((perms, acl, stat))
+    }
+
+    /// The nearest one first.
+    async fn missing_parents(&mut self) -> Result<Vec<Path>, Error> {
+        let mut missing = Vec::new();
+        while let Some(parent) = missing.last().unwrap_or(&self.directory.path).parent() {
+            let path = Path::new(parent).expect("the parent of a valid path is valid");
+            let [found] =
+                self.directory.call_all([self.directory.read(ReadOp::Access { path: path.clone() })?]).await?;
+            match found.response {
+                Ok(_) => break,
+                Err(error) if error.code() == Code::NoNode => missing.push(path),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(missing)
     }
 
     /// Keeps the session alive, and finds the contender in a state that the leader has confirmed.
@@ -241,8 +265,8 @@ impl Attempt {
 
     /// Creates and deletes a child that is no contender.
     fn pass_through(&self, parent: &str) -> Result<[WriteOp; 2], Error> {
-        let (path, acl, mode) = (child_of(parent, &self.prefix)?, Acl::OPEN.entries(), CreateMode::Ephemeral);
-        Ok([WriteOp::Create { path: path.clone(), data: None, acl, mode, parents: false }, delete(path)])
+        let path = child_of(parent, &self.prefix)?;
+        Ok([create(path.clone(), CreateMode::Ephemeral, Acl::OPEN.entries()), delete(path)])
     }
 
     /// The request for [`Attempt::znode_in`].
@@ -303,6 +327,10 @@ impl Attempt {
     fn error(&self, code: Code, detail: &str) -> Error {
         Error::at(code, self.directory.path.as_str(), detail)
     }
+}
+
+fn create(path: Path, mode: CreateMode, acl: Vec<AclEntry>) -> WriteOp {
+    WriteOp::Create { path, data: None, acl, mode, parents: false }
 }
 
 fn delete(path: Path) -> WriteOp {

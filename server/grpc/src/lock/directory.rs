@@ -17,7 +17,7 @@ use crate::options::Call;
 use crate::route::Router;
 use crate::tenant_view;
 
-/// Tag of the requests that begin and end watches, whose replies nobody waits for.
+/// Tag of the requests that begin and end watches, whose replies are not awaited.
 const WATCH: Tag = Tag(0);
 
 pub(super) struct Directory {
@@ -77,7 +77,7 @@ impl Directory {
     }
 
     /// Watches these znodes from the state `since`, in place of those before. The caller must have listed the directory in
-    /// that state: whoever may do that knows which children exist, whatever their ACLs are.
+    /// that state: then it may know which children exist, regardless of their ACLs.
     pub(super) async fn watch(&mut self, paths: &[&Path], scope: WatchScope, since: Zxid) -> Result<(), Error> {
         let ids = self.watches.end..self.watches.end + paths.len() as u64;
         let ended = std::mem::replace(&mut self.watches, ids.clone()).map(|id| WatchOp::Cancel(WatchId(id)));

@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use super::rolling::{PAUSE, WAIT_MAX, check, run_blocking};
 use super::{Counts, Storm};
 use crate::cluster::auth_files::AuthFiles;
+use crate::cluster::locks::{Caller, attempt, failure, one_call};
 use crate::cluster::startup::{Configuration, put, wait_for_response};
 
 /// Its servers support neither timelines nor tenants.
@@ -78,6 +79,26 @@ async fn updated_server_goes_back_to_its_release_with_the_same_data() {
         servers[0] = start_released(1);
         wait_for_response(&servers[0].rest(), "/v1/znodes/updated", |_, body| body == "written").await;
         assert!(!servers[0].log().contains("damaged"), "{release}: {}", servers[0].log());
+    }
+}
+
+#[tokio::test]
+async fn locks_of_an_updated_server_work_with_a_released_leader() {
+    for release in RELEASES.into_iter().rev() {
+        let program = Some(released_program(release).await);
+        let mut ensemble = Ensemble::start_with(EnsembleOptions { program, ..EnsembleOptions::default() });
+        ensemble.wait_until_serving(&[1, 2, 3]).await;
+        let leader = ensemble.leader().await;
+        let follower = ensemble.others(leader)[0];
+        ensemble.update(follower);
+        ensemble.wait_until_serving(&[follower]).await;
+        let [old, new] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
+        assert_eq!(old.acquire(one_call()).await.unwrap_err().code(), tonic::Code::Unimplemented, "{release}");
+        let (held, hold) = (new.acquire(one_call()).await.unwrap(), new.new_hold().await);
+        assert_eq!(failure(new.acquire(attempt(&hold)).await), "LOCK_HELD", "{release}");
+        new.release(&held.hold.unwrap()).await.unwrap();
+        assert_eq!(failure(new.acquire(attempt(&hold)).await), "LOCK_LOST", "{release}");
+        assert!(new.acquire(one_call()).await.unwrap().token > held.token, "{release}");
     }
 }
 
