@@ -25,6 +25,9 @@ pub use self::event::{Event, EventKind, WatchEvent, WatchKind};
 /// Default interval of progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
+/// After this number of progress intervals without a message, the client connects to another server.
+const MISSED_INTERVALS_MAX: u32 = 3;
+
 impl Client {
     /// Watches a znode, its children or all its descendants, on a stream of its own.
     pub fn watch(&self, path: impl Into<String>) -> WatchBuilder {
@@ -47,6 +50,7 @@ pub struct WatchBuilder {
     request: v1::WatchCreate,
     options: CallOptions,
     restart_when_compacted: bool,
+    stall_timeout: Option<Duration>,
 }
 
 impl WatchBuilder {
@@ -56,6 +60,7 @@ impl WatchBuilder {
             request: v1::WatchCreate { path, ..Default::default() },
             options: CallOptions::default(),
             restart_when_compacted: false,
+            stall_timeout: None,
         }
     }
 
@@ -104,6 +109,13 @@ impl WatchBuilder {
         self
     }
 
+    /// Sets the time without a message after which the client connects to another server. It has to be longer than the
+    /// progress interval. Default: three such intervals.
+    pub fn stall_timeout(mut self, timeout: Duration) -> Self {
+        self.stall_timeout = Some(timeout);
+        self
+    }
+
     /// If the servers' history no longer includes the last event, the watch returns [`WatchEvent::Reset`] and the
     /// present state, and continues from there. Without this setting it ends with [`crate::Reason::Compacted`].
     pub fn restart_when_compacted(mut self) -> Self {
@@ -144,9 +156,10 @@ impl WatchBuilder {
 }
 
 fn event_stream(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> BoxStream<'static, IndexedEvent> {
-    let interval = watches.iter().map(WatchBuilder::interval).max().unwrap_or(PROGRESS_INTERVAL);
+    let timeout_of = |watch: &WatchBuilder| watch.stall_timeout.unwrap_or(watch.interval() * MISSED_INTERVALS_MAX);
+    let stall_timeout = watches.iter().map(timeout_of).max().unwrap_or_default();
     let watches = watches.into_iter().map(WatchBuilder::into_state).collect();
-    let watch_stream = WatchStream::new(Arc::clone(core), watches, interval);
+    let watch_stream = WatchStream::new(Arc::clone(core), watches, stall_timeout);
     stream::unfold(watch_stream, async |mut watch_stream| watch_stream.next().await.map(|item| (item, watch_stream)))
         .fuse()
         .boxed()

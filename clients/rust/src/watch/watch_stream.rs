@@ -22,9 +22,6 @@ use crate::core::backoff::Backoff;
 use crate::credentials::token::Token;
 use crate::{Error, Reason, Timeline};
 
-/// After this number of progress intervals without a message, the client connects to another server.
-const MISSED_INTERVALS_MAX: u32 = 3;
-
 /// An item of one of the watches.
 #[derive(Debug)]
 pub(super) struct IndexedEvent {
@@ -82,7 +79,7 @@ impl OpenStream {
 }
 
 impl WatchStream {
-    pub(super) fn new(core: Arc<Core>, watches: Vec<WatchState>, progress_interval: Duration) -> WatchStream {
+    pub(super) fn new(core: Arc<Core>, watches: Vec<WatchState>, stall_timeout: Duration) -> WatchStream {
         WatchStream {
             connections: core.watch_connections.lease(),
             core,
@@ -92,7 +89,7 @@ impl WatchStream {
             events: VecDeque::new(),
             timeline: None,
             failures: 0,
-            stall_timeout: progress_interval * MISSED_INTERVALS_MAX,
+            stall_timeout,
         }
     }
 
