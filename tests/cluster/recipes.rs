@@ -3,6 +3,7 @@
 
 mod barriers;
 mod elections;
+mod lock_calls;
 mod locks;
 mod partitioners;
 mod paused_clients;

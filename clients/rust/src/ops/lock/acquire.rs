@@ -20,6 +20,10 @@ use crate::{Acl, CallOptions, Client, Data, Error, Reason, SessionCredential};
 /// The longest wait that the servers accept in one call.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
+/// Maximum number of new attempts after an accidental `LOCK_LOST`: later writes of the session have overtaken
+/// the first call, or the reply of the call that gave up was lost. Both are rare.
+const RESTARTS_MAX: usize = 3;
+
 impl Client {
     /// Takes a lock, or fails with [`Error::LOCK_HELD`]. The result is a [`Hold`], which you can pass to another process.
     /// For a guard that reports the loss of the lock and releases it when dropped, use [`crate::recipes::Lock`].
@@ -128,28 +132,41 @@ impl AcquireLock {
         let Some(ids) = transport.ids.as_ref().filter(|_| is_managed) else {
             return session.while_alive(self.call(started, self.wait)).await;
         };
-        let (unfinished, id) = RequestIdGuard::begin_in_session(ids);
-        let (path, credential) = (self.message.path.clone(), transport.credential.clone());
-        let hold = Some(Hold { path, session: credential, sequence: id.sequence, owns_session: false });
-        let mut place = Place { session: session.clone(), hold, runtime: Handle::current() };
-        self.options.request_id = Some(id);
-        let outcome = session.while_alive(self.join_and_wait(started, unfinished)).await;
-        if outcome.is_ok() || is_held_by_another(&outcome) {
-            place.hold = None;
+        let mut restarts = 0..RESTARTS_MAX;
+        loop {
+            let (unfinished, id) = RequestIdGuard::begin_in_session(ids);
+            let (path, credential) = (self.message.path.clone(), transport.credential.clone());
+            let hold = Some(Hold { path, session: credential, sequence: id.sequence, owns_session: false });
+            let mut place = Place { session: session.clone(), hold, has_joined: false, runtime: Handle::current() };
+            self.options.request_id = Some(id);
+            let outcome = session.while_alive(self.join_and_wait(started, unfinished, &mut place)).await;
+            let is_lost = fails_with(&outcome, Error::LOCK_LOST);
+            if outcome.is_ok() || is_lost || fails_with(&outcome, Error::LOCK_HELD) {
+                place.hold = None;
+            }
+            let was_removed = place.has_joined && started.elapsed() < self.wait;
+            if !is_lost || was_removed || restarts.next().is_none() {
+                return outcome;
+            }
         }
-        outcome
     }
 
     /// The first call only joins the queue: while its request id is unfinished, the session cannot acknowledge later
     /// writes. The last call leaves the queue.
-    async fn join_and_wait(mut self, started: Instant, unfinished: RequestIdGuard) -> Result<Acquired, Error> {
-        self.message.keep_place = !self.wait.is_zero();
+    async fn join_and_wait(
+        &mut self,
+        started: Instant,
+        unfinished: RequestIdGuard,
+        place: &mut Place,
+    ) -> Result<Acquired, Error> {
+        self.message.keep_place = started.elapsed() < self.wait;
         let mut outcome = self.call(started, Duration::ZERO).await;
         drop(unfinished);
         self.options.request_id.iter_mut().for_each(|id| id.acknowledged_through = 0);
-        let has_joined = is_held_by_another(&outcome);
-        let is_interrupted = |error: &Error| has_joined && error.is_retryable();
-        while self.message.keep_place && (is_held_by_another(&outcome) || outcome.as_ref().is_err_and(is_interrupted)) {
+        let is_waiting = fails_with(&outcome, Error::LOCK_HELD);
+        place.has_joined = is_waiting || outcome.as_ref().is_err_and(Error::maybe_applied);
+        let can_continue = |error: &Error| error.reason_name() == Error::LOCK_HELD || error.is_retryable();
+        while is_waiting && self.message.keep_place && outcome.as_ref().is_err_and(can_continue) {
             let remaining = self.wait.saturating_sub(started.elapsed());
             self.message.keep_place = remaining > WAIT_MAX;
             outcome = self.call(started, remaining.min(WAIT_MAX)).await;
@@ -200,8 +217,8 @@ impl IntoFuture for AcquireLock {
     }
 }
 
-fn is_held_by_another(outcome: &Result<Acquired, Error>) -> bool {
-    outcome.as_ref().is_err_and(|error| error.reason_name() == Error::LOCK_HELD)
+fn fails_with(outcome: &Result<Acquired, Error>, name: &str) -> bool {
+    outcome.as_ref().is_err_and(|error| error.reason_name() == name)
 }
 
 /// Rounds up, because 0 has a meaning of its own.
@@ -213,22 +230,33 @@ fn millis(duration: Duration) -> u32 {
 struct Place {
     session: SessionHandle,
     hold: Option<Hold>,
+    /// Set if the first call has, or may have, created the znode.
+    has_joined: bool,
     runtime: Handle,
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
         let (Some(hold), session) = (self.hold.take(), self.session.clone()) else { return };
+        let has_joined = self.has_joined;
         self.runtime.spawn(async move {
-            let mut failures = 0;
+            let (mut client, mut failures) = (session.client.clone(), 0);
             while !session.has_ended()
-                && let Err(error) = session.client.release_lock(&hold).await
-                // For these reasons, the contender was refused as well.
-                && !matches!(error.reason(), Reason::InvalidPath | Reason::BadArguments | Reason::NoAuth)
+                && let Err(error) = client.release_lock(&hold).await
             {
+                if !has_joined && !error.is_retryable() && error.reason() != Reason::DiskFull {
+                    // The contender was refused for the same reason.
+                    return;
+                }
                 tracing::debug!(%error, "retrying the release of a lock");
                 failures += 1;
                 sleep(Backoff::REFUSED.random_wait(failures)).await;
+                // This server may lack `LockService`. Go through the others without disturbing the session.
+                if failures == 1 {
+                    client = client.with_own_connections();
+                } else if let Ok(connection) = client.core.call_connections().get().await {
+                    client.core.call_connections().retire(&connection);
+                }
             }
         });
     }

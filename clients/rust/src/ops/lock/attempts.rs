@@ -102,7 +102,9 @@ impl<'a> Attempts<'a> {
                 let zxid = header.map_or(0, |header| header.zxid);
                 return Ok(Answered { content, zxid, connection, token: token.take() });
             }
-            Ok(Err(status)) if status.code() == tonic::Code::Unimplemented && status.details().is_empty() => {
+            Ok(Err(status))
+                if status.code() == tonic::Code::Unimplemented && status.message().contains("LockService") =>
+            {
                 Error::new(Reason::Unimplemented, "this server has no LockService: update the servers")
             }
             Ok(Err(status)) => connection.mark_if_unapplied(status.into()),
