@@ -14,6 +14,7 @@ mod manuals;
 mod multis;
 mod point_in_time;
 mod shell;
+mod sidecar;
 mod text_files;
 mod transcripts;
 mod trouble;
@@ -54,6 +55,7 @@ const COMMANDS: &[&str] = &[
     "removewatches",
     "lock",
     "elect",
+    "register",
     "tree",
     "search",
     "history",

@@ -5,8 +5,8 @@ use quorate_client::Client;
 
 use crate::commands::{
     acl, add_watch, bench, config, count, create, delete, elect, ephemerals, export, history, import, list, lock,
-    members, multi, quota, read, reconfig, search, sessions, set, shell, status, sync, takeover, tenant, tree, version,
-    watch, who_am_i,
+    members, multi, quota, read, reconfig, register, search, sessions, set, shell, status, sync, takeover, tenant,
+    tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -81,7 +81,7 @@ pub enum Command {
     /// Wait until the server has applied all committed txns
     #[command(after_help = sync::EXAMPLES, after_long_help = with_exit_codes(sync::EXAMPLES))]
     Sync(sync::Sync),
-    /// Print changes as they happen
+    /// Print changes as they happen, or run a command after them
     #[command(after_help = watch::EXAMPLES, after_long_help = with_exit_codes(watch::EXAMPLES))]
     Watch(watch::Watch),
     /// Print changes as they happen; takes the arguments of zkCli's `addWatch`
@@ -98,6 +98,9 @@ pub enum Command {
     /// Take part in an election of clients, and run a command while elected
     #[command(after_help = elect::help(), after_long_help = with_exit_codes(&elect::help()))]
     Elect(elect::Elect),
+    /// Keep a service registered while it runs and is healthy
+    #[command(after_help = register::EXAMPLES, after_long_help = with_exit_codes(register::EXAMPLES))]
+    Register(register::Register),
     /// Print a subtree as a drawing
     #[command(after_help = tree::EXAMPLES, after_long_help = with_exit_codes(tree::EXAMPLES))]
     Tree(tree::Tree),
@@ -221,6 +224,7 @@ impl Command {
             Command::Watch(command) => command.run(client, printer).await,
             Command::Lock(command) => command.run(client, printer).await,
             Command::Elect(command) => command.run(client, printer).await,
+            Command::Register(command) => command.run(client).await,
             Command::Tree(command) => command.run(client, printer).await,
             Command::Search(command) => command.run(client, printer).await,
             Command::History(command) => command.run(client, printer).await,

@@ -25,6 +25,7 @@ pub(crate) mod multi;
 pub(crate) mod quota;
 pub(crate) mod read;
 pub(crate) mod reconfig;
+pub(crate) mod register;
 pub(crate) mod search;
 pub(crate) mod sessions;
 pub(crate) mod set;

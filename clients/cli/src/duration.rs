@@ -4,6 +4,12 @@ use std::time::Duration;
 
 /// Parses `500ms`, `10s`, `2m`, `1h`, or a number of seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+    let time = parse_or_zero(text)?;
+    if time.is_zero() { Err("the time must be greater than 0".to_owned()) } else { Ok(time) }
+}
+
+/// Does the same as [`parse`], but accepts 0.
+pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let milliseconds_each = match &text[digits.len()..] {
         "ms" => 1,
@@ -15,7 +21,6 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let number: u64 = digits.parse().map_err(|_| format!("`{text}` is not a time: write 500ms, 10s or 2m"))?;
     match number.checked_mul(milliseconds_each) {
         None => Err(format!("`{text}` is too long a time")),
-        Some(0) => Err("the time must be greater than 0".to_owned()),
         Some(milliseconds) => Ok(Duration::from_millis(milliseconds)),
     }
 }

@@ -15,13 +15,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::recipes::{Guard, Lock};
+use quorate_client::recipes::{Guard, Lock, RwLock};
 use quorate_client::{Client, Error, Reason, Session, Znode};
 use quorate_json::Timestamp;
 use serde::Serialize;
 
-use self::child_process::ChildProcess;
-pub(crate) use self::run_with_parent::RunWithParent;
+pub(crate) use self::child_process::ChildProcess;
+pub(crate) use self::run_with_parent::{CANNOT_START, NOT_FOUND, RunWithParent};
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
@@ -66,8 +66,12 @@ pub(crate) struct GuardedCommand {
     command: Vec<OsString>,
 
     /// Maximum time to wait for the lock or for leadership [default: no limit]
-    #[arg(short, long, value_name = "TIME", value_parser = duration::parse)]
+    #[arg(short, long, value_name = "TIME", value_parser = duration::parse_or_zero)]
     wait: Option<Duration>,
+
+    /// Do not wait: exit with code 7 if another client is ahead; the same as --wait 0s
+    #[arg(long = "try", conflicts_with = "wait")]
+    only_if_free: bool,
 
     /// Time until another client can take over when this program or its machine fails: 1s to 300s
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
@@ -100,7 +104,7 @@ struct GuardDocument<'a> {
 
 impl GuardedCommand {
     /// Data of the holder's znode.
-    pub(crate) fn data(&self) -> String {
+    fn data(&self) -> String {
         self.data.clone().unwrap_or_else(|| {
             let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
             format!("{host}:{}", std::process::id())
@@ -114,10 +118,18 @@ impl GuardedCommand {
         what: &str,
         session: &Session,
         path: &str,
-        acquire: impl Future<Output = Result<Guard, Error>>,
+        shared: bool,
         signals: &mut Signals,
     ) -> Result<Guard, Failure> {
+        // Leadership is a lock, too, as in Curator's `LeaderSelector`.
+        let (lock, rw_lock) =
+            (Lock::new(session, path).data(self.data()), RwLock::new(session, path).data(self.data()));
+        let acquire = async { if shared { rw_lock.read().await } else { lock.acquire().await } };
         let in_time = async {
+            if self.only_if_free || self.wait == Some(Duration::ZERO) {
+                let guard = if shared { rw_lock.try_read().await? } else { lock.try_acquire().await? };
+                return guard.ok_or_else(|| Failure::WaitTimeout(format!("{what} is not free")));
+            }
             match self.wait {
                 None => Ok(acquire.await?),
                 Some(wait) => match tokio::time::timeout(wait, acquire).await {
@@ -158,8 +170,11 @@ impl GuardedCommand {
 
     async fn run(&self, what: &str, guard: &Guard, client: &Client, signals: &mut Signals) -> Result<Outcome, Failure> {
         let fence = guard.fence();
+        // The command does not know the chroot.
         let (_, path) = client.outside_chroot(fence.path());
-        let mut child = ChildProcess::start(&self.command, &fence, &path, self.grace)?;
+        let token = fence.token().to_string();
+        let variables = [("QUORATE_FENCING_TOKEN", &*token), ("QUORATE_FENCING_PATH", &*path)];
+        let mut child = ChildProcess::start(&self.command, &variables, self.grace)?;
         let mut lost = pin!(guard.lost());
         let mut is_interrupted = false;
         loop {
@@ -229,6 +244,11 @@ impl Outcome {
             Outcome::Lost(error) => Err(Failure::Lost(format!("{what} was lost: {}", error.message()))),
         }
     }
+}
+
+/// Makes the exit code of the user's command that of this program.
+pub(crate) fn result_of(code: u8) -> Result<(), Failure> {
+    if code == 0 { Ok(()) } else { Err(Failure::Ended { code, message: None }) }
 }
 
 /// Closes the session, which releases its lock or leadership.

@@ -244,7 +244,15 @@ async fn run_command(
             }
             return Ok(());
         }
-        Command::Lock(_) | Command::Elect(_) | Command::Bench(_) | Command::Shell(_) | Command::RunWithParent(_) => {
+        Command::Watch(watch) if watch.exec => {
+            return Err(Failure::Usage("`quorate shell` runs no programs: use `quorate watch --exec`".to_owned()));
+        }
+        Command::Lock(_)
+        | Command::Elect(_)
+        | Command::Register(_)
+        | Command::Bench(_)
+        | Command::Shell(_)
+        | Command::RunWithParent(_) => {
             let text = "`quorate shell` does not have this command: run it as `quorate COMMAND`";
             return Err(Failure::Usage(text.to_owned()));
         }

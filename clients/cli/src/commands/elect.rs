@@ -1,22 +1,27 @@
 //! The command `elect`.
 
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::recipes::Lock;
-use quorate_client::{Client, Error, Reason};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use quorate_client::{Client, Error, Holder, Reason};
+use quorate_json::HoldersDocument;
 
 use crate::exit::Failure;
 use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Outcome};
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::Signals;
+use crate::text::data_on_a_line;
 
 const EXAMPLES: &str = "\
 Examples:
   quorate elect /leaders/cron --exec -- ./scheduler
   quorate elect /leaders/cron --repeat --exec -- ./scheduler   whenever elected
   quorate elect /leaders/cron --data host-7                    until interrupted
+  quorate elect /leaders/cron --observe                        print each leader
+  quorate elect /leaders/cron --observe --count 1              who leads now?
 
 Leadership lasts until the command ends; then another candidate leads. With
 --repeat, this program becomes a candidate again after its command has ended,
@@ -24,6 +29,9 @@ after leadership was lost, and if its session expires while it waits.";
 
 /// Pause before the next election, so that a command that fails immediately does not cause a busy loop.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// The option and the group of options that have no meaning for an observer.
+const ONLY_FOR_CANDIDATES: [&str; 2] = ["repeat", "GuardedCommand"];
 
 pub(crate) fn help() -> String {
     format!("{EXAMPLES}\n\n{COMMAND_HELP}")
@@ -39,12 +47,23 @@ pub struct Elect {
     #[arg(short, long, requires = "exec")]
     repeat: bool,
 
+    /// Do not take part: print the leader's token and data, now and after each change; an empty line for no leader
+    #[arg(long, conflicts_with_all = ONLY_FOR_CANDIDATES)]
+    observe: bool,
+
+    /// With --observe: number of lines after which to exit
+    #[arg(short = 'n', long, value_name = "LINES", requires = "observe", conflicts_with_all = ONLY_FOR_CANDIDATES)]
+    count: Option<NonZeroUsize>,
+
     #[command(flatten)]
     guarded_command: GuardedCommand,
 }
 
 impl Elect {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        if self.observe {
+            return self.print_leaders(client, printer).await;
+        }
         let what = format!("the leadership of {}", self.path);
         let mut signals = Signals::new()?;
         loop {
@@ -66,6 +85,19 @@ impl Elect {
         }
     }
 
+    async fn print_leaders(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        let mut states = client.lock_holders(&self.path).follow().take(self.count.map_or(usize::MAX, usize::from));
+        while let Some(state) = states.try_next().await? {
+            if printer.is_json() {
+                printer.json(&HoldersDocument::from(&state))?;
+            } else {
+                printer.line(&state.leader().map(leader_line).unwrap_or_default())?;
+            }
+            printer.flush()?;
+        }
+        Ok(())
+    }
+
     /// Takes part in one election, with a session of its own.
     async fn lead_once(
         &self,
@@ -75,15 +107,22 @@ impl Elect {
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
         let session = client.open_session(self.guarded_command.session_timeout).await?;
-        // Leadership is a lock here, as in Curator's `LeaderSelector`.
-        let candidate = Lock::new(&session, &self.path).data(self.guarded_command.data());
-        let outcome = match self.guarded_command.acquire(what, &session, &self.path, candidate.acquire(), signals).await
-        {
+        let shared = false;
+        let outcome = match self.guarded_command.acquire(what, &session, &self.path, shared, signals).await {
             Ok(guard) => self.guarded_command.run_while_held(what, guard, client, signals, printer).await,
             Err(failure) => Err(failure),
         };
         guarded_command::close_session(session).await;
         outcome
+    }
+}
+
+/// A line for `read token data`, so ordinary text has no quotes.
+fn leader_line(Holder { token, data, .. }: &Holder) -> String {
+    let Some(data) = data else { return token.to_string() };
+    match std::str::from_utf8(data) {
+        Ok(text) if !text.contains(char::is_control) => format!("{token} {text}"),
+        Ok(_) | Err(_) => format!("{token} {}", data_on_a_line(data)),
     }
 }
 

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use quorate_client::Client;
-use quorate_client::recipes::{Lock as ExclusiveLock, RwLock};
 
 use crate::exit::Failure;
 use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand};
@@ -13,6 +12,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate lock /locks/deploy --exec -- make deploy
   quorate lock /locks/report --wait 1s --exec -- ./report   give up after 1 s
+  quorate lock /locks/report --try --exec -- ./report       only if it is free
   quorate lock /locks/data -s --exec -- ./read              shared with readers
   quorate lock /locks/deploy                                until interrupted";
 
@@ -39,15 +39,7 @@ impl Lock {
         let what = format!("the lock {path}");
         let mut signals = Signals::new()?;
         let session = client.open_session(command.session_timeout).await?;
-        let acquire = async {
-            let data = command.data();
-            if shared {
-                RwLock::new(&session, &path).data(data).read().await
-            } else {
-                ExclusiveLock::new(&session, &path).data(data).acquire().await
-            }
-        };
-        let outcome = match command.acquire(&what, &session, &path, acquire, &mut signals).await {
+        let outcome = match command.acquire(&what, &session, &path, shared, &mut signals).await {
             Ok(guard) => command.run_while_held(&what, guard, client, &mut signals, printer).await,
             Err(failure) => Err(failure),
         };

@@ -1,5 +1,9 @@
 //! The command `watch`.
 
+mod on_change;
+
+use std::ffi::OsString;
+
 use clap::Args;
 use futures_util::StreamExt as _;
 use quorate_client::{Client, Event, EventKind, WatchEvent, WatchKind};
@@ -17,14 +21,22 @@ Examples:
   quorate watch -R /app --initial           present state, then changes
   quorate watch /app -R --count 1           exits after one change
   quorate watch -R / --output json | jq .   one JSON object on each line
+  quorate watch -R /app --exec -- ./reload  runs now, and after changes
 
 The command continues without gaps when a connection breaks. To continue after
 an interruption, use --from with the zxid of the last line. If --count ends the
 command between two changes of a txn, use --from with ZXID.INDEX of the last
 change: a message shows this value. With --output json, ZXID and INDEX are the
-fields `zxid` and `index` of the last line.";
+fields `zxid` and `index` of the last line.
 
-#[derive(Args, Debug)]
+With --exec, the command gets the present state on its standard input: one JSON
+object for each znode, as from `quorate tree --data --output json`. Changes that
+happen while it runs are combined into one more run.";
+
+/// Options that have no meaning with a command.
+const ONLY_FOR_EVENTS: [&str; 5] = ["children", "initial", "data", "from", "count"];
+
+#[derive(Args, Debug, Default)]
 pub struct Watch {
     /// Path of the znode; it does not have to exist yet
     path: String,
@@ -52,6 +64,14 @@ pub struct Watch {
     /// Number of changes after which to exit
     #[arg(short = 'n', long, value_name = "CHANGES", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
+
+    /// Run the command after `--` now, and whenever the znodes or their data have changed
+    #[arg(long, requires = "command", conflicts_with_all = ONLY_FOR_EVENTS)]
+    pub(crate) exec: bool,
+
+    /// Command and its arguments
+    #[arg(last = true, value_name = "COMMAND", requires = "exec", conflicts_with_all = ONLY_FOR_EVENTS)]
+    command: Vec<OsString>,
 }
 
 /// Position of a change: its txn, and its index in the txn.
@@ -74,10 +94,13 @@ fn parse_position(text: &str) -> Result<ChangePosition, String> {
 impl Watch {
     /// Returns the arguments that watch a znode, or a subtree, until interrupted.
     pub(crate) fn until_interrupted(path: String, recursive: bool) -> Watch {
-        Watch { path, recursive, children: false, initial: false, data: false, from: None, count: None }
+        Watch { path, recursive, ..Watch::default() }
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        if self.exec {
+            return on_change::run(client, &self.path, self.recursive, &self.command).await;
+        }
         let kind = match (self.recursive, self.children) {
             (true, _) => WatchKind::Recursive,
             (_, true) => WatchKind::Children,

@@ -1,14 +1,14 @@
-//! `ChildProcess`: the command that runs while a lock or leadership is held. The child of this program is the
-//! command's [supervisor].
+//! `ChildProcess`: a command of the user, which ends with this program. The child of this program is the command's
+//! [supervisor].
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 use std::os::unix::process::ExitStatusExt as _;
+use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_client::recipes::Fence;
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::process::Child;
+use tokio::process::{Child, ChildStdin, Command};
 
 use super::run_with_parent::{self, CANNOT_START};
 use super::supervisor::{self, KILL_ALL, STOP_ALL};
@@ -18,28 +18,43 @@ use crate::exit::Failure;
 pub(crate) struct ChildProcess(Child);
 
 impl ChildProcess {
-    /// Starts the command. `path` is the full path of the fence, since the command does not know the chroot. `grace` is
-    /// the time between SIGTERM and SIGKILL.
+    /// Starts the command with these further environment variables. `grace` is the time between SIGTERM and SIGKILL.
     pub(crate) fn start(
         command: &[OsString],
-        fence: &Fence,
-        path: &str,
+        variables: &[(&str, &str)],
         grace: Duration,
     ) -> Result<ChildProcess, Failure> {
-        let started = run_with_parent::start_again().and_then(|mut run| {
-            run.args(["--supervise", &grace.as_millis().to_string(), "--"]).args(command);
-            run.env("QUORATE_FENCING_TOKEN", fence.token().to_string()).env("QUORATE_FENCING_PATH", path);
-            let mut run = tokio::process::Command::from(run);
+        ChildProcess::spawn(command, grace, |run| {
+            run.envs(variables.iter().copied());
             // The supervisor has to survive a signal to the group of this program.
             if !io::stdin().is_terminal() {
                 run.process_group(0);
             }
-            run.spawn()
+        })
+    }
+
+    /// Starts a command that does not read from the terminal.
+    pub(crate) fn start_redirected(command: &[OsString], stdin: Stdio, stdout: Stdio) -> Result<ChildProcess, Failure> {
+        ChildProcess::spawn(command, Duration::ZERO, |run| _ = run.stdin(stdin).stdout(stdout).process_group(0))
+    }
+
+    fn spawn(
+        command: &[OsString],
+        grace: Duration,
+        set_up: impl FnOnce(&mut Command),
+    ) -> Result<ChildProcess, Failure> {
+        let started = run_with_parent::start_again().map(Command::from).and_then(|mut run| {
+            set_up(&mut run);
+            run.args(["--supervise", &grace.as_millis().to_string(), "--"]).args(command).spawn()
         });
         started.map(ChildProcess).map_err(|error| Failure::Ended {
             code: CANNOT_START,
             message: Some(format!("cannot start the command: {error}")),
         })
+    }
+
+    pub(crate) fn take_stdin(&mut self) -> Option<ChildStdin> {
+        self.0.stdin.take()
     }
 
     /// Waits until the command and the processes that it has left behind have ended. Returns the command's exit code.

@@ -14,10 +14,10 @@ use super::supervisor::{KILL_ALL, Supervisor};
 use crate::report::print_message;
 
 /// Exit code of a command that exists but cannot be started, as in shells.
-pub(super) const CANNOT_START: u8 = 126;
+pub(crate) const CANNOT_START: u8 = 126;
 
 /// Exit code of a command that does not exist, as in shells.
-const NOT_FOUND: u8 = 127;
+pub(crate) const NOT_FOUND: u8 = 127;
 
 #[derive(Args, Debug)]
 pub struct RunWithParent {

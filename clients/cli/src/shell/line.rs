@@ -18,7 +18,7 @@ pub(crate) struct Line {
 }
 
 /// Client commands that are not available in `quorate shell`.
-const UNAVAILABLE: [&str; 4] = ["lock", "elect", "bench", "shell"];
+const UNAVAILABLE: [&str; 5] = ["lock", "elect", "register", "bench", "shell"];
 
 /// Without a path, this is zkCli's command, which lists the lines of the shell.
 const HISTORY: &str = "history";
