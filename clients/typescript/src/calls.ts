@@ -78,10 +78,10 @@ export class Calls {
     method: DescMethodServerStreaming<I, O>,
     message: MessageInitShape<I>,
     read: (reply: MessageShape<O>) => Iterable<T>,
-    options: ReadOptions,
+    options: ReadOptions & { isQuiet?: boolean },
   ): AsyncGenerator<T, void, undefined> {
     const { core } = this;
-    const { timeoutMs = core.timeoutMs } = options;
+    const { timeoutMs = core.timeoutMs, isQuiet } = options;
     const sent = this.readOptions(options);
     let bound: State | undefined;
     const requests = async function* () {
@@ -92,7 +92,7 @@ export class Calls {
     const retries = new Retries({ deadline: performance.now() + timeoutMs, failFast: core.failFast, isBoundReplaced });
     const signals = [options.signal, core.closed, this.sessionClosed];
     const open = async (limit: AbortSignal) => {
-      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs: core.stallTimeoutMs };
+      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs: core.stallTimeoutMs, isQuiet };
       for (;;) {
         try {
           const items = openStream(core, method, stream);

@@ -7,6 +7,7 @@ import type { CallOptions, ReadOptions } from "./options.js";
 import { ErrorReason } from "./proto/quorate/v1/common_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { Cache, type CacheOptions } from "./recipes/cache.js";
+import { findLeader, followLeader, type Leader } from "./recipes/leader.js";
 import { type Change, update } from "./recipes/update.js";
 import * as transaction from "./transaction.js";
 import type { AclPrecondition, Created, CreateProperties, Operation, OperationResult } from "./transaction.js";
@@ -166,6 +167,23 @@ export class ZnodeClient {
   /** Watches a znode, its children or its tree. */
   watch(path: string, options: WatchOptions = {}): Watch {
     return new Watch(this.calls.core, path, options);
+  }
+
+  /** Returns who leads the election at `path`; undefined if there is no leader. By default, this read is linearizable. */
+  leader(path: string, options: ReadOptions = {}): Promise<Leader | undefined> {
+    return findLeader(this.calls, path, options);
+  }
+
+  /**
+   * Yields the result of {@link ZnodeClient.leader}, and then each other leader, or undefined when there is none. After
+   * the first result, it continues when servers fail, until the loop ends, the signal aborts or the client is closed.
+   * A leader can be skipped if it leads only briefly, or while the caller is busy.
+   */
+  followLeader(
+    path: string,
+    options: { signal?: AbortSignal } = {},
+  ): AsyncGenerator<Leader | undefined, void, undefined> {
+    return followLeader(this.calls, path, options.signal);
   }
 
   /** Keeps a copy of a znode, its children or its tree in memory. Returns it when it is complete. */

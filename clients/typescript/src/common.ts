@@ -8,6 +8,7 @@ export type { ChildrenOptions, CreateOptions, DeleteOptions, SetOptions, TreeOpt
 export { QuorateError, type Reason } from "./errors.js";
 export type { CallOptions, ClientOptions, Logger, ReadOptions, TokenSource } from "./options.js";
 export type { Cache, CacheOptions } from "./recipes/cache.js";
+export type { Leader } from "./recipes/leader.js";
 export type { Change } from "./recipes/update.js";
 export type { Created, Operation, OperationResult, Updated } from "./transaction.js";
 export type { Watch, WatchEvent, WatchMark, WatchOptions, ZnodeEvent } from "./watch.js";

@@ -201,6 +201,13 @@ export function copyError(error: QuorateError, properties: ErrorProperties = {})
   return new QuorateError(error.reason, error.message, { ...error, cause: error.cause, ...properties });
 }
 
+/** @internal Returns the error of a call of LockService, with advice if the server lacks this service. */
+export function explainOldServer(error: unknown): unknown {
+  if (!hasReason(error, "UNIMPLEMENTED")) return error;
+  const message = "this server is too old to try or share a lock, or to tell who leads: update the servers";
+  return new QuorateError("UNIMPLEMENTED", message, { cause: error });
+}
+
 /** @internal Returns the error for a failed operation in a transaction or on a Channel, or for the end of a watch. */
 export function errorOfMessage(error: WireError, properties: ErrorProperties = {}): QuorateError {
   const reason = ErrorReason[error.reason] as keyof typeof ErrorReason | undefined;

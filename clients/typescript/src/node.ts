@@ -13,7 +13,7 @@ import type { TlsOptions } from "./tls.js";
 import { openWatch } from "./watch.js";
 
 export * from "./common.js";
-export type { Lock, LockOptions } from "./recipes/lock.js";
+export type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
 export type { Instances, RegisterOptions, Registration, Services } from "./recipes/services.js";
 export type { Session, SessionOptions, SessionState } from "./session.js";
 export type { TlsOptions } from "./tls.js";

@@ -56,6 +56,19 @@ export class RequestIds {
     return () => this.#waiting.remove(place);
   }
 
+  /** Returns the id of the next write, once the window has space. */
+  async beginWhenFree(signal: AbortSignal): Promise<RequestId> {
+    const free = this.begin();
+    if (free) return free;
+    const turn = new Promise<RequestId>((resolve) => this.beginLater(resolve));
+    try {
+      return await unlessAborted(turn, signal);
+    } catch (error) {
+      void turn.then((unused) => this.finish(unused));
+      throw error;
+    }
+  }
+
   /** Waits until all writes that have begun are finished. */
   async settled(signal: AbortSignal): Promise<void> {
     const { last } = this;

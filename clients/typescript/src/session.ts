@@ -9,10 +9,12 @@ import { hasReason, QuorateError } from "./errors.js";
 import { keepAlive, type OpenedSession } from "./keep-alive.js";
 import { Latest } from "./latest.js";
 import type { ReadOptions } from "./options.js";
+import { LockMode } from "./proto/quorate/v1/lock_pb.js";
 import { SessionService } from "./proto/quorate/v1/session_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { lead } from "./recipes/election.js";
-import { acquireLock, type Lock, type LockOptions, withLock } from "./recipes/lock.js";
+import { acquireLock, acquireSharedLock, tryLock, withLock } from "./recipes/lock.js";
+import type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
 import { RequestIds } from "./request-ids.js";
 import { waitBeforeRetryMs } from "./retry.js";
 
@@ -132,7 +134,7 @@ export class Session extends ZnodeClient {
    * and let that system reject smaller tokens than the greatest so far.
    */
   lock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
-    return withLock(this, path, work, options);
+    return withLock(acquireLock(this, path, options), work);
   }
 
   /** Waits for the lock at `path`, like {@link Session.lock}, and leaves it to the caller to release it. */
@@ -140,9 +142,33 @@ export class Session extends ZnodeClient {
     return acquireLock(this, path, options);
   }
 
+  /** Takes the lock at `path` if it is free, and returns undefined otherwise. The caller has to release it. */
+  tryLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
+    return tryLock(this, path, LockMode.EXCLUSIVE, options);
+  }
+
+  /**
+   * Like {@link Session.lock}, but for readers: any number of them hold the lock together. A reader waits for all who
+   * have asked for the exclusive lock before it, so readers cannot starve a writer.
+   */
+  sharedLock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    return withLock(acquireSharedLock(this, path, options), work);
+  }
+
+  /** Waits for the lock at `path`, like {@link Session.sharedLock}, and leaves it to the caller to release it. */
+  acquireSharedLock(path: string, options: LockOptions = {}): Promise<Lock> {
+    return acquireSharedLock(this, path, options);
+  }
+
+  /** Like {@link Session.acquireSharedLock}, but returns undefined if it would have to wait. */
+  trySharedLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
+    return tryLock(this, path, LockMode.READ, options);
+  }
+
   /**
    * Runs `work` while this session leads, among all candidates at `path`. Waits for leadership, and for the end of
    * `work`. If leadership is lost meanwhile, `leadership.signal` aborts, and the call fails with its reason.
+   * Others read `options.data`, such as an address, with {@link ZnodeClient.leader}.
    */
   lead<T>(path: string, work: (leadership: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
     return lead(this, path, work, options);

@@ -1,4 +1,4 @@
-// Streams of replies: for watches, sessions and trees.
+// Streams of replies: for watches, sessions, trees and locks.
 
 import type { DescMessage, DescMethodStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
@@ -29,13 +29,15 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   signals: readonly (AbortSignal | undefined)[];
   /** Time without a reply after which the server counts as stopped. */
   silenceMaxMs: number;
+  /** Whether the first reply is due like that of a call, and later ones have no time limit. */
+  isQuiet?: boolean;
 }
 
 /** Opens a stream and returns the items of its replies. If the server cannot serve, the client leaves it. */
 export async function* openStream<I extends DescMessage, O extends DescMessage, T>(
   { pool, credentials, freshness }: Core,
   method: DescMethodStreaming<I, O>,
-  { requests, read, signals, silenceMaxMs }: StreamOptions<I, O, T>,
+  { requests, read, signals, silenceMaxMs, isQuiet }: StreamOptions<I, O, T>,
 ): AsyncGenerator<T, void, undefined> {
   const connections = pool.lease();
   const controller = new LinkedAbortController(signals);
@@ -76,7 +78,12 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
       accepted = { token, openedAt };
       return { replies, first };
     };
-    const { replies, first } = await credentials.authorize(address, signal, open);
+    // As with calls, waits that end before the stall timeout add up to one silence.
+    const silence = isQuiet ? connections.silence : undefined;
+    silence?.onRequest(performance.now());
+    const opening = credentials.authorize(address, signal, open);
+    const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
+    if (isQuiet) limits.timeoutMs = Infinity;
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       connections.onReply(connection, (reply.value as Reply).header);
       yield* read(reply.value);

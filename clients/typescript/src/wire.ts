@@ -47,7 +47,7 @@ export function toWireData(data: Data): Uint8Array | undefined {
 }
 
 /** Decoded data is a view of its message. It is copied if the view would keep much else in memory. */
-function fromWireData(data: Uint8Array | undefined): Uint8Array | null {
+export function fromWireData(data: Uint8Array | undefined): Uint8Array | null {
   if (!data) return null;
   const view = new Uint8Array(data.buffer, data.byteOffset, data.length);
   return data.buffer.byteLength - data.length <= RETAINED_BYTES_MAX ? view : view.slice();

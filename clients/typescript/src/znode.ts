@@ -51,7 +51,7 @@ export class ZnodeStat implements Stat {
   }
 }
 
-abstract class Content {
+export abstract class Content {
   /** Null if the data is null, or if the caller did not ask for it or may not read it. */
   abstract readonly data: Uint8Array | null;
 

@@ -9,6 +9,7 @@ import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
 import { QuorateError } from "../src/errors.js";
 import { CreateMode, type RequestOptions } from "../src/proto/quorate/v1/common_pb.js";
+import { LockService } from "../src/proto/quorate/v1/lock_pb.js";
 import { WatchService } from "../src/proto/quorate/v1/watch_pb.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { RequestIds } from "../src/request-ids.js";
@@ -363,4 +364,22 @@ test("an error shows the call that has failed", async () => {
     await client.get("/a");
   }
   await assert.rejects(callerOfGet(), ({ stack }: Error) => stack!.includes("callerOfGet"));
+});
+
+test("a client with one address leaves a server that does not tell who leads", async () => {
+  let connections = 0;
+  const client = fakeClient(
+    (router) => {
+      const hangs = connections++ === 0;
+      router.rpc(LockService.method.observe, async function* () {
+        if (hangs) await never;
+        yield { holders: [{ token: 7n }] };
+      });
+    },
+    1,
+    { timeoutMs: 600 },
+  );
+  // Each call ends before the stall timeout, but their silences add up.
+  const ask = () => client.leader("/election").catch(() => undefined);
+  assert.equal(((await ask()) ?? (await ask()) ?? (await ask()) ?? (await ask()))?.token, 7n);
 });

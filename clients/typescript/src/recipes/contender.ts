@@ -15,15 +15,20 @@ import { deleteIfExists, ensureContainer, listNames, untilGone } from "./znodes.
 
 export class Contender {
   /** Unique to this contender, so it identifies the znode even if the reply to its creation was lost. */
-  readonly #prefix = newPrefix();
+  readonly #prefix: string;
   #path?: string;
   /** Whether there may be a znode. */
-  #hasEntered = false;
+  #hasEntered: boolean;
 
   constructor(
     private readonly session: Session,
     private readonly directory: string,
-  ) {}
+    /** The prefix of a znode that may exist already. */
+    prefix?: string,
+  ) {
+    this.#prefix = prefix ?? newPrefix();
+    this.#hasEntered = prefix !== undefined;
+  }
 
   /** Enters the queue at its end. */
   async enter(data: Data, signal: AbortSignal): Promise<Created> {

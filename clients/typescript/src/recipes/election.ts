@@ -3,7 +3,7 @@
 // The znodes are those of a lock, so that candidates with `quorate elect` and Curator's `LeaderSelector` take part.
 
 import type { Session } from "../session.js";
-import { type Lock, type LockOptions, withLock } from "./lock.js";
+import { acquireLock, type Lock, type LockOptions, withLock } from "./lock.js";
 
 /** See {@link Session.lead}. */
 export function lead<T>(
@@ -12,5 +12,5 @@ export function lead<T>(
   work: (leadership: Lock) => T | Promise<T>,
   options: LockOptions,
 ): Promise<T> {
-  return withLock(session, path, work, options);
+  return withLock(acquireLock(session, path, options), work);
 }

@@ -1,21 +1,31 @@
-// Lock: held by one session at a time, in the order of the requests.
+// Lock: held by one session at a time, or shared by several, in the order of the requests.
 
-import { LinkedAbortController, runWithin } from "../abort.js";
-import { QuorateError } from "../errors.js";
+import { type Limits, LinkedAbortController, runWithin } from "../abort.js";
+import { hasReason, QuorateError } from "../errors.js";
+import { LockMode } from "../proto/quorate/v1/lock_pb.js";
 import type { Session } from "../session.js";
-import type { Created } from "../transaction.js";
 import type { Data } from "../znode.js";
 import { Contender } from "./contender.js";
+import { LockAttempt } from "./lock-attempt.js";
 import { deleteIfExists, untilGone } from "./znodes.js";
 
 export interface LockOptions {
-  /** Maximum time to wait for the lock, in ms; then the call fails with `TIMEOUT`. Default: no limit. */
+  /**
+   * Maximum time to wait for the lock, in ms; then the call fails with `TIMEOUT`. With 0, it takes the lock only if
+   * that is free. Default: no limit.
+   */
   timeoutMs?: number;
   /** Ends the wait for the lock. */
   signal?: AbortSignal;
   /** Data of this session's znode in the queue, which others can read. */
   data?: Data;
 }
+
+/** A try does not wait for the lock. It waits for the servers as long as any call of the client. */
+export type TryLockOptions = Omit<LockOptions, "timeoutMs">;
+
+/** A place in the queue. */
+type Place = Contender | LockAttempt;
 
 /** A lock that a session holds, or leadership. */
 export class Lock {
@@ -24,15 +34,15 @@ export class Lock {
   /** Fencing token: greater than those of all earlier holders. */
   readonly token: bigint;
   readonly #session: Session;
-  readonly #contender: Contender;
+  readonly #contender: Place;
   readonly #holding: LinkedAbortController;
   readonly #released = new QuorateError("CLOSED", "the lock is released");
   #isReleased = false;
 
   /** @internal */
-  constructor(session: Session, contender: Contender, { path, stat }: Created) {
+  constructor(session: Session, contender: Place, path: string, token: bigint) {
     this.path = path;
-    this.token = stat.czxid;
+    this.token = token;
     this.#session = session;
     this.#contender = contender;
     this.#holding = new LinkedAbortController([session.lost]);
@@ -91,29 +101,73 @@ export class Lock {
 
 /** See {@link Session.acquireLock}. */
 export async function acquireLock(session: Session, path: string, options: LockOptions): Promise<Lock> {
-  const { timeoutMs = Infinity, data = null } = options;
-  const timeoutError = () => new QuorateError("TIMEOUT", `the lock was not free within ${timeoutMs} ms`, { path });
-  const contender = new Contender(session, path);
-  try {
-    return await runWithin({ signals: [options.signal, session.lost], timeoutMs, timeoutError }, async (signal) => {
-      const created = await contender.enter(data, signal);
-      await contender.awaitTurn(signal);
-      return new Lock(session, contender, created);
+  const limits = limitsOfWait(session, path, options);
+  if (limits.timeoutMs <= 0) {
+    const lock = await tryLock(session, path, LockMode.EXCLUSIVE, options).catch((error: unknown) => {
+      // Callers of this function need no updated server, and expect only a timeout.
+      throw hasReason(error, "UNIMPLEMENTED") ? new QuorateError("TIMEOUT", error.message, { path }) : error;
     });
+    return lock ?? Promise.reject(limits.timeoutError());
+  }
+  const contender = new Contender(session, path);
+  return leaveOnFailure(contender, limits, async (signal) => {
+    const created = await contender.enter(options.data ?? null, signal);
+    await contender.awaitTurn(signal);
+    return new Lock(session, contender, created.path, created.stat.czxid);
+  });
+}
+
+/** See {@link Session.acquireSharedLock}. */
+export async function acquireSharedLock(session: Session, path: string, options: LockOptions): Promise<Lock> {
+  const limits = limitsOfWait(session, path, options);
+  if (limits.timeoutMs <= 0) {
+    return (await tryLock(session, path, LockMode.READ, options)) ?? Promise.reject(limits.timeoutError());
+  }
+  const attempt = new LockAttempt(session, path, LockMode.READ, options.data ?? null);
+  return leaveOnFailure(attempt, limits, async (signal) => {
+    const { check, token } = await attempt.take(signal);
+    return new Lock(session, attempt, check!.path, token);
+  });
+}
+
+/** @internal See {@link Session.tryLock}. */
+export function tryLock(
+  session: Session,
+  path: string,
+  mode: LockMode,
+  options: TryLockOptions,
+): Promise<Lock | undefined> {
+  const { core } = session.calls;
+  const { timeoutMs } = core;
+  const limits = {
+    signals: [options.signal, session.lost],
+    timeoutMs,
+    timeoutError: () => core.timeoutError(timeoutMs),
+  };
+  const attempt = new LockAttempt(session, path, mode, options.data ?? null);
+  return leaveOnFailure(attempt, limits, async (signal) => {
+    const held = await attempt.takeIfFree(signal);
+    return held && new Lock(session, attempt, held.check!.path, held.token);
+  });
+}
+
+function limitsOfWait(session: Session, path: string, { timeoutMs = Infinity, signal }: LockOptions): Limits {
+  const timeoutError = () => new QuorateError("TIMEOUT", `the lock was not free within ${timeoutMs} ms`, { path });
+  return { signals: [signal, session.lost], timeoutMs, timeoutError };
+}
+
+async function leaveOnFailure<T>(place: Place, limits: Limits, take: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  try {
+    return await runWithin(limits, take);
   } catch (error) {
-    void contender.leave();
+    void place.leave();
     throw error;
   }
 }
 
 /** See {@link Session.lock}. */
-export async function withLock<T>(
-  session: Session,
-  path: string,
-  work: (lock: Lock) => T | Promise<T>,
-  options: LockOptions,
-): Promise<T> {
-  const lock = await acquireLock(session, path, options);
+export async function withLock<T>(acquiring: Promise<Lock>, work: (lock: Lock) => T | Promise<T>): Promise<T> {
+  const lock = await acquiring;
   try {
     const result = await work(lock);
     lock.throwIfLost();

@@ -11,6 +11,12 @@ export function newPrefix(): string {
   return `_c_${crypto.randomUUID()}-`;
 }
 
+/** Returns the prefix that LockService gives to the znode of an attempt. */
+export function prefixOfAttempt(sessionId: bigint, sequence: bigint): string {
+  const digits = ((sessionId << 64n) | sequence).toString(16).padStart(32, "0");
+  return digits.replace(/(.{8})(.{4})(.{4})(.{4})(.{12})/, "_c_$1-$2-$3-$4-$5-");
+}
+
 /** Returns the number that orders the contenders; undefined for the names of other znodes. */
 export function contenderNumber(name: string): bigint | undefined {
   const [, head, digits] = /^(.*?)(\d{10,})$/s.exec(name) ?? [];

@@ -88,6 +88,11 @@ test("a client uses the znodes of its tenant", needsServer, async () => {
   const client = new Client(url, { tls, token, tenant: "shop" });
   await client.create("/color", "blue");
   assert.equal((await operator.get("/tenants/shop/color")).text, "blue");
+  const session = await client.openSession();
+  const lock = (await session.tryLock("/lock"))!;
+  await session.transaction([lock.check]);
+  assert.equal((await client.leader("/lock"))?.path, lock.path);
+  assert.equal((await operator.leader("/tenants/shop/lock"))?.token, lock.token);
   client.close();
   operator.close();
 });

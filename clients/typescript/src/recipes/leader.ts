@@ -1,0 +1,100 @@
+// Leader: who leads an election, for clients that are no candidates.
+
+import { LinkedAbortController } from "../abort.js";
+import { Calls } from "../calls.js";
+import { explainOldServer, QuorateError } from "../errors.js";
+import { dataJson, hex, type Json } from "../json.js";
+import type { ReadOptions } from "../options.js";
+import { LockService, type ObserveResponse } from "../proto/quorate/v1/lock_pb.js";
+import { persist } from "../retry.js";
+import { fromWireData } from "../wire.js";
+import { Content } from "../znode.js";
+
+/** A server sends nothing while the leader stays, and neither does one that hangs. So the client asks this often. */
+const QUIET_MAX_MS = 10_000;
+
+/** The candidate that leads an election, or the first holder of a lock. */
+export class Leader extends Content {
+  constructor(
+    /** Path of its znode. */
+    readonly path: string,
+    /** What it has published, such as its address. */
+    readonly data: Uint8Array | null,
+    /** Its fencing token; 0n if the caller may not read its znode. */
+    readonly token: bigint,
+    /** Its session; 0n if the caller may not read its znode. */
+    readonly sessionId: bigint,
+  ) {
+    super();
+  }
+
+  toJSON(): Json {
+    return { path: this.path, token: String(this.token), ...dataJson(this.data), session_id: hex(this.sessionId) };
+  }
+}
+
+/** @internal Returns the first state for which `isWanted` holds. The time limit applies only to the present state. */
+export async function findLeader(
+  calls: Calls,
+  path: string,
+  options: ReadOptions,
+  isWanted: (leader: Leader | undefined) => boolean = () => true,
+): Promise<Leader | undefined> {
+  const read = ({ holders: [first] }: ObserveResponse) => [
+    first && new Leader(first.path, fromWireData(first.data), first.token, first.sessionId),
+  ];
+  const stream = { ...options, consistency: options.consistency ?? "linearizable", isQuiet: true };
+  try {
+    for await (const leader of calls.stream(LockService.method.observe, { path }, read, stream)) {
+      if (isWanted(leader)) return leader;
+    }
+  } catch (error) {
+    throw explainOldServer(error);
+  }
+  throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
+}
+
+/** @internal No stream is open while the caller handles a state, so a slow caller gets no outdated ones. */
+export async function* followLeader(
+  { core, requestIds }: Calls,
+  path: string,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Leader | undefined, void, undefined> {
+  // Like a watch, this does not depend on a session.
+  const calls = new Calls(core, requestIds);
+  const following = new LinkedAbortController([signal, core.closed]);
+  try {
+    let leader = await findLeader(calls, path, { signal });
+    for (;;) {
+      yield leader;
+      leader = await persist(() => awaitOtherLeader(calls, path, leader, following.signal), following.signal);
+    }
+  } catch (error) {
+    if (!core.closed.aborted) throw error;
+  } finally {
+    following.detach();
+  }
+}
+
+async function awaitOtherLeader(
+  calls: Calls,
+  path: string,
+  known: Leader | undefined,
+  signal: AbortSignal,
+): Promise<Leader | undefined> {
+  for (;;) {
+    const round = new LinkedAbortController([signal]);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    try {
+      return await findLeader(calls, path, { signal: round.signal, timeoutMs: Infinity }, (leader) => {
+        timer ??= setTimeout(() => round.abort(), QUIET_MAX_MS);
+        return JSON.stringify(leader) !== JSON.stringify(known);
+      });
+    } catch (error) {
+      if (signal.aborted || !round.signal.aborted) throw error;
+    } finally {
+      clearTimeout(timer);
+      round.detach();
+    }
+  }
+}

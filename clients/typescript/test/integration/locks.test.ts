@@ -1,0 +1,180 @@
+// What the client gets from LockService.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import http2 from "node:http2";
+import type { AddressInfo } from "node:net";
+import { after, before, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { Client } from "@quorate/client";
+import { Client as WebClient } from "@quorate/client/web";
+
+import { WINDOW } from "../../src/request-ids.js";
+import { forward, type Member, needsServer, type Servers, startEnsemble } from "../servers.js";
+
+let ensemble: Servers<Member[]> | undefined;
+/** Address of the server that `client` uses. */
+let address: string;
+let client: Client;
+before(async () => {
+  if (needsServer.skip) return;
+  ensemble = await startEnsemble();
+  address = ensemble.addresses[0]!.grpc;
+  client = new Client(address);
+});
+after(async () => {
+  client?.close();
+  await ensemble?.stop();
+});
+
+async function untilContenders(path: string, count: number): Promise<void> {
+  while ((await client.count(path, { consistency: "linearizable" })) !== count) await sleep(10);
+}
+
+/** Returns a client behind a proxy. Each call of LockService takes the next of `faults`, if there is one. */
+async function behindProxy(context: TestContext, faults: ("none" | "lost reply" | "hang" | "old server")[]) {
+  const onward = http2.connect(`http://${address}`);
+  const proxy = http2.createServer().on("stream", (stream, headers) => {
+    stream.on("error", () => undefined);
+    const fault = headers[":path"]!.includes("LockService") ? faults.shift() : "none";
+    const fail = (code: number) => stream.respond({ "grpc-status": code }, { endStream: true });
+    if (fault === "hang" || onward.destroyed) return;
+    if (fault === "old server") return fail(12);
+    const call = stream.pipe(onward.request(headers)).on("error", () => undefined);
+    let trailers = {};
+    call.on("trailers", (received: object) => (trailers = received));
+    stream.on("wantTrailers", () => stream.sendTrailers(trailers));
+    call.on("response", (response) => {
+      if (stream.closed || stream.destroyed) return;
+      if (fault === "lost reply") return fail(14);
+      stream.respond(response, { waitForTrailers: true });
+      call.pipe(stream);
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  // Many addresses make the stall timeout short, and leave the time limit of calls long.
+  const proxied = new Client(Array<string>(10).fill(`127.0.0.1:${(proxy.address() as AddressInfo).port}`));
+  context.after(() => {
+    proxied.close();
+    onward.destroy();
+    proxy.close();
+  });
+  return proxied;
+}
+
+test("a try takes only a free lock, and so does a wait of zero", needsServer, async () => {
+  const session = await client.openSession();
+  const first = await session.acquireLock("/try", { timeoutMs: 0 });
+  assert.equal(await session.tryLock("/try"), undefined);
+  assert.equal(await session.trySharedLock("/try"), undefined);
+  await assert.rejects(session.acquireLock("/try", { timeoutMs: 0 }), { reason: "TIMEOUT" });
+  await assert.rejects(session.acquireSharedLock("/try", { timeoutMs: 0 }), { reason: "TIMEOUT" });
+  assert.equal(await client.count("/try"), 1);
+  await first.release();
+  const second = (await session.tryLock("/try"))!;
+  assert.ok(second.token > first.token);
+  await session.transaction([second.check]);
+  await Promise.all([once(second.signal, "abort"), client.delete(second.path)]);
+  await client.create("/value", "1");
+  await assert.rejects(session.tryLock("/value"), { reason: "BAD_ARGUMENTS" });
+});
+
+test("readers share a lock, and wait for an earlier writer without stalling their session", needsServer, async () => {
+  const session = await client.openSession();
+  const readers = [await session.acquireSharedLock("/shared"), (await session.trySharedLock("/shared"))!];
+  const order: string[] = [];
+  const writing = session.lock("/shared", () => order.push("writer"));
+  await untilContenders("/shared", 3);
+  const writeMuch = () => Array.from({ length: WINDOW + 1 }, () => session.set("/other", "", { upsert: true }));
+  // The reader has to wait for a request id, too.
+  const earlier = writeMuch();
+  const reading = session.sharedLock("/shared", () => order.push("reader"));
+  await Promise.all([...earlier, ...writeMuch(), untilContenders("/shared", 4)]);
+  assert.equal(order.length, 0);
+  await Promise.all([writing, reading, ...readers.map((lock) => lock.release())]);
+  assert.deepEqual(order, ["writer", "reader"]);
+});
+
+test("a reader that gives up leaves no znode, and its wait ends with its session", needsServer, async () => {
+  const [holder, waiter] = [await client.openSession(), await client.openSession()];
+  await holder.acquireLock("/busy");
+  await assert.rejects(waiter.acquireSharedLock("/busy", { timeoutMs: 200 }), { reason: "TIMEOUT" });
+  for (const delay of [0, 1, 2, 5, 100]) {
+    const signal = AbortSignal.timeout(delay);
+    await assert.rejects(waiter.acquireSharedLock("/busy", { signal }), { name: "TimeoutError" });
+  }
+  await untilContenders("/busy", 1);
+  const waiting = assert.rejects(waiter.acquireSharedLock("/busy"), { reason: "CLOSED" });
+  await untilContenders("/busy", 2);
+  await Promise.all([waiter.close(), waiting]);
+});
+
+test("a lost reply or a hanging server changes no result", needsServer, async (context) => {
+  const proxied = await behindProxy(context, ["lost reply", "none", "lost reply", "none", "none", "hang"]);
+  const session = await proxied.openSession({ timeoutMs: 4_000 });
+  const lock = (await session.tryLock("/faults"))!;
+  assert.equal(await session.tryLock("/faults"), undefined);
+  assert.equal(await client.count("/faults"), 1);
+  const waiting = session.acquireSharedLock("/faults");
+  await untilContenders("/faults", 2);
+  await sleep(200);
+  await lock.release();
+  await waiting;
+  assert.equal(await client.count("/faults"), 1);
+});
+
+test("a reader that moves to an old server is told to update it, and leaves no znode", needsServer, async (context) => {
+  const proxied = await behindProxy(context, ["none", ...Array<"old server">(1_000).fill("old server")]);
+  const session = await proxied.openSession();
+  await session.acquireLock("/old");
+  const message = /update the servers/;
+  await assert.rejects(session.acquireSharedLock("/old"), { reason: "UNIMPLEMENTED", message });
+  await untilContenders("/old", 1);
+  await assert.rejects(proxied.leader("/old"), { reason: "UNIMPLEMENTED", message });
+  await assert.rejects(session.acquireLock("/old", { timeoutMs: 0 }), { reason: "TIMEOUT", message });
+});
+
+for (const [platform, Observer] of Object.entries({ "Node.js": Client, browsers: WebClient })) {
+  test(`the client for ${platform} asks and follows who leads`, needsServer, async (context) => {
+    const observer = new Observer(`http://${address}`);
+    context.after(() => observer.close());
+    const session = await client.openSession();
+    const leaders = observer.followLeader("/election");
+    assert.deepEqual(await leaders.next(), { done: false, value: undefined });
+    const next = leaders.next();
+    const work = async ({ token, path }: { token: bigint; path: string }) => {
+      const leader = (await observer.leader("/election"))!;
+      assert.deepEqual([leader.text, leader.token, leader.path, leader.sessionId], ["a:80", token, path, session.id]);
+      assert.deepEqual((await next).value, leader);
+    };
+    await session.lead("/election", work, { data: "a:80" });
+    assert.deepEqual(await leaders.next(), { done: false, value: undefined });
+    const last = leaders.next();
+    const cancelled = observer.followLeader("/election", { signal: AbortSignal.timeout(100) });
+    await assert.rejects(Promise.all([cancelled.next(), cancelled.next()]), { name: "TimeoutError" });
+    observer.close();
+    assert.equal((await last).done, true);
+  });
+}
+
+test("when its server dies, a reader keeps its place, and a follower repeats nothing", needsServer, async (context) => {
+  const doomed = ensemble!.addresses[1]!;
+  const way = await forward(context, doomed.grpc);
+  const moving = new Client(`127.0.0.1:${way.port}`);
+  context.after(() => moving.close());
+  const [holder, waiter] = [await client.openSession(), await moving.openSession()];
+  const lock = await holder.acquireLock("/failover", { data: "first" });
+  const leaders = moving.followLeader("/failover");
+  assert.equal((await leaders.next()).value?.text, "first");
+  const [next, waiting] = [leaders.next(), waiter.acquireSharedLock("/failover", { data: "second" })];
+  await untilContenders("/failover", 2);
+  const { pzxid: place } = (await client.get("/failover")).stat;
+  process.kill(doomed.pid, "SIGKILL");
+  way.switchTo(address);
+  await moving.sync();
+  await sleep(500);
+  await lock.release();
+  assert.equal((await waiting).token, place);
+  assert.equal((await next).value?.text, "second");
+});
