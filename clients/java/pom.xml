@@ -121,6 +121,7 @@
                   </sequential>
                 </macrodef>
                 <copy-definition file="common.proto" class="CommonProto"/>
+                <copy-definition file="lock.proto" class="LockProto"/>
                 <copy-definition file="session.proto" class="SessionProto"/>
                 <copy-definition file="watch.proto" class="WatchProto"/>
                 <copy-definition file="znode.proto" class="ZnodeProto"/>

@@ -18,11 +18,16 @@ final class Contender {
   private final Directory directory;
 
   /** Identifies the znode even if the reply to its creation was lost. */
-  private final String guid = "_c_" + UUID.randomUUID() + "-";
+  private final String guid;
 
   private boolean mayHaveZnode;
 
   Contender(Session session, String path) {
+    this(session, path, UUID.randomUUID());
+  }
+
+  Contender(Session session, String path, UUID id) {
+    this.guid = "_c_" + id + "-";
     this.session = session;
     this.znodes = session.async();
     this.directory = new Directory(znodes, path);
@@ -130,7 +135,7 @@ final class Contender {
     }
   }
 
-  private void leave() {
+  void leave() {
     Limits limits = Limits.until(session.end());
     var retries = new Retries();
     Duration wait = Duration.ZERO;

@@ -22,18 +22,24 @@ public final class Lock implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(Lock.class);
 
   private final Session session;
-  private final Contender contender;
-  private final Created znode;
+  private final Runnable leaveInBackground;
+  private final String path;
+  private final long token;
   private final CompletableFuture<Void> sessionLoss;
   private @Nullable CompletableFuture<Void> deletion;
   private @Nullable CompletableFuture<QuorateException> lost;
   private boolean isReleased;
 
-  private Lock(
-      Session session, Contender contender, Created znode, CompletableFuture<Void> sessionLoss) {
+  Lock(
+      Session session,
+      Runnable leaveInBackground,
+      String path,
+      long token,
+      CompletableFuture<Void> sessionLoss) {
     this.session = session;
-    this.contender = contender;
-    this.znode = znode;
+    this.leaveInBackground = leaveInBackground;
+    this.path = path;
+    this.token = token;
     this.sessionLoss = sessionLoss;
   }
 
@@ -42,7 +48,12 @@ public final class Lock implements AutoCloseable {
     try {
       Created znode = contender.join(limits);
       contender.awaitTurn(limits, znode);
-      return new Lock(session, contender, znode, limits.signal());
+      return new Lock(
+          session,
+          contender::leaveInBackground,
+          znode.path(),
+          znode.stat().czxid(),
+          limits.signal());
     } catch (RuntimeException e) {
       contender.leaveInBackground();
       throw e;
@@ -51,12 +62,12 @@ public final class Lock implements AutoCloseable {
 
   /** Fencing token: greater than those of all earlier holders of the lock. */
   public long token() {
-    return znode.stat().czxid();
+    return token;
   }
 
   /** Path of the lock's znode. */
   public String path() {
-    return znode.path();
+    return path;
   }
 
   /**
@@ -77,7 +88,7 @@ public final class Lock implements AutoCloseable {
     }
     var reason = new CompletableFuture<QuorateException>();
     if (!isReleased) {
-      CompletableFuture<Void> deleted = Deletion.of(session.transport(), znode.path());
+      CompletableFuture<Void> deleted = Deletion.of(session.transport(), path);
       CompletableFuture.anyOf(sessionLoss, deleted)
           .whenCompleteAsync(
               (done, failure) -> {
@@ -118,12 +129,12 @@ public final class Lock implements AutoCloseable {
       }
     }
     try {
-      Blocking.awaitUninterruptibly(session.async().delete(znode.path()));
+      Blocking.awaitUninterruptibly(session.async().delete(path));
     } catch (NoNodeException | SessionExpiredException e) {
       throw e;
     } catch (QuorateException e) {
-      log.warn("lock not released yet path={} error={}", znode.path(), e.failure());
-      contender.leaveInBackground();
+      log.warn("lock not released yet path={} error={}", path, e.failure());
+      leaveInBackground.run();
     }
   }
 }

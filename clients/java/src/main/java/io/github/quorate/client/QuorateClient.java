@@ -6,6 +6,7 @@ import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.Transport;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -96,6 +97,21 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
    */
   public <T> CachedValue<T> cache(String path, Function<String, T> decode) {
     return CachedValue.start(transport, path, calls.timeout(), decode);
+  }
+
+  /**
+   * Returns who leads the election at a path; empty if there is no leader. This read is
+   * linearizable.
+   */
+  public Optional<Leader> leader(String path) {
+    try (LeaderWatch leaders = followLeader(path)) {
+      return leaders.latest();
+    }
+  }
+
+  /** Follows who leads the election at a path. Returns when the present state is known. */
+  public LeaderWatch followLeader(String path) {
+    return new LeaderWatch(calls, path);
   }
 
   /** Returns the services below a path. */

@@ -8,8 +8,10 @@ import io.github.quorate.client.internal.Transport;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
 import io.github.quorate.client.internal.proto.SessionProto.OpenResponse;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -114,11 +116,51 @@ public final class Session implements ZnodeOperations, AutoCloseable {
 
   /**
    * Does the same as {@link #lock(String)}, but fails with {@link Reason#TIMEOUT} after a time.
+   * With a time of zero, it takes the lock only if that is free.
    *
    * @throws SessionExpiredException if the session is lost
    */
   public Lock lock(String path, Duration timeout) {
-    return Lock.acquire(this, path, Limits.until(loss(), timeout));
+    if (timeout.compareTo(Duration.ZERO) > 0) {
+      return Lock.acquire(this, path, Limits.until(loss(), timeout));
+    }
+    try {
+      return LockAttempt.exclusive(this, path).takeAtOnce();
+    } catch (QuorateException e) {
+      // Callers of this method need no updated server, and expect only a timeout.
+      throw e.reason() == Reason.UNIMPLEMENTED
+          ? QuorateException.of(Reason.TIMEOUT, e.failure().message())
+          : e;
+    }
+  }
+
+  /** Takes a lock if it is free, and returns nothing otherwise. Has the time limit of a call. */
+  public Optional<Lock> tryLock(String path) {
+    return LockAttempt.exclusive(this, path).takeIfFree();
+  }
+
+  /**
+   * Waits for a lock as a reader: any number of readers hold it together. A reader waits for all
+   * who have called {@link #lock(String)} before it, so readers cannot starve a writer.
+   */
+  public Lock sharedLock(String path) {
+    return LockAttempt.shared(this, path).take(Limits.until(loss()));
+  }
+
+  /**
+   * Does the same as {@link #sharedLock(String)}, but fails with {@link Reason#TIMEOUT} after a
+   * time, which can be zero.
+   */
+  public Lock sharedLock(String path, Duration timeout) {
+    LockAttempt attempt = LockAttempt.shared(this, path);
+    return timeout.compareTo(Duration.ZERO) > 0
+        ? attempt.take(Limits.until(loss(), timeout))
+        : attempt.takeAtOnce();
+  }
+
+  /** Does the same as {@link #sharedLock(String)}, but returns nothing if it would have to wait. */
+  public Optional<Lock> trySharedLock(String path) {
+    return LockAttempt.shared(this, path).takeIfFree();
   }
 
   /**
@@ -132,7 +174,25 @@ public final class Session implements ZnodeOperations, AutoCloseable {
    * @throws E if the work fails
    */
   public <E extends Exception> void lead(String path, LeaderWork<E> work) throws E {
-    try (Lock lock = lock(path)) {
+    runAsLeader(lock(path), work);
+  }
+
+  /**
+   * Does the same as {@link #lead(String, LeaderWork)}, and publishes data, such as an address.
+   *
+   * @param data at most 64 KiB, which others read with {@link QuorateClient#leader}
+   */
+  public <E extends Exception> void lead(String path, byte[] data, LeaderWork<E> work) throws E {
+    runAsLeader(LockAttempt.exclusive(this, path).withData(data).take(Limits.until(loss())), work);
+  }
+
+  /** Does the same as {@link #lead(String, byte[], LeaderWork)}, with text in UTF-8. */
+  public <E extends Exception> void lead(String path, String text, LeaderWork<E> work) throws E {
+    lead(path, text.getBytes(StandardCharsets.UTF_8), work);
+  }
+
+  private static <E extends Exception> void runAsLeader(Lock lock, LeaderWork<E> work) throws E {
+    try (lock) {
       LossInterrupt.run(lock.lost(), () -> work.run(lock));
     }
   }

@@ -72,7 +72,12 @@ final class TestEnsemble implements AutoCloseable {
             .filter(each -> each.get("server_id").getAsInt() == leader)
             .findAny()
             .orElseThrow();
-    servers.remove(server);
+    kill(servers.indexOf(server));
+  }
+
+  /** Kills the server with this index in {@link #addresses} without a warning. */
+  void kill(int index) {
+    JsonObject server = servers.remove(index);
     ProcessHandle.of(server.get("pid").getAsLong()).ifPresent(ProcessHandle::destroyForcibly);
   }
 

@@ -8,6 +8,7 @@ import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,11 +33,12 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
   private final long stallNanos;
   private final boolean isRepeatable;
 
-  /** Time of the last response; at first, of the start. */
+  /** Time of the last response; at first, of the start. In a long poll, the end of the wait. */
   private volatile long silentSince = System.nanoTime();
 
   private volatile boolean isSent;
   private volatile @Nullable Token token;
+  private volatile @Nullable LongPoll<R> poll;
 
   /**
    * Starts the clock of an attempt.
@@ -104,6 +106,29 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
   void onResponse(long time) {
     if (time - silentSince > 0) {
       silentSince = time;
+    }
+  }
+
+  /** Makes the attempt a long poll, before it is sent. */
+  void setPoll(LongPoll<R> longPoll) {
+    poll = longPoll;
+    if (longPoll.isAwaited() == null) {
+      onResponse(System.nanoTime() + longPoll.time().toNanos());
+    }
+  }
+
+  /** If the attempt polls a stream of states, ends it with this one: now, or after the wait. */
+  void offerToPoll(R state, Delays delays) {
+    LongPoll<R> own = poll;
+    Predicate<R> isAwaited = own == null ? null : own.isAwaited();
+    if (own == null || isAwaited == null) {
+      return;
+    }
+    if (isAwaited.test(state)) {
+      complete(List.of(state));
+    } else {
+      onResponse(System.nanoTime() + own.time().toNanos());
+      delays.runUnlessDone(this, own.time(), () -> complete(List.of(state)));
     }
   }
 

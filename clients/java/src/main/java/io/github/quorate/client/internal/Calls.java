@@ -81,6 +81,19 @@ public record Calls(
   /** Makes a call with several responses. */
   public <Q extends Message, R, T> CompletableFuture<T> collect(
       Rpc<Q, R> rpc, Function<RequestOptions, Q> request, Function<List<R>, T> result) {
-    return new RetryingCall<>(this, rpc, request, result).start();
+    ConnectionManager connections = transport.connections().forCalls();
+    return new RetryingCall<>(this, connections, rpc, request, /* poll= */ null, result).start();
+  }
+
+  /** Makes a call that waits for an event. It counts as a stream of its connection. */
+  public <Q extends Message, R, T> CompletableFuture<T> poll(
+      Rpc<Q, R> rpc, Function<RequestOptions, Q> request, LongPoll<R> poll, Function<R, T> result) {
+    ConnectionManager leased = transport.connections().lease();
+    Calls patient = withTimeout(timeout.plus(poll.time()));
+    var call =
+        new RetryingCall<Q, R, T>(
+            patient, leased, rpc, request, poll, all -> result.apply(all.get(0)));
+    call.whenComplete((done, failure) -> transport.connections().release(leased));
+    return call.start();
   }
 }

@@ -113,6 +113,7 @@ final class Connection {
                 call.onResponse(System.nanoTime());
                 onReply(call.rpc().header().apply(response));
                 responses.add(response);
+                call.offerToPoll(response, delays);
               });
     } catch (RuntimeException | Error e) {
       var failure = new AttemptFailure(Unexpected.toException(e).failure(), true);

@@ -5,10 +5,12 @@ import io.github.quorate.client.Acl;
 import io.github.quorate.client.Child;
 import io.github.quorate.client.CreateMode;
 import io.github.quorate.client.Event;
+import io.github.quorate.client.Leader;
 import io.github.quorate.client.Permission;
 import io.github.quorate.client.Stat;
 import io.github.quorate.client.TreeNode;
 import io.github.quorate.client.internal.proto.CommonProto;
+import io.github.quorate.client.internal.proto.LockProto;
 import io.github.quorate.client.internal.proto.WatchProto;
 import io.github.quorate.client.internal.proto.ZnodeProto;
 import java.time.Duration;
@@ -92,6 +94,11 @@ public final class Messages {
         child.getName(),
         child.hasStat() ? stat(child.getStat()) : null,
         data(child.hasData(), child.getData()));
+  }
+
+  public static Leader leader(LockProto.Holder holder) {
+    byte[] data = data(holder.hasData(), holder.getData());
+    return new Leader(holder.getPath(), data, holder.getToken(), holder.getSessionId());
   }
 
   public static TreeNode treeNode(ZnodeProto.TreeNode node) {

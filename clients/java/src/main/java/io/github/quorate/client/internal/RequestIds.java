@@ -43,7 +43,7 @@ public final class RequestIds {
   }
 
   /** Returns the id of the next write, once the window has space for it. */
-  synchronized CompletableFuture<RequestId> begin() {
+  public synchronized CompletableFuture<RequestId> begin() {
     if (waiting.isEmpty() && hasSpace()) {
       return CompletableFuture.completedFuture(next());
     }
@@ -53,7 +53,7 @@ public final class RequestIds {
   }
 
   /** Marks a write as finished: it will not be sent again. */
-  void finish(RequestId id) {
+  public void finish(RequestId id) {
     synchronized (this) {
       unfinished.remove(id.getSequence());
     }

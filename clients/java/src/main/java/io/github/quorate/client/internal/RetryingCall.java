@@ -42,6 +42,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
   private final ConnectionManager connections;
   private final Rpc<Q, R> rpc;
   private final Function<RequestOptions, Q> request;
+  private final @Nullable LongPoll<R> poll;
   private final Function<List<R>, T> result;
   private final long deadline;
 
@@ -67,14 +68,17 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
 
   RetryingCall(
       Calls calls,
+      ConnectionManager connections,
       Rpc<Q, R> rpc,
       Function<RequestOptions, Q> request,
+      @Nullable LongPoll<R> poll,
       Function<List<R>, T> result) {
     this.calls = calls;
     this.transport = calls.transport();
-    this.connections = transport.connections().forCalls();
+    this.connections = connections;
     this.rpc = rpc;
     this.request = request;
+    this.poll = poll;
     this.result = result;
     this.deadline = System.nanoTime() + calls.timeout().toNanos();
   }
@@ -148,6 +152,9 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
       stallTimeout = stallTimeout.multipliedBy(LARGE_WRITE_PATIENCE);
     }
     var attempt = new Attempt<>(rpc, message, deadline, stallTimeout, isRepeatable());
+    if (poll != null) {
+      attempt.setPoll(poll);
+    }
     // Set before `isDone` is checked: a caller cancels the call first, and then reads `isInDoubt`.
     isInDoubt = isWrite();
     if (isDone()) {

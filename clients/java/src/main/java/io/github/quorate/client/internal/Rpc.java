@@ -2,6 +2,13 @@ package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.github.quorate.client.internal.proto.LockProto.AcquireRequest;
+import io.github.quorate.client.internal.proto.LockProto.AcquireResponse;
+import io.github.quorate.client.internal.proto.LockProto.ObserveRequest;
+import io.github.quorate.client.internal.proto.LockProto.ObserveResponse;
+import io.github.quorate.client.internal.proto.LockProto.ReleaseRequest;
+import io.github.quorate.client.internal.proto.LockProto.ReleaseResponse;
+import io.github.quorate.client.internal.proto.LockServiceGrpc;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelOperation;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelReply.ResultCase;
@@ -80,7 +87,7 @@ public record Rpc<Q extends Message, R>(
     WRITE,
     /**
      * Harmless to repeat: a second session that nothing keeps alive expires, and closing a session
-     * twice has no effect.
+     * or releasing a lock twice has no effect.
      */
     SESSION,
     /** Harmless to repeat, and without options. */
@@ -265,6 +272,27 @@ public record Rpc<Q extends Message, R>(
               ChannelOperation.Builder::setKeepAlive,
               ResultCase.KEEP_ALIVE,
               (reply, header) -> reply.getKeepAlive().toBuilder().setHeader(header).build()));
+
+  public static final Rpc<AcquireRequest, AcquireResponse> ACQUIRE =
+      new Rpc<>(
+          LockServiceGrpc.getAcquireMethod(),
+          Kind.WRITE,
+          AcquireResponse::getHeader,
+          /* channelForm= */ null);
+
+  public static final Rpc<ObserveRequest, ObserveResponse> OBSERVE =
+      new Rpc<>(
+          LockServiceGrpc.getObserveMethod(),
+          Kind.READ,
+          ObserveResponse::getHeader,
+          /* channelForm= */ null);
+
+  public static final Rpc<ReleaseRequest, ReleaseResponse> RELEASE =
+      new Rpc<>(
+          LockServiceGrpc.getReleaseMethod(),
+          Kind.SESSION,
+          ReleaseResponse::getHeader,
+          /* channelForm= */ null);
 
   ChannelForm<Q, R> requireChannelForm() {
     return Objects.requireNonNull(channelForm, "Channels do not have this operation");
