@@ -28,7 +28,7 @@ use crate::representation::{data_text, write_json};
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Tells browsers to wait 1 s before they reconnect.
-const RETRY: &[u8] = b"retry: 1000\n\n";
+pub(crate) const RETRY: &[u8] = b"retry: 1000\n\n";
 
 const DOCUMENT_HEAD: &[u8] = br#"{"events":["#;
 

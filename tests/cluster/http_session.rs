@@ -12,8 +12,9 @@ pub(super) struct HttpSession {
 impl HttpSession {
     /// Opens a session that lasts longer than any test, unless it is closed.
     pub(super) async fn open(rest: &RestClient) -> HttpSession {
-        let json = [("content-type", "application/json")];
-        let opened = rest.send(Method::POST, "/v1/sessions", &json, "{\"timeout_ms\":300000}").await.unwrap();
+        // The type that `curl -d` sends.
+        let form = [("content-type", "application/x-www-form-urlencoded")];
+        let opened = rest.send(Method::POST, "/v1/sessions", &form, "{\"timeout_ms\":300000}").await.unwrap();
         assert_eq!(opened.status, StatusCode::CREATED, "{opened:?}");
         let text = |name: &str| opened.json()[name].as_str().unwrap().to_owned();
         HttpSession { id: text("session_id"), secret: text("secret") }

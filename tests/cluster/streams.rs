@@ -2,6 +2,7 @@
 
 mod delayed_attempts;
 mod handshake_storm;
+mod heartbeats;
 mod hostile_clients;
 mod idle_streams;
 mod long_polls;

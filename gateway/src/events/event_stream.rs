@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::Stream;
+use futures_util::future::BoxFuture;
 use http_body::{Body, Frame};
 use quorate_client::{Error, WatchEvent, Watches};
 use tokio::sync::OwnedSemaphorePermit;
@@ -52,11 +53,13 @@ pub(crate) struct LongPoll {
     timeout: Pin<Box<Sleep>>,
     /// The response is complete after the initial state, even if that state is empty.
     has_initial_state: bool,
+    /// Keeps the caller's session alive. If it completes, the time is up, and the caller's next poll gets the error.
+    keeping: Option<BoxFuture<'static, ()>>,
 }
 
 impl LongPoll {
-    pub(crate) fn new(timeout: Duration, has_initial_state: bool) -> LongPoll {
-        LongPoll { timeout: Box::pin(sleep(timeout)), has_initial_state }
+    pub(crate) fn new(timeout: Duration, has_initial_state: bool, keeping: Option<BoxFuture<'static, ()>>) -> LongPoll {
+        LongPoll { timeout: Box::pin(sleep(timeout)), has_initial_state, keeping }
     }
 }
 
@@ -107,7 +110,10 @@ impl EventStream {
 
     /// Whether the response to a long poll is complete.
     fn poll_long_poll_end(&mut self, context: &mut Context<'_>) -> bool {
-        let Some(LongPoll { timeout, has_initial_state }) = &mut self.long_poll else { return false };
+        let Some(LongPoll { timeout, has_initial_state, keeping }) = &mut self.long_poll else { return false };
+        if keeping.take_if(|keeping| keeping.as_mut().poll(context).is_ready()).is_some() {
+            timeout.as_mut().reset(Instant::now());
+        }
         let is_timed_out = timeout.is_elapsed() || timeout.as_mut().poll(context).is_ready();
         self.encoder.is_resumable() && (is_timed_out || *has_initial_state || self.encoder.item_count() > 0)
     }

@@ -3,7 +3,7 @@
 
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
-use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderValue};
+use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use quorate_client::Reason;
@@ -14,6 +14,7 @@ use tokio::time;
 use crate::config::Config;
 use crate::gateway::Gateway;
 use crate::problem::{Limit, Problem, Rejection};
+use crate::representation::ENVELOPE;
 
 pub(crate) struct ReceivedBody {
     pub(crate) bytes: Bytes,
@@ -70,8 +71,7 @@ pub(crate) async fn read_optional_json<T: DeserializeOwned>(
     if bytes.is_empty() {
         return Ok((None, permit));
     }
-    let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    if !content_type.trim_start().to_ascii_lowercase().starts_with("application/json") {
+    if !may_be_json(headers) {
         let detail = format!("unsupported media type: describe {content} in JSON, with Content-Type: application/json");
         return Err(Problem::rejection(Rejection::UnsupportedMediaType, detail));
     }
@@ -80,6 +80,17 @@ pub(crate) async fn read_optional_json<T: DeserializeOwned>(
         Ok(parsed) => Ok((parsed, permit)),
         Err(error) => Err(Problem::bad_arguments(format!("invalid JSON for {content}: {error}"))),
     }
+}
+
+/// Whether `Content-Type` allows reading the body as JSON.
+fn may_be_json(headers: &HeaderMap) -> bool {
+    let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let content_type = content_type.trim_start().to_ascii_lowercase();
+    // `curl -d` names the type of a form. Web pages, which send `Origin`, could use that to avoid a preflight.
+    let is_default = content_type.is_empty() || content_type.starts_with("application/x-www-form-urlencoded");
+    // Some generated clients send one type with all requests, and znodes need that of the envelope.
+    let is_json = content_type.starts_with("application/json") || content_type.starts_with(ENVELOPE);
+    is_json || is_default && !headers.contains_key(ORIGIN)
 }
 
 /// Refuses JSON that is compressed. The data of a znode is stored as it arrives, in any encoding.

@@ -100,7 +100,8 @@ fn parse_request_id(headers: &HeaderMap, session: Option<&SessionCredential>) ->
             Ok(Some(RequestId { client_id: Bytes::new(), sequence, acknowledged_through: 0 }))
         }
         _ => Err(Problem::bad_arguments(
-            "invalid Idempotency-Key: with a session it is a number from 1 that grows with every request",
+            "invalid Idempotency-Key: with a session it is a number, not a UUID. Send 1 with the session's first write, \
+             a greater number with each new write, and the same number with a retry",
         )),
     }
 }
@@ -175,6 +176,8 @@ mod tests {
         for key in ["0", "-1", "+1", "1.5", "a", "18446744073709551616"] {
             assert_eq!(id(key), Err(()), "{key}");
         }
+        let uuid = headers(&[(header::IDEMPOTENCY_KEY, "0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11")]);
+        assert!(format!("{:?}", parse_request_id(&uuid, Some(&session))).contains("not a UUID. Send 1"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! `/v1/sessions`: lists, opens, keeps alive and closes sessions, which own ephemeral znodes.
 //!
-//! A gateway never keeps a session alive by itself: a session expires if its owner sends no requests.
+//! A gateway never keeps a session alive beyond a request, which lasts at most a minute: a session expires if its
+//! owner sends no requests.
 
 use std::time::Duration;
 
@@ -57,7 +58,8 @@ pub(crate) struct SessionsPage<'a> {
 #[serde(deny_unknown_fields)]
 #[schema(as = SessionWish)]
 pub(crate) struct SessionOptions {
-    /// Time without requests after which the session expires. The servers grant 1,000 to 300,000. Default: 30,000.
+    /// Time without requests after which the session expires. The servers grant 1,000 to their
+    /// `session_timeout_ms_max`, which is 300,000 unless it is set. Default: 30,000.
     #[schema(minimum = 1, example = 30_000)]
     timeout_ms: Option<u32>,
 }

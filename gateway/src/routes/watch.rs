@@ -6,9 +6,10 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
-use quorate_client::{Error, Reason, WatchBuilder, WatchEvent, WatchKind, Watches};
+use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
 use serde::Deserialize;
 use tokio::time;
 use utoipa::IntoParams;
@@ -24,13 +25,19 @@ use crate::representation::{EVENT_STREAM, NDJSON, named_quality};
 use crate::request::{options, path, query};
 
 /// Compression by a proxy would delay events.
-const NO_TRANSFORM: HeaderValue = HeaderValue::from_static("no-store, no-transform");
+pub(super) const NO_TRANSFORM: HeaderValue = HeaderValue::from_static("no-store, no-transform");
 /// Default time limit of a long poll.
-const WAIT_DEFAULT: Duration = Duration::from_secs(30);
+pub(super) const WAIT_DEFAULT: Duration = Duration::from_secs(30);
 /// Maximum time limit of a long poll. Many proxies close requests that take longer.
 const WAIT_MAX: Duration = Duration::from_secs(60);
+/// How often the position of a waiting long poll advances. If others fill the servers' history within this time, the
+/// next poll cannot resume. Each step costs one message from the server.
+const POLL_PROGRESS: Duration = Duration::from_secs(1);
+/// Time without a message after which a long poll moves to another server. As long as for streams, because a large
+/// event takes seconds on a thin link.
+const POLL_STALL: Duration = Duration::from_secs(30);
 /// Tells nginx and similar proxies not to buffer the response.
-const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+pub(super) const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -59,6 +66,9 @@ pub(crate) struct WatchParameters {
     /// most one minute.
     #[param(pattern = "^[0-9]+(ms|s|m)$", example = "30s")]
     wait: Option<String>,
+    /// Keep the session in `Quorate-Session` alive while a long poll waits. If that fails, the poll returns early.
+    #[serde(default)]
+    keep_session: bool,
 }
 
 impl WatchParameters {
@@ -85,7 +95,7 @@ impl WatchParameters {
 }
 
 /// Parses `500ms`, `30s` or `1m`.
-fn parse_wait(text: &str) -> Result<Duration, Problem> {
+pub(super) fn parse_wait(text: &str) -> Result<Duration, Problem> {
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_lowercase());
     let unit_ms = match &text[digits.len()..] {
         "ms" => Some(1),
@@ -242,9 +252,19 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let consistency = None;
     let options = options::parse_read(config, &parts.headers, consistency)?;
     let permit = gateway.acquire_stream_permit()?;
+    let keeping = match (parameters.keep_session, &options.session, wait) {
+        (false, _, _) => None,
+        (true, Some(session), Some(_)) => Some(keep_alive(gateway.client.clone(), session.clone()).await?),
+        (true, _, _) => {
+            let detail = "keep_session is for a long poll in a session: send wait, Quorate-Session and its secret";
+            return Err(Problem::bad_arguments(detail));
+        }
+    };
     let client = gateway.client_for_timeline(start_point.timeline());
     let builders = parameters.path.iter().enumerate().map(|(index, path)| {
         let watch = client.watch(path).kind(kind).options(options.clone());
+        let watch =
+            if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
         start_point.apply(index, if parameters.data { watch.with_data() } else { watch })
     });
     let mut watches = gateway.client.watch_many(builders);
@@ -264,7 +284,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         return Err(Problem::new(Reason::Unavailable, detail));
     };
     let zxid = started?;
-    let long_poll = wait.map(|timeout| LongPoll::new(timeout, start_point == StartPoint::Initial));
+    let long_poll = wait.map(|timeout| LongPoll::new(timeout, start_point == StartPoint::Initial, keeping));
     let body = EventStream::new(&gateway, watches, encoder, long_poll, permit);
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
         .body(HeaderValue::from_static(media_type(format)), Body::new(body))
@@ -272,6 +292,17 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         .field((VARY, ACCEPT))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))
         .finish())
+}
+
+/// Sends a keep-alive. Returns a future that sends more of them, and completes when one fails.
+async fn keep_alive(client: Client, session: SessionCredential) -> Result<BoxFuture<'static, ()>, Error> {
+    let interval = client.keep_alive_once(&session).await?.timeout / 3;
+    Ok(Box::pin(async move {
+        time::sleep(interval).await;
+        while client.keep_alive_once(&session).await.is_ok() {
+            time::sleep(interval).await;
+        }
+    }))
 }
 
 /// Waits until every watch has started, so that a failure becomes the status of the response. Returns the highest zxid

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
 use http::{StatusCode, Uri};
 use quorate_client::ops::SetData;
-use quorate_client::{Call, CallOptions, Client, Reason, Stat};
+use quorate_client::{Call, CallOptions, Client, CreateMode, Reason, Stat};
 use quorate_json::{Mode, StatDocument, ZnodeDocument};
 use serde::Deserialize;
-use utoipa::IntoParams;
+use utoipa::{IntoParams, ToSchema};
 
 use super::ResponseBuilder;
 use crate::condition::etag::{Representation, ZnodeTag};
@@ -30,6 +30,9 @@ const NO_MATCH: &str = "If-Match does not match the present entity tag of the zn
 
 /// The servers' maximum for one recursive delete.
 const DELETED_MAX: u32 = 10_000;
+
+/// The servers' maximum time to live: 40 bits, as in ZooKeeper.
+const TTL_MS_MAX: u64 = (1 << 40) - 1;
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -51,6 +54,37 @@ pub(crate) struct PutParameters {
     /// Create missing ancestors too.
     #[serde(default)]
     parents: bool,
+    /// Kind of the znode if this request creates it. An existing znode keeps its kind and its `ttl_ms`.
+    #[serde(default)]
+    #[param(inline)]
+    mode: PutMode,
+    /// For the mode `ttl`: the znode is deleted after this number of milliseconds without children and changes.
+    #[param(minimum = 1, maximum = 1_099_511_627_775_u64)]
+    ttl_ms: Option<u64>,
+}
+
+/// The kinds of znodes that a write can create.
+// Not ephemeral ones: the write would also succeed for a znode of another session, which ends with that session.
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum PutMode {
+    #[default]
+    Persistent,
+    Ttl,
+}
+
+impl PutParameters {
+    fn create_mode(&self) -> Result<CreateMode, Problem> {
+        // The servers would find this mistake only when the znode has expired.
+        if let Some(ttl_ms) = self.ttl_ms.filter(|ttl_ms| !(1..=TTL_MS_MAX).contains(ttl_ms)) {
+            return Err(Problem::bad_arguments(format!("ttl_ms must be 1 to {TTL_MS_MAX}, not {ttl_ms}")));
+        }
+        let mode = match self.mode {
+            PutMode::Persistent => Mode::Persistent,
+            PutMode::Ttl => Mode::Ttl,
+        };
+        Ok(mode.with_ttl(self.ttl_ms)?)
+    }
 }
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -181,6 +215,8 @@ pub(crate) async fn head(ForCaller(gateway): ForCaller, request: Request) -> Res
 ///
 /// Without a condition, a missing znode is created. With `If-Match` and the entity tag of a read, the write fails if
 /// the data has changed since that read. With `If-None-Match: *`, the write fails if the znode exists.
+///
+/// With `mode=ttl`, the request is a heartbeat: it restarts the time to live, or creates a missing TTL znode.
 #[utoipa::path(
     put, path = "/v1/znodes/{*path}", tag = "znodes", operation_id = "putZnode", params(PutParameters),
     request_body(description = "The data, of any type, or the envelope", content(
@@ -198,6 +234,7 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let (parts, body) = request.into_parts();
     let path = path::from_url(parts.uri.path(), PREFIX)?;
     let parameters: PutParameters = query::parse(&parts.uri)?;
+    let mode = parameters.create_mode()?;
     let current = current_tag(&gateway, &parts.headers, &path).await?;
     let condition = Condition::parse(&parts.headers, parameters.version, current)?;
     let options = options::parse_write(&gateway.config, &parts.headers)?;
@@ -207,13 +244,12 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     }
     let content = ResponseContent::of(&parts.headers, &znode.data);
     let client = gateway.client_for_timeline(condition.timeline());
-    let write = DataWrite { client: &client, path: &path, znode, options };
+    let write = DataWrite { client: &client, path: &path, znode, mode, parents: parameters.parents, options };
     let mut is_in_doubt = false;
     let written = match condition {
-        Condition::None if parameters.parents => write.upsert_with_parents(&mut is_in_doubt).await,
-        Condition::None => write.set(Call::<SetData>::upsert).await,
-        Condition::Absent => write.create(parameters.parents).await,
-        // `parents` has no effect from here on: an existing znode has all its ancestors.
+        Condition::None => write.set_or_create(&mut is_in_doubt).await,
+        Condition::Absent => write.create().await,
+        // `parents` and `mode` have no effect from here on: the znode exists.
         Condition::Exists => write.set(|call| call).await,
         Condition::Mzxid(mzxid, _) => write.set(|call| call.mzxid(mzxid)).await,
         Condition::Version(version) => write.set(|call| call.version(version)).await,
@@ -231,6 +267,10 @@ struct DataWrite<'a> {
     client: &'a Client,
     path: &'a str,
     znode: SentZnode,
+    /// The kind of a new znode.
+    mode: CreateMode,
+    /// Missing ancestors are created too.
+    parents: bool,
     options: CallOptions,
 }
 
@@ -241,36 +281,41 @@ impl DataWrite<'_> {
         configure: impl FnOnce(Call<SetData>) -> Call<SetData>,
     ) -> Result<WrittenZnode, quorate_client::Error> {
         let call = self.client.set(self.path, self.znode.data.clone()).options(self.options.clone());
-        let call = if let Some(acl) = &self.znode.acl { call.acl(acl.clone()) } else { call };
         let updated = configure(call).send().await?;
         Ok(WrittenZnode { created: updated.created, stat: updated.stat, zxid: updated.zxid })
     }
 
     /// Creates the znode, on request with its missing ancestors.
-    async fn create(&self, parents: bool) -> Result<WrittenZnode, quorate_client::Error> {
-        let call = self.client.create(self.path, self.znode.data.clone()).options(self.options.clone());
+    async fn create(&self) -> Result<WrittenZnode, quorate_client::Error> {
+        let call = self.client.create(self.path, self.znode.data.clone()).mode(self.mode).options(self.options.clone());
         let call = if let Some(acl) = &self.znode.acl { call.acl(acl.clone()) } else { call };
-        let call = if parents { call.parents() } else { call };
+        let call = if self.parents { call.parents() } else { call };
         let created = call.send().await?;
         Ok(WrittenZnode { created: true, stat: created.stat, zxid: created.zxid })
     }
 
-    /// Sets the data, or creates the znode with its missing ancestors. Sets `is_in_doubt` if a call before the last one
-    /// may have taken effect.
-    async fn upsert_with_parents(&self, is_in_doubt: &mut bool) -> Result<WrittenZnode, quorate_client::Error> {
-        match self.set(Call::<SetData>::upsert).await {
+    /// Sets the data, or creates the znode. Sets `is_in_doubt` if a call before the last one may have taken effect.
+    async fn set_or_create(&self, is_in_doubt: &mut bool) -> Result<WrittenZnode, quorate_client::Error> {
+        // An upsert creates only a persistent znode, and no ancestors.
+        let is_persistent = self.mode == CreateMode::Persistent;
+        let configure = |call: Call<SetData>| match &self.znode.acl {
+            _ if !is_persistent => call,
+            Some(acl) => call.acl(acl.clone()).upsert(),
+            None => call.upsert(),
+        };
+        match self.set(configure).await {
+            written if is_persistent && !self.parents => return written,
             // If this request is repeated with its `Idempotency-Key`, the servers know the key from the create below.
-            Err(error) if matches!(error.reason(), Reason::NoParent | Reason::RequestIdReused) => {
+            Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoParent | Reason::RequestIdReused) => {
                 *is_in_doubt |= error.maybe_applied();
             }
             written => return written,
         }
-        let parents = true;
-        match self.create(parents).await {
+        match self.create().await {
             // Another client has created the znode since the first call.
             Err(error) if error.reason() == Reason::NodeExists => {
                 *is_in_doubt |= error.maybe_applied();
-                self.set(Call::<SetData>::upsert).await
+                self.set(configure).await
             }
             written => written,
         }

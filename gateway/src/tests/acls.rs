@@ -111,7 +111,7 @@ async fn invalid_acl_is_not_forwarded() {
         let refused = send(&gateway, request("PUT", uri).header("content-type", "application/json"), body).await;
         assert_eq!(refused.status_and_code(), (status, code.to_owned()), "{uri} {body}");
     }
-    let text = send(&gateway, request("PUT", "/v1/acls/a"), r#"{"acl":[]}"#).await;
+    let text = send(&gateway, request("PUT", "/v1/acls/a").header("content-type", "text/plain"), r#"{"acl":[]}"#).await;
     assert_eq!(text.status_and_code(), (415, "UNSUPPORTED_MEDIA_TYPE".to_owned()));
     assert_eq!(fake.take_operations(), []);
 }

@@ -112,8 +112,8 @@ async fn invalid_member_change_is_not_forwarded() {
             "{method} {body}"
         );
     }
-    let without_content_type = send(&gateway, request("PUT", MEMBERS), r#"{"members":[]}"#).await;
-    assert_eq!(without_content_type.status_and_code(), (415, "UNSUPPORTED_MEDIA_TYPE".to_owned()));
+    let text = send(&gateway, request("PUT", MEMBERS).header("content-type", "text/plain"), r#"{"members":[]}"#).await;
+    assert_eq!(text.status_and_code(), (415, "UNSUPPORTED_MEDIA_TYPE".to_owned()));
     assert_eq!(fake.take_reconfigurations(), []);
 }
 

@@ -96,8 +96,10 @@ async fn invalid_session_request_is_rejected() {
     let other = owner_request("DELETE", "/v1/sessions/0x1f").header("quorate-session", "0x2f");
     assert_eq!(send(&gateway, other, "").await.status_and_code(), bad);
     let open = |content_type: &str| request("POST", "/v1/sessions").header("content-type", content_type);
-    let form = send(&gateway, open("application/x-www-form-urlencoded"), "timeout_ms=1").await;
-    assert_eq!(form.status_and_code(), (415, "UNSUPPORTED_MEDIA_TYPE".to_owned()));
+    let form = || open("application/x-www-form-urlencoded");
+    assert_eq!(send(&gateway, form(), "timeout_ms=1").await.status_and_code(), bad);
+    let from_page = send(&gateway, form().header("origin", "http://localhost:8080"), "{}").await;
+    assert_eq!(from_page.status_and_code(), (415, "UNSUPPORTED_MEDIA_TYPE".to_owned()));
     for body in ["{", "[]", r#"{"timeout":1}"#, r#"{"timeout_ms":-1}"#, r#"{"timeout_ms":0}"#, r#"{"timeout_ms":"1"}"#]
     {
         assert_eq!(send(&gateway, open("application/json"), body).await.status_and_code(), bad, "{body}");

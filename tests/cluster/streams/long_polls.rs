@@ -90,6 +90,31 @@ async fn polls_of_a_quiet_path_can_resume_after_many_other_writes() {
 }
 
 #[tokio::test]
+async fn poll_can_be_resumed_if_others_fill_the_history_while_it_waits() {
+    let arguments = ["--history-bytes", "64KiB"].map(str::to_owned).to_vec();
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    let rest = server.rest();
+    let resume = async |poll: &Value| {
+        rest.get(&format!("/v1/watch?path=/quiet&wait=1ms&from={}", poll["next"].as_str().unwrap())).await.unwrap()
+    };
+    put(&rest, "/quiet", 0).await;
+    let before = rest.get("/v1/watch?path=/quiet&wait=1ms").await.unwrap().json();
+    // The header of the response arrives when the watch has started.
+    let url = format!("http://{}/v1/watch?path=/quiet&wait=6s", server.address("http"));
+    let waiting = reqwest::Client::builder().no_proxy().build().unwrap().get(url).send().await.unwrap();
+    for _ in 0..6 {
+        rest.put("/v1/znodes/busy", vec![7; 32 * 1024]).await.unwrap();
+    }
+    let during = serde_json::from_slice(&waiting.bytes().await.unwrap()).unwrap();
+    assert_eq!(resume(&during).await.status, StatusCode::OK);
+    assert_eq!(resume(&before).await.status, StatusCode::GONE);
+
+    let headers = [("last-event-id", before["next"].as_str().unwrap())];
+    let reset = rest.send(Method::GET, "/v1/watch?path=/quiet&wait=10s", &headers, "").await.unwrap().json();
+    assert_eq!((&reset["events"][0]["type"], &reset["events"][1]["path"]), (&json!("reset"), &json!("/quiet")));
+}
+
+#[tokio::test]
 async fn ndjson_stream_has_the_initial_state_and_then_changes() {
     let server = Server::start();
     let rest = server.rest();
