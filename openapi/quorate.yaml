@@ -6,6 +6,8 @@ info:
 
     **Paths of znodes** are part of the URL, `/v1/znodes/app/config`, with raw or percent-encoded slashes. OpenAPI has no path parameter with slashes, so tools that follow this document encode them. The root is `/v1/znodes/`. Paths with an empty segment, `.`, `..`, a control character or invalid UTF-8 are rejected.
 
+    **Media types**: each body has one type in `content`, for generated clients. Name it in `Content-Type` and `Accept`. The other types, such as raw data and event streams, are in `x-other-content`.
+
     **64-bit ids** (zxids, sessions) are strings `0x..`. Times are in the format of RFC 3339, and also in milliseconds.
 
     **Errors** are `application/problem+json` (RFC 9457) with a `code` for programs. Clients that prefer `text/html`, such as browsers, get a page instead. Requests that are not valid HTTP (400), or whose URL (414) or header (431) is too large to be read, get a response without a body.
@@ -136,10 +138,11 @@ paths:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
           content:
-            application/openmetrics-text:
+            text/plain:
               schema:
                 type: string
-            text/plain:
+          x-other-content:
+            application/openmetrics-text:
               schema:
                 type: string
         '401':
@@ -157,7 +160,7 @@ paths:
               schema:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
-          content:
+          x-other-content:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
@@ -176,7 +179,7 @@ paths:
               schema:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
-          content:
+          x-other-content:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
@@ -191,7 +194,7 @@ paths:
               schema:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
-          content:
+          x-other-content:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
@@ -634,7 +637,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: '#/components/schemas/NewAcl'
+              $ref: '#/components/schemas/AclSpec'
         required: true
       responses:
         '200':
@@ -1156,7 +1159,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/Configuration'
+                $ref: '#/components/schemas/ClusterConfiguration'
         '401':
           description: The token is missing or not valid
           headers:
@@ -1249,7 +1252,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/Configuration'
+                $ref: '#/components/schemas/ClusterConfiguration'
         '401':
           description: The token is missing or not valid
           headers:
@@ -1350,11 +1353,9 @@ paths:
           content:
             application/octet-stream:
               schema:
-                type: array
-                items:
-                  type: integer
-                  format: int32
-                  minimum: 0
+                type: string
+                format: binary
+                description: The bytes of a snapshot file.
         '401':
           description: The token is missing or not valid
           headers:
@@ -1449,11 +1450,9 @@ paths:
         content:
           application/octet-stream:
             schema:
-              type: array
-              items:
-                type: integer
-                format: int32
-                minimum: 0
+              type: string
+              format: binary
+              description: The bytes of a snapshot file.
         required: true
       responses:
         '200':
@@ -1651,6 +1650,690 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/History'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+  /v1/holders/{path}:
+    get:
+      tags:
+      - locks
+      summary: Follow who holds a lock.
+      description: |-
+        Server-sent events without names: the holders now, and again when they have changed. Each event has the whole state,
+        so after an interruption just send the request again. A holder that keeps the lock for only some milliseconds may be
+        skipped. Requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503 and 504.
+      operationId: observeLock
+      parameters:
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: The stream
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            text/event-stream:
+              schema:
+                $ref: '#/components/schemas/LockHolders'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+  /v1/locks/{path}:
+    get:
+      tags:
+      - locks
+      summary: Ask who holds a lock.
+      description: |-
+        The answer is linearizable. A lock whose znode does not exist has no holders. To follow the holders, send the `next`
+        of each response as the `from` of the next request.
+      operationId: getLock
+      parameters:
+      - name: wait
+        in: query
+        description: |-
+          Long poll: answer when the holders have changed, or after this time: `500ms`, `30s`, `1m`; at most one minute.
+          Default: `30s` with `from`, otherwise no wait.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]+(ms|s|m)$
+        example: 1s
+      - name: from
+        in: query
+        description: 'The `next` of the previous response: answer as soon as the holders differ from those in that response.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9a-f]{16}$
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: The holders
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/LockHolders'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    put:
+      tags:
+      - locks
+      summary: Renew a lock.
+      description: Keeps the session of the hold alive, and succeeds only if you hold the lock. It never joins or leaves the queue.
+      operationId: renewLock
+      parameters:
+      - name: Quorate-Hold
+        in: header
+        description: The `hold` from the response that took the lock
+        required: false
+        schema:
+          type: string
+      - name: Idempotency-Key
+        in: header
+        description: 'In place of `Quorate-Hold`: the key of the attempt, together with its session'
+        required: false
+        schema:
+          type: string
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: You still hold the lock
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RenewedLock'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '404':
+          description: '`name` is `LOCK_LOST`: this attempt has left the queue'
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '409':
+          description: 'The session has ended. Or `name` is `LOCK_HELD`: the attempt still waits'
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    post:
+      tags:
+      - locks
+      summary: Take a lock.
+      description: |-
+        Joins the queue of the lock, and succeeds only if you hold it. An election is a lock whose holder has `data`. The
+        znode at the path is created if it is missing, and must not have data.
+
+        Without a session, the server opens one for this hold, and closes it if the request fails or you disconnect. With a
+        session, `Idempotency-Key` names the attempt: a repeated request finds the same place and token, through any server.
+      operationId: acquireLock
+      parameters:
+      - name: wait
+        in: query
+        description: 'How long to wait for the lock: `500ms`, `30s`, `1m`; at most one minute. Default: take it only if it is free.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]+(ms|s|m)$
+        example: 1s
+      - name: mode
+        in: query
+        description: 'Whom to wait for. Default: `exclusive`.'
+        required: false
+        schema:
+          type: string
+          description: |-
+            Whom a contender for a lock waits for. `exclusive` waits for all earlier contenders. `read` shares the lock with other
+            readers. `write` is as `exclusive`, for locks that Curator's `InterProcessReadWriteLock` also uses.
+          enum:
+          - exclusive
+          - read
+          - write
+      - name: data
+        in: query
+        description: Text for others to read, such as the leader's address.
+        required: false
+        schema:
+          type: string
+          minLength: 1
+        example: 10.0.0.7:80
+      - name: timeout_ms
+        in: query
+        description: |-
+          Without a session: the lock is lost if it is not renewed for this long. Default: 30,000. Refused if it is above
+          the servers' `session_timeout_ms_max`, which is 300,000 by default.
+        required: false
+        schema:
+          type: integer
+          format: int32
+          minimum: 0
+        example: 30000
+      - name: keep_place
+        in: query
+        description: 'With a session: stay in the queue after `LOCK_HELD`, so that you can wait longer by repeating the request.'
+        required: false
+        schema:
+          type: boolean
+      - name: Idempotency-Key
+        in: header
+        description: 'Required with a session, and not allowed without one: a number from 1 that grows with every write of the session'
+        required: false
+        schema:
+          type: string
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '201':
+          description: You hold the lock
+          headers:
+            Location:
+              schema:
+                type: string
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/AcquiredLock'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '404':
+          description: '`name` is `LOCK_LOST`: this attempt has left the queue'
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '409':
+          description: '`name` is `LOCK_HELD`: another contender is ahead of you. Or the session has ended'
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    delete:
+      tags:
+      - locks
+      summary: Release a lock.
+      description: Releases the lock, or leaves its queue. It also succeeds if there is nothing to release, so you can repeat it.
+      operationId: releaseLock
+      parameters:
+      - name: Quorate-Hold
+        in: header
+        description: The `hold` from the response that took the lock
+        required: false
+        schema:
+          type: string
+      - name: Idempotency-Key
+        in: header
+        description: 'In place of `Quorate-Hold`: the key of the attempt, together with its session'
+        required: false
+        schema:
+          type: string
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '204':
+          description: The attempt neither holds the lock nor waits for it
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
         '401':
           description: The token is missing or not valid
           headers:
@@ -2043,6 +2726,7 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/SearchResult'
+          x-other-content:
             application/x-ndjson:
               schema:
                 $ref: '#/components/schemas/SearchLine'
@@ -2984,7 +3668,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: '#/components/schemas/NewTenant'
+              $ref: '#/components/schemas/TenantSpec'
         required: true
       responses:
         '201':
@@ -3520,6 +4204,7 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/Tree'
+          x-other-content:
             application/x-ndjson:
               schema:
                 $ref: '#/components/schemas/TreeLine'
@@ -3654,6 +4339,12 @@ paths:
           type: string
           pattern: ^[0-9]+(ms|s|m)$
         example: 30s
+      - name: keep_session
+        in: query
+        description: Keep the session in `Quorate-Session` alive while a long poll waits. If that fails, the poll returns early.
+        required: false
+        schema:
+          type: boolean
       - name: Last-Event-ID
         in: header
         description: The id of the last received event
@@ -3700,15 +4391,16 @@ paths:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
           content:
-            text/event-stream:
-              schema:
-                $ref: '#/components/schemas/Event'
-            application/x-ndjson:
-              schema:
-                $ref: '#/components/schemas/Told'
             application/json:
               schema:
                 $ref: '#/components/schemas/Events'
+          x-other-content:
+            application/x-ndjson:
+              schema:
+                $ref: '#/components/schemas/Told'
+            text/event-stream:
+              schema:
+                $ref: '#/components/schemas/Event'
         '401':
           description: The token is missing or not valid
           headers:
@@ -3990,15 +4682,16 @@ paths:
                 type: string
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
           content:
-            application/octet-stream:
-              schema:
-                type: string
-              example: hello
             application/vnd.quorate+json:
               schema:
                 $ref: '#/components/schemas/Znode'
+          x-other-content:
             application/json:
               schema: {}
+            application/octet-stream:
+              example: hello
+              schema:
+                type: string
             text/plain:
               schema:
                 type: string
@@ -4121,6 +4814,8 @@ paths:
       description: |-
         Without a condition, a missing znode is created. With `If-Match` and the entity tag of a read, the write fails if
         the data has changed since that read. With `If-None-Match: *`, the write fails if the znode exists.
+
+        With `mode=ttl`, the request is a heartbeat: it restarts the time to live, or creates a missing TTL znode.
       operationId: putZnode
       parameters:
       - name: version
@@ -4139,6 +4834,25 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: mode
+        in: query
+        description: Kind of the znode if this request creates it. An existing znode keeps its kind and its `ttl_ms`.
+        required: false
+        schema:
+          type: string
+          description: The kinds of znodes that a write can create.
+          enum:
+          - persistent
+          - ttl
+      - name: ttl_ms
+        in: query
+        description: 'For the mode `ttl`: the znode is deleted after this number of milliseconds without children and changes.'
+        required: false
+        schema:
+          type: integer
+          format: int64
+          maximum: 1099511627775
+          minimum: 1
       - name: path
         in: path
         description: The znode, without its leading slash; empty for the root.
@@ -4204,14 +4918,15 @@ paths:
       requestBody:
         description: The data, of any type, or the envelope
         content:
-          application/octet-stream:
-            schema:
-              type: string
-            example: hello
           application/vnd.quorate+json:
             schema:
               $ref: '#/components/schemas/ZnodeData'
         required: true
+        x-other-content:
+          application/octet-stream:
+            example: hello
+            schema:
+              type: string
       responses:
         '200':
           description: Written
@@ -4570,14 +5285,15 @@ paths:
       requestBody:
         description: The data, of any type, or the envelope
         content:
-          application/octet-stream:
-            schema:
-              type: string
-            example: hello
           application/vnd.quorate+json:
             schema:
               $ref: '#/components/schemas/ZnodeData'
         required: true
+        x-other-content:
+          application/octet-stream:
+            example: hello
+            schema:
+              type: string
       responses:
         '201':
           description: Created
@@ -5191,6 +5907,54 @@ components:
             identities of the caller.
           example: world
       additionalProperties: false
+    AclSpec:
+      type: object
+      description: A new ACL. The other fields of a read (`path`, `zxid`, `stat`) can be sent back unchanged.
+      required:
+      - acl
+      properties:
+        acl:
+          type: array
+          items:
+            $ref: '#/components/schemas/AclEntry'
+          description: All entries of the new ACL.
+        path:
+          type:
+          - string
+          - 'null'
+          description: If present, it must equal the path in the URL.
+          example: /app/config
+        stat:
+          description: Ignored.
+        zxid:
+          description: Ignored.
+      additionalProperties: false
+    AcquiredLock:
+      type: object
+      description: A lock that you hold.
+      required:
+      - hold
+      - token
+      - check
+      - valid_ms
+      properties:
+        check:
+          $ref: '#/components/schemas/CheckOperation'
+          description: An operation for a multi that must be applied only while you hold the lock.
+        hold:
+          type: string
+          description: 'Send it as `Quorate-Hold` to renew or release the lock. It contains the secret of the session: keep it private.'
+        token:
+          type: string
+          description: 'The fencing token: a decimal number that is greater than those of all earlier contenders.'
+          example: '4294967299'
+          pattern: ^[0-9]+$
+        valid_ms:
+          type: integer
+          format: int64
+          description: The session lives at least this long, counted from when you sent the request. This includes the time of the wait.
+          example: 30000
+          minimum: 0
     Addresses:
       type: object
       description: The addresses of a server, each `host:port`.
@@ -5502,6 +6266,23 @@ components:
           description: The last txn that the server has applied.
           example: '0x100000002'
           pattern: ^0x[0-9a-f]{1,16}$
+    ClusterConfiguration:
+      type: object
+      description: The configuration in force.
+      required:
+      - version
+      - members
+      properties:
+        members:
+          type: array
+          items:
+            $ref: '#/components/schemas/ConfiguredMember'
+          description: All members.
+        version:
+          type: string
+          description: 'Version of the configuration: the zxid of the reconfiguration that created it, `0x0` for the initial one.'
+          example: '0x100000002'
+          pattern: ^0x[0-9a-f]{1,16}$
     ClusterState:
       type: object
       description: Size of the replicated state.
@@ -5565,23 +6346,6 @@ components:
           description: Duration of the last sync of the log, or of the present one if that already takes longer.
           example: 1
           minimum: 0
-    Configuration:
-      type: object
-      description: The configuration in force.
-      required:
-      - version
-      - members
-      properties:
-        members:
-          type: array
-          items:
-            $ref: '#/components/schemas/ConfiguredMember'
-          description: All members.
-        version:
-          type: string
-          description: 'Version of the configuration: the zxid of the reconfiguration that created it, `0x0` for the initial one.'
-          example: '0x100000002'
-          pattern: ^0x[0-9a-f]{1,16}$
     ConfiguredMember:
       type: object
       description: One member of a configuration.
@@ -5992,6 +6756,93 @@ components:
           description: Granted time without requests after which the session expires.
           example: 30000
           minimum: 0
+    LockHolder:
+      type: object
+      description: A contender that holds a lock.
+      required:
+      - path
+      - mode
+      - token
+      - data
+      - encoding
+      - session_id
+      properties:
+        data:
+          type:
+          - string
+          - 'null'
+          description: |-
+            Its data, in the given `encoding`. Null if it has none, if you may not read its znode, or if the holders together
+            have more than 1 MiB.
+          example: 10.0.0.7:80
+        encoding:
+          $ref: '#/components/schemas/Encoding'
+          description: 'Encoding of `data`: `utf8` for text, otherwise `base64`.'
+        mode:
+          $ref: '#/components/schemas/LockMode'
+          description: How it holds the lock.
+        path:
+          type: string
+          description: Its znode.
+          example: /report/_c_01000001-0000-0002-0000-000000000001-lock-0000000000
+        session_id:
+          type:
+          - string
+          - 'null'
+          description: Its session; null if you may not read its znode.
+          example: '0x100000100000002'
+        token:
+          type:
+          - string
+          - 'null'
+          description: Its fencing token, a decimal number; null if you may not read its znode.
+          example: '4294967299'
+          pattern: ^[0-9]+$
+    LockHolders:
+      type: object
+      description: Who holds a lock, or leads an election.
+      required:
+      - zxid
+      - holders
+      - more_holders
+      - waiting
+      - next
+      properties:
+        holders:
+          type: array
+          items:
+            $ref: '#/components/schemas/LockHolder'
+          description: 'In the order of the queue: none, one, or up to 1,000 readers.'
+        more_holders:
+          type: integer
+          format: int64
+          description: Number of further readers that hold the lock.
+          example: 0
+          minimum: 0
+        next:
+          type: string
+          description: Names these holders. Send it as `from` to wait for others.
+          example: 5f1d8c1e09a3b7c2
+        waiting:
+          type: integer
+          format: int64
+          description: Number of contenders that wait.
+          example: 2
+          minimum: 0
+        zxid:
+          type: string
+          description: The zxid of the state that the document shows.
+          example: '0x10000000a'
+          pattern: ^0x[0-9a-f]{1,16}$
+    LockMode:
+      type: string
+      description: |-
+        Whom a contender for a lock waits for. `exclusive` waits for all earlier contenders. `read` shares the lock with other
+        readers. `write` is as `exclusive`, for locks that Curator's `InterProcessReadWriteLock` also uses.
+      enum:
+      - exclusive
+      - read
+      - write
     Mark:
       type: object
       description: |-
@@ -6295,49 +7146,6 @@ components:
           description: The txn of all changes, or the state that all reads saw.
           example: '0x10000000a'
           pattern: ^0x[0-9a-f]{1,16}$
-    NewAcl:
-      type: object
-      description: A new ACL. The other fields of a read (`path`, `zxid`, `stat`) can be sent back unchanged.
-      required:
-      - acl
-      properties:
-        acl:
-          type: array
-          items:
-            $ref: '#/components/schemas/AclEntry'
-          description: All entries of the new ACL.
-        path:
-          type:
-          - string
-          - 'null'
-          description: If present, it must equal the path in the URL.
-          example: /app/config
-        stat:
-          description: Ignored.
-        zxid:
-          description: Ignored.
-      additionalProperties: false
-    NewTenant:
-      type: object
-      description: A new tenant.
-      required:
-      - name
-      properties:
-        adopt:
-          type: boolean
-          description: Take over the znodes that exist at `/tenants/NAME`. Otherwise the request fails if there are any.
-          example: false
-        limits:
-          oneOf:
-          - $ref: '#/components/schemas/TenantLimits'
-            description: Its limits. A missing limit has its default.
-          - type: 'null'
-        name:
-          type: string
-          description: 1 to 63 lowercase letters, digits and `-`, with a letter or a digit at both ends.
-          example: shop
-          pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
-      additionalProperties: false
     OpenedSession:
       type: object
       description: A new session.
@@ -6532,7 +7340,8 @@ components:
           type: string
           description: |-
             The server's own name for the problem, if it is more specific than `code`: `TOKEN_EXPIRED` or `TOKEN_REFUSED`
-            with `AUTH_FAILED`, `TENANT_SUSPENDED` with `NO_AUTH`, `TENANT_THROTTLED` with `THROTTLED`.
+            with `AUTH_FAILED`, `TENANT_SUSPENDED` with `NO_AUTH`, `TENANT_THROTTLED` with `THROTTLED`, `LOCK_HELD` with
+            `NODE_EXISTS`, `LOCK_LOST` with `NO_NODE`.
           example: TOKEN_EXPIRED
         operation:
           type: integer
@@ -6655,6 +7464,18 @@ components:
           description: The znode.
           example: /app/config
       additionalProperties: false
+    RenewedLock:
+      type: object
+      description: A lock that you still hold.
+      required:
+      - valid_ms
+      properties:
+        valid_ms:
+          type: integer
+          format: int64
+          description: The session lives at least this long, counted from when you sent the request.
+          example: 30000
+          minimum: 0
     Restored:
       type: object
       description: The result of a restore.
@@ -6788,7 +7609,9 @@ components:
           - integer
           - 'null'
           format: int64
-          description: 'Time without requests after which the session expires. The servers grant 1,000 to 300,000. Default: 30,000.'
+          description: |-
+            Time without requests after which the session expires. The servers grant 1,000 to their
+            `session_timeout_ms_max`, which is 300,000 unless it is set. Default: 30,000.
           example: 30000
           minimum: 1
       additionalProperties: false
@@ -6944,7 +7767,6 @@ components:
           - 'null'
           description: The session that owns an ephemeral znode; null for every other kind.
           example: null
-          pattern: ^0x[0-9a-f]{1,16}$
         mtime:
           type: string
           format: date-time
@@ -7136,6 +7958,27 @@ components:
           description: 'The subject of the tokens: `issuer/subject`, as in an ACL entry for `jwt`. Default: all subjects.'
           example: corp/alice
           minLength: 1
+      additionalProperties: false
+    TenantSpec:
+      type: object
+      description: A new tenant.
+      required:
+      - name
+      properties:
+        adopt:
+          type: boolean
+          description: Take over the znodes that exist at `/tenants/NAME`. Otherwise the request fails if there are any.
+          example: false
+        limits:
+          oneOf:
+          - $ref: '#/components/schemas/TenantLimits'
+            description: Its limits. A missing limit has its default.
+          - type: 'null'
+        name:
+          type: string
+          description: 1 to 63 lowercase letters, digits and `-`, with a letter or a digit at both ends.
+          example: shop
+          pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
       additionalProperties: false
     TenantUsage:
       type: object
@@ -7340,11 +8183,20 @@ components:
           example: 1795255715000
     Written:
       type: object
-      description: The result of a write.
+      description: 'The result of a write. It has `data` and `encoding` only with `Prefer: return=representation`.'
       required:
       - path
       - stat
       properties:
+        data:
+          type:
+          - string
+          - 'null'
+          description: The data, in the given `encoding`; null for null data, which differs from empty data.
+          example: hello
+        encoding:
+          $ref: '#/components/schemas/Encoding'
+          description: 'Encoding of `data`: `utf8` for text, otherwise `base64`.'
         path:
           type: string
           description: The path of the znode, including the digits that a sequential mode has appended.
@@ -7440,6 +8292,8 @@ tags:
   description: Changes as they happen
 - name: sessions
   description: Sessions, which own ephemeral znodes
+- name: locks
+  description: Locks and elections
 - name: cluster
   description: The ensemble
 - name: tenants

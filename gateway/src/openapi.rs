@@ -2,6 +2,9 @@
 
 mod discriminator;
 pub(crate) mod docs;
+mod media_types;
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use http::header::{ETAG, LOCATION, WWW_AUTHENTICATE};
@@ -22,6 +25,8 @@ same order.\n\n\
 **Paths of znodes** are part of the URL, `/v1/znodes/app/config`, with raw or percent-encoded slashes. OpenAPI \
 has no path parameter with slashes, so tools that follow this document encode them. The root is `/v1/znodes/`. \
 Paths with an empty segment, `.`, `..`, a control character or invalid UTF-8 are rejected.\n\n\
+**Media types**: each body has one type in `content`, for generated clients. Name it in `Content-Type` and `Accept`. \
+The other types, such as raw data and event streams, are in `x-other-content`.\n\n\
 **64-bit ids** (zxids, sessions) are strings `0x..`. Times are in the format of RFC 3339, and also in \
 milliseconds.\n\n\
 **Errors** are `application/problem+json` (RFC 9457) with a `code` for programs. Clients that prefer \
@@ -55,6 +60,7 @@ data whose media type is not JSON. The entity tag of a compressed response is va
         (name = "znodes", description = "The tree: data, metadata, children"),
         (name = "watch", description = "Changes as they happen"),
         (name = "sessions", description = "Sessions, which own ephemeral znodes"),
+        (name = "locks", description = "Locks and elections"),
         (name = "cluster", description = "The ensemble"),
         (name = "tenants", description = "Teams that share the ensemble"),
         (name = "operations", description = "The gateway itself"),
@@ -90,10 +96,12 @@ pub fn openapi() -> OpenApi {
         components.add_security_scheme(BEARER_AUTH, bearer_scheme());
         components.schemas.values_mut().for_each(correct_unsigned_format);
         discriminator::move_tag_into_variants(&mut components.schemas, "Operation");
+        add_data_to_written(&mut components.schemas);
     }
     for (path, item) in &mut document.paths.paths {
         for (method, operation) in operations(item) {
             complete_operation(path, method, operation);
+            media_types::leave_one(path, operation);
         }
     }
     document
@@ -115,6 +123,19 @@ fn correct_unsigned_format(schema: &mut RefOr<Schema>) {
     object.properties.values_mut().for_each(correct_unsigned_format);
 }
 
+/// With `Prefer: return=representation`, the response to a write has the fields of a read. Some generated clients
+/// refuse fields that the schema lacks.
+fn add_data_to_written(schemas: &mut BTreeMap<String, RefOr<Schema>>) {
+    let (Some(RefOr::T(Schema::Object(read))), Some(RefOr::T(Schema::Object(written)))) =
+        (schemas.get("Znode").cloned(), schemas.get_mut("Written"))
+    else {
+        panic!("Znode and Written are not object schemas");
+    };
+    for (name, property) in read.properties {
+        written.properties.entry(name).or_insert(property);
+    }
+}
+
 /// Returns the document as JSON.
 pub(crate) fn json() -> Bytes {
     Bytes::from(serde_json::to_vec(&openapi()).expect("the document can be serialized"))
@@ -134,6 +155,7 @@ struct SharedParameter {
 
 const ZNODES: &str = "/v1/znodes/{path}";
 const ACLS: &str = "/v1/acls/{path}";
+const LOCKS: &str = "/v1/locks/{path}";
 const MULTI: &str = "/v1/multi";
 const ACCESS_CHECKS: &str = "/v1/access-checks";
 const SNAPSHOT: &str = "/v1/cluster/snapshot";
@@ -152,7 +174,11 @@ const SHARED_PARAMETERS: &[SharedParameter] = &[
     SharedParameter {
         name: "Quorate-Min-Zxid",
         location: ParameterIn::Header,
-        applies_to: |method, path| is_about_znodes(path) || path == SNAPSHOT && method == "get",
+        applies_to: |method, path| match path {
+            SNAPSHOT => method == "get",
+            LOCKS => matches!(method, "get" | "post"),
+            _ => is_about_znodes(path),
+        },
         description: "The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.",
         example: "0x5eed:0x100000002",
         pattern: Some("^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$"),

@@ -140,7 +140,7 @@ pub(crate) fn write_json(out: &mut BytesMut, document: &impl Serialize) {
     serde_json::to_writer(out.writer(), document).expect("the document can be serialized");
 }
 
-/// The result of a write.
+/// The result of a write. It has `data` and `encoding` only with `Prefer: return=representation`.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Written)]
 pub(crate) struct Written<'a> {

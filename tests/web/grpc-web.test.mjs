@@ -1,4 +1,4 @@
-// gRPC-Web from a page in a browser: calls, a watch, and CORS.
+// gRPC-Web from a page in a browser: calls, a watch, a lock, and CORS.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -54,6 +54,15 @@ test("a page from an allowed origin can call and watch", async (t) => {
     const cluster = await (await fetch(`${server.http}/v1/cluster`)).json();
     return cluster.watches === 0;
   });
+});
+
+test("a page can take, observe and release a lock", async (t) => {
+  const origin = await serveEmptyPages(t, script);
+  const server = await Server.start(t, { args: ["--cors-origins", origin] });
+  const page = await openPage(await launch(t), origin);
+  const locking = page.evaluate((url) => connect(url).lock("/editor", "alice"), server.grpc);
+  const expected = { before: [], during: ["alice"], again: "AlreadyExists", after: [] };
+  assert.deepEqual(await within(locking, "the lock is released"), expected);
 });
 
 test("a page from another origin is rejected", async (t) => {

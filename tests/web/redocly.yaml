@@ -1,6 +1,8 @@
 # Linter rules for openapi/quorate.yaml: the strict set, some additional rules, and two exceptions.
 extends:
   - recommended-strict
+plugins:
+  - ./redocly-plugin.mjs
 rules:
   no-http-verbs-in-paths: error
   operation-operationId-unique: error

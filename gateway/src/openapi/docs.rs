@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use serde_json::{Map, Value};
 
+use super::media_types::OTHER_CONTENT;
 use crate::html::Escaped;
 
 const STYLE: &str = "\
@@ -88,13 +89,13 @@ impl Page<'_> {
         if operation["requestBody"].is_object() {
             self.write_line("<h4>Body</h4>");
             self.write_prose(text(&operation["requestBody"]["description"]));
-            self.write_contents(&operation["requestBody"]["content"]);
+            self.write_contents(&operation["requestBody"]);
         }
         self.write_line("<h4>Responses</h4>");
         for (status, response) in fields(&operation["responses"]) {
             self.write(format_args!("<p><b>{}</b> ", Escaped(status)));
             self.write(format_args!("{}</p>\n", Inline(text(&response["description"]))));
-            self.write_contents(&response["content"]);
+            self.write_contents(response);
             self.write_headers(&response["headers"]);
         }
         self.write_line("</details>");
@@ -117,8 +118,8 @@ impl Page<'_> {
     }
 
     /// Writes the media types with their schemas and examples.
-    fn write_contents(&mut self, contents: &Value) {
-        for (media_type, content) in fields(contents) {
+    fn write_contents(&mut self, body: &Value) {
+        for (media_type, content) in fields(&body["content"]).chain(fields(&body[OTHER_CONTENT])) {
             self.write(format_args!("<p><code>{}</code> {}</p>\n", Escaped(media_type), TypeLabel(&content["schema"])));
             if !content["example"].is_null() {
                 self.write_example(&content["example"]);

@@ -59,7 +59,8 @@ fn every_operation_is_fully_described() {
         for (status, response) in operation["responses"].as_object().unwrap() {
             assert!(response["headers"]["Quorate-Zxid"].is_object(), "{place} {status}");
             if status == "default" || status.starts_with(['4', '5']) {
-                let is_problem = response["content"]["application/problem+json"].is_object();
+                let content = if path == "/metrics" { media_types::OTHER_CONTENT } else { "content" };
+                let is_problem = response[content]["application/problem+json"].is_object();
                 assert!(is_problem || method == "head", "{place} {status} has no problem document");
             }
         }
@@ -111,4 +112,12 @@ fn paths_have_no_wildcard_and_references_resolve() {
     for reference in text.split("\"$ref\":\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert!(document.pointer(reference).is_some(), "{reference}");
     }
+}
+
+#[test]
+fn other_media_types_are_shown_to_readers_but_not_to_generators() {
+    let document = document();
+    let content = document["paths"]["/v1/watch"]["get"]["responses"]["200"]["content"].as_object().unwrap();
+    assert_eq!(content.keys().collect::<Vec<_>>(), ["application/json"]);
+    assert!(docs::render_page(&document).contains("<p><code>application/x-ndjson</code>"));
 }

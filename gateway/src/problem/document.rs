@@ -32,7 +32,8 @@ pub(crate) struct ProblemDocument<'a> {
     #[schema(example = "NO_NODE")]
     pub(super) code: &'a str,
     /// The server's own name for the problem, if it is more specific than `code`: `TOKEN_EXPIRED` or `TOKEN_REFUSED`
-    /// with `AUTH_FAILED`, `TENANT_SUSPENDED` with `NO_AUTH`, `TENANT_THROTTLED` with `THROTTLED`.
+    /// with `AUTH_FAILED`, `TENANT_SUSPENDED` with `NO_AUTH`, `TENANT_THROTTLED` with `THROTTLED`, `LOCK_HELD` with
+    /// `NODE_EXISTS`, `LOCK_LOST` with `NO_NODE`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = "TOKEN_EXPIRED")]
     pub(super) name: Option<&'a str>,

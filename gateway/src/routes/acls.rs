@@ -52,7 +52,7 @@ pub(crate) struct AclDocument<'a> {
 /// A new ACL. The other fields of a read (`path`, `zxid`, `stat`) can be sent back unchanged.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = NewAcl)]
+#[schema(as = AclSpec)]
 pub(crate) struct SentAcl {
     /// All entries of the new ACL.
     acl: Vec<AclEntryDocument>,

@@ -31,6 +31,12 @@ pub(crate) struct SnapshotParameters {
     consistency: Option<Consistency>,
 }
 
+/// The bytes of a snapshot file.
+#[derive(ToSchema)]
+#[schema(value_type = String, format = Binary)]
+#[expect(dead_code, reason = "only for the OpenAPI document: the file is streamed")]
+struct SnapshotFile(Vec<u8>);
+
 /// Create a backup.
 ///
 /// The response is a snapshot file with the whole state as of one zxid, while writes continue. It includes everything
@@ -42,7 +48,7 @@ pub(crate) struct SnapshotParameters {
     get, path = "/v1/cluster/snapshot", tag = "cluster", operation_id = "getSnapshot",
     params(SnapshotParameters),
     responses(
-        (status = 200, description = "The snapshot file", body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 200, description = "The snapshot file", body = inline(SnapshotFile), content_type = "application/octet-stream"),
         (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
     ),
 )]
@@ -124,7 +130,7 @@ pub(crate) struct RestoredDocument {
 #[utoipa::path(
     put, path = "/v1/cluster/snapshot", tag = "cluster", operation_id = "restoreSnapshot",
     params(RestoreParameters),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream", description = "The snapshot file"),
+    request_body(content = inline(SnapshotFile), content_type = "application/octet-stream", description = "The snapshot file"),
     responses(
         (status = 200, description = "The backup was restored", body = RestoredDocument),
         (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),

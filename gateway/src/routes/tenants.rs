@@ -48,6 +48,7 @@ pub(crate) struct TenantsDocument<'a> {
 /// A new tenant.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = TenantSpec)]
 pub(crate) struct NewTenant {
     /// 1 to 63 lowercase letters, digits and `-`, with a letter or a digit at both ends.
     #[schema(example = "shop", pattern = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")]

@@ -80,7 +80,7 @@ export async function run(baseUrl: string): Promise<Report> {
   };
 }
 
-/** The response to a long poll. The generated type of `watch` also includes its other formats. */
+/** The response to a long poll. */
 interface PollResponse {
   events: EventOrMark[];
   next: string | null;

@@ -35,12 +35,30 @@ export function startQuorate(t, args) {
   return child;
 }
 
+/** Runs another program and returns its output. A failure includes the output. */
+export async function run(program, args, { cwd, env }) {
+  const options = { cwd, env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] };
+  const child = spawn(program, args, options);
+  const output = [];
+  child.stdout.on("data", (chunk) => output.push(chunk));
+  child.stderr.on("data", (chunk) => output.push(chunk));
+  const status = await new Promise((resolve, reject) => {
+    child.once("error", reject);
+    child.once("close", resolve);
+  });
+  const text = Buffer.concat(output).toString();
+  if (status !== 0) throw new Error(`${program} exited with ${status}:\n${text}`);
+  return text;
+}
+
 /** Returns a new directory, which is removed at the end of the test `t`. */
 export function directory(t) {
   const path = mkdtempSync(join(tmpdir(), "quorate-web-"));
   t.after(() => rmSync(path, { recursive: true, force: true }));
   return path;
 }
+
+const PRINT_ADDRESSES = ["--print-addresses", "json"];
 
 /** A process that prints the addresses of its listeners. */
 class Process {
@@ -52,7 +70,7 @@ class Process {
     this.#log = join(home, "log");
     const log = openSync(this.#log, "a");
     const options = { cwd: home, env: environment(), stdio: ["ignore", "pipe", log] };
-    this.#child = spawn(findProgram(), [...args, "--print-addresses", "json"], options);
+    this.#child = spawn(findProgram(), args, options);
     const ended = new Promise((_, reject) => {
       this.#child.once("error", reject);
       this.#child.once("exit", (code) => reject(new Error(`the process exited with ${code}:\n${this.log()}`)));
@@ -112,7 +130,7 @@ export class Server {
 
   async #launch(http) {
     this.#process = new Process();
-    await this.#process.start(this.#home, [...this.#arguments, "--http", http]);
+    await this.#process.start(this.#home, [...this.#arguments, ...PRINT_ADDRESSES, "--http", http]);
   }
 
   get http() {
@@ -143,15 +161,16 @@ export class Ensemble {
   #home = mkdtempSync(join(tmpdir(), "quorate-web-"));
   #process = new Process();
 
-  static async start(t) {
+  /** Starts three servers, each with the options in `args`. */
+  static async start(t, { args = [] } = {}) {
     const ensemble = new Ensemble();
     t.after(async () => {
       // On SIGTERM, this process stops its servers. With SIGKILL, they would continue to run.
       await ensemble.#process.end("SIGTERM");
       rmSync(ensemble.#home, { recursive: true, force: true });
     });
-    const args = ["dev-cluster", "--servers", "3", "--data-dir", "data", "--base-port", "0"];
-    await ensemble.#process.start(ensemble.#home, args);
+    const command = ["dev-cluster", "--servers", "3", "--data-dir", "data", "--base-port", "0"];
+    await ensemble.#process.start(ensemble.#home, [...command, ...PRINT_ADDRESSES, "--", ...args]);
     return ensemble;
   }
 

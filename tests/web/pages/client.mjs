@@ -3,6 +3,7 @@
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 
+import { LockService } from "./generated/quorate/v1/lock_pb.js";
 import { WatchKind, WatchService } from "./generated/quorate/v1/watch_pb.js";
 import { ZnodeService } from "./generated/quorate/v1/znode_pb.js";
 
@@ -12,6 +13,7 @@ const text = new TextDecoder();
 globalThis.connect = (baseUrl) => {
   const transport = createGrpcWebTransport({ baseUrl });
   const znodes = createClient(ZnodeService, transport);
+  const locks = createClient(LockService, transport);
   const watches = createClient(WatchService, transport);
 
   /** Returns the result of a call, or the name of its status code. */
@@ -27,6 +29,18 @@ globalThis.connect = (baseUrl) => {
     create: (path, data) =>
       outcome(znodes.create({ path, data: new TextEncoder().encode(data) }).then(({ path }) => path)),
     get: (path) => outcome(znodes.get({ path }).then(({ data }) => text.decode(data))),
+
+    /** Takes a lock, tries it again, and releases it. Returns that attempt's status, and what an observer has seen. */
+    async lock(path, data) {
+      const states = locks.observe({ path })[Symbol.asyncIterator]();
+      const nextHolders = async () => (await states.next()).value.holders.map((holder) => text.decode(holder.data));
+      const before = await nextHolders();
+      const { hold } = await locks.acquire({ path, data: new TextEncoder().encode(data) });
+      const during = await nextHolders();
+      const again = await outcome(locks.acquire({ path }));
+      await locks.release({ hold });
+      return { before, during, again, after: await nextHolders() };
+    },
 
     /** Watches a path and its descendants until `count` events have arrived. Calls `started` when the watch starts. */
     async subscribe(path, count, started) {

@@ -109,7 +109,7 @@ pub struct AddressesDocument<'a> {
 
 /// The configuration in force.
 #[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Configuration)]
+#[schema(as = ClusterConfiguration)]
 pub struct ConfigurationDocument<'a> {
     /// Version of the configuration: the zxid of the reconfiguration that created it, `0x0` for the initial one.
     #[schema(value_type = String, example = "0x100000002", pattern = "^0x[0-9a-f]{1,16}$")]

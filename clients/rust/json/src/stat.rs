@@ -41,7 +41,8 @@ pub struct StatDocument {
     #[schema(example = 0)]
     aversion: i32,
     /// The session that owns an ephemeral znode; null for every other kind.
-    #[schema(value_type = Option<String>, required, example = json!(null), pattern = "^0x[0-9a-f]{1,16}$")]
+    // No pattern: with one on a nullable field, the client of openapi-generator for Go refuses every event.
+    #[schema(value_type = Option<String>, required, example = json!(null))]
     ephemeral_owner: Option<Hex>,
     /// Size of the znode's data in bytes; 0 for null data.
     #[schema(example = 5)]

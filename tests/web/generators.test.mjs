@@ -1,0 +1,121 @@
+// Clients that common generators make with their default options, and the programs in `generators/` that use them.
+// QUORATE_GENERATORS names the languages to test.
+
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { delimiter, join } from "node:path";
+import { test } from "node:test";
+
+import { Ensemble, Server, directory, quorate, run } from "./harness/processes.mjs";
+import { repository } from "./harness/repository.mjs";
+
+const here = import.meta.dirname;
+const document = repository("openapi/quorate.yaml");
+const languages = (process.env.QUORATE_GENERATORS ?? "python typescript ruby").split(" ");
+
+/** Java programs that run for only some seconds are faster with these options. */
+const QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+
+/** Defines the test of a language. `body` gets a directory with the program, and a function that runs commands there. */
+function testLanguage(language, name, body) {
+  test(`${language}: ${name}`, { skip: !languages.includes(language) }, (t) => {
+    // The same path each time, so that compilers can use their caches.
+    const cwd = join(here, "generated", language);
+    rmSync(cwd, { recursive: true, force: true });
+    cpSync(join(here, "generators", language), cwd, { recursive: true });
+    const env = { MAVEN_OPTS: QUICK_JAVA.join(" ") };
+    return body(t, (program, ...args) => run(program, args, { cwd, env }), cwd);
+  });
+}
+
+function openapiGenerator(exec, language) {
+  // tests/run puts it there.
+  const jar = join(here, "../openapi-generator.jar");
+  return exec("java", ...QUICK_JAVA, "-jar", jar, "generate", "-i", document, "-g", language);
+}
+
+/** Starts a proxy. Returns its URL, and a list to which it adds the method and path of each successful request. */
+async function startRecorder(t, target) {
+  const requests = [];
+  const proxy = createServer((incoming, outgoing) => {
+    const { method, url, headers } = incoming;
+    const forwarded = request(target + url, { method, headers }, (response) => {
+      if (response.statusCode < 300) requests.push(`${method} ${url.split("?")[0]}`);
+      response.pipe(outgoing.writeHead(response.statusCode, response.headers));
+    });
+    incoming.pipe(forwarded).on("error", () => outgoing.destroy());
+  });
+  await new Promise((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  t.after(() => proxy.close());
+  return { url: `http://127.0.0.1:${proxy.address().port}`, requests };
+}
+
+/**
+ * Runs a program with the URL of an ensemble, the token of an operator, and a token for the tenant `shop`. Fails unless
+ * the program has called each operation successfully, except streams.
+ */
+async function checkAllOperations(t, exec, ...command) {
+  const cwd = directory(t);
+  const scopes = ["znode:read", "znode:write", "cluster:read", "cluster:admin"];
+  const auth = join(cwd, "auth.toml");
+  quorate(["token", "keygen", "local"], { cwd });
+  const issuer = ["[issuer.local]", 'keys = "local.pub"', 'tenant_claim = "/tenant"'];
+  // `dev-cluster` asks its servers for their status without a token.
+  writeFileSync(auth, ['anonymous = ["cluster:read"]', ...issuer, `scopes = ${JSON.stringify(scopes)}`].join("\n"));
+  const mint = (...args) => quorate(["token", "mint", "--key", "local.key", "--subject", ...args], { cwd });
+  const ensemble = await Ensemble.start(t, { args: ["--auth", auth] });
+  const server = `http://${ensemble.servers[0].http}`;
+  const { url, requests } = await startRecorder(t, server);
+  await exec(
+    ...command,
+    url,
+    mint("olga", "--scope", scopes.join()),
+    mint("alice", "--tenant", "shop", "--auth", auth),
+  );
+
+  const { paths } = await (await fetch(`${server}/openapi.json`)).json();
+  const missing = [];
+  for (const [path, item] of Object.entries(paths)) {
+    for (const [method, { operationId, responses }] of Object.entries(item)) {
+      const pattern = new RegExp(`^${method} ${path.replace(/\{\w+\}/g, "[^/]+")}$`, "i");
+      const isStream = responses[200]?.content?.["text/event-stream"];
+      if (!isStream && !requests.some((line) => pattern.test(line))) missing.push(operationId);
+    }
+  }
+  assert.deepEqual(missing, [], `add calls of ${missing.join(", ")} to the programs in tests/web/generators`);
+}
+
+testLanguage("python", "the client of openapi-generator calls every operation", async (t, exec) => {
+  await openapiGenerator(exec, "python");
+  await checkAllOperations(t, exec, "python3", "program.py");
+});
+
+testLanguage("go", "the client of openapi-generator calls every operation", async (t, exec) => {
+  await openapiGenerator(exec, "go");
+  await exec("go", "build", "-mod=mod", "-buildvcs=false", "-o", "main", "./program");
+  await checkAllOperations(t, exec, "./main");
+});
+
+testLanguage("java", "the client of openapi-generator calls every operation", async (t, exec, cwd) => {
+  await openapiGenerator(exec, "java");
+  await exec("mvn", "--batch-mode", "--quiet", "compile", "dependency:build-classpath", "-Dmdep.outputFile=jars");
+  const classes = ["target/classes", readFileSync(join(cwd, "jars"), "utf8")].join(delimiter);
+  await checkAllOperations(t, exec, "java", ...QUICK_JAVA, "-cp", classes, "Program.java");
+});
+
+testLanguage("typescript", "the client of openapi-typescript writes, reads, watches and locks", async (t, exec) => {
+  const tool = (name) => join(here, "node_modules/.bin", name);
+  await exec(tool("openapi-typescript"), document, "-o", "quorate.d.ts");
+  await exec(tool("tsc"), "--strict", "--skipLibCheck", "--module", "nodenext", "program.ts");
+  const program = await import("./generated/typescript/program.js");
+  await program.run((await Server.start(t)).http, assert.deepEqual);
+});
+
+testLanguage("ruby", "the client of protoc writes, reads, watches and locks", async (t, exec, cwd) => {
+  const files = readdirSync(repository("proto/quorate/v1")).map((name) => `quorate/v1/${name}`);
+  const plugin = `--plugin=protoc-gen-grpc=${(await exec("sh", "-c", "command -v grpc_ruby_plugin")).trim()}`;
+  mkdirSync(join(cwd, "lib"));
+  await exec("protoc", "-I", repository("proto"), plugin, "--ruby_out=lib", "--grpc_out=lib", ...files);
+  await exec("ruby", "-Ilib", "program.rb", new URL((await Server.start(t)).grpc).host);
+});
