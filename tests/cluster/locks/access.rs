@@ -119,10 +119,8 @@ async fn tenants_have_their_own_locks_and_limits() {
         let outsider = caller("--scope znode:read,znode:write,cluster:read");
         let path = format!("/tenants/{tenant}{LOCK}");
         assert_eq!(failure(outsider.acquire(AcquireRequest { path, ..one_call() }).await), "NO_AUTH");
-        // For an outsider, the session does not exist.
-        let hold = next.hold.unwrap();
-        outsider.release(&hold).await.unwrap();
-        member.renew(&hold).await.unwrap();
+        let neighbour = caller(if tenant == "a" { "--tenant b" } else { "--tenant a" });
+        assert_eq!(failure(neighbour.release(&next.hold.unwrap()).await), "AUTH_FAILED");
     }
 }
 
