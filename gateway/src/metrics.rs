@@ -256,7 +256,7 @@ mod tests {
     fn url_prefix_selects_resource() {
         for resource in Resource::ALL {
             assert_eq!(Resource::ALL[resource as usize], resource);
-            if resource != Resource::Other {
+            if !matches!(resource, Resource::Other | Resource::LockWaits) {
                 assert_eq!(Resource::of(&format!("/v1/{}/x", resource.label())), resource);
             }
         }

@@ -90,7 +90,7 @@ type AcquireRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Exclusive by default.
 	Mode LockMode `protobuf:"varint,2,opt,name=mode,proto3,enum=quorate.v1.LockMode" json:"mode,omitempty"`
-	// For others to read, such as the leader's address. At most 64 KiB. Whoever may read the directory may read it.
+	// For others to read, such as the leader's address. At most 64 KiB. The readers of the directory may read it.
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3,oneof" json:"data,omitempty"`
 	// How long to wait for the lock: at most 60,000; 0 to take it only if it is free. Give the call a later deadline.
 	WaitMs uint32 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`

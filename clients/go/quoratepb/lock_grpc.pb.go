@@ -51,7 +51,7 @@ type LockServiceClient interface {
 	// Keeps the session alive. Succeeds only if you hold the lock. Never joins or leaves the queue.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*RenewResponse, error)
 	// Releases the lock, or leaves the queue. Succeeds if there is nothing to release. A copy of the attempt's Acquire that
-	// arrives later has no effect.
+	// arrives later has no effect. That takes a write, which a full disk or quota can refuse.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
 	// Sends the holders now, and again when they have changed. A holder that keeps the lock for only some milliseconds may
 	// be skipped. Needs no session, and the directory need not exist. If the stream breaks, call it again.
@@ -136,7 +136,7 @@ type LockServiceServer interface {
 	// Keeps the session alive. Succeeds only if you hold the lock. Never joins or leaves the queue.
 	Renew(context.Context, *RenewRequest) (*RenewResponse, error)
 	// Releases the lock, or leaves the queue. Succeeds if there is nothing to release. A copy of the attempt's Acquire that
-	// arrives later has no effect.
+	// arrives later has no effect. That takes a write, which a full disk or quota can refuse.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
 	// Sends the holders now, and again when they have changed. A holder that keeps the lock for only some milliseconds may
 	// be skipped. Needs no session, and the directory need not exist. If the stream breaks, call it again.

@@ -18,7 +18,7 @@ use http::Response;
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
-use quorate_types::{Code, Error, LocalOp, Path, RequestId, Update};
+use quorate_types::{Code, Error, LocalOp, Path, Precondition, Request, RequestId, Update, WriteOp};
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
@@ -131,24 +131,26 @@ async fn ended(credentials: &mut Option<Box<StreamCredentials>>, idempotency: Id
 
 async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -> Result<v1::AcquireResponse, Failure> {
     let arrived = Instant::now();
-    let (path, wish) = (parse_directory(&request.path)?, parse_wish(&request, arrived)?);
+    let path = parse_directory(&request.path)?;
     // The rates of a tenant admit the call as a whole, so that they never keep it from cleaning up.
     let traffic = call.traffic.take();
-    let create = Update::Write(wish.create(&path, &names::prefix(Default::default(), 0), &[])?);
-    let create = call.build_request(ParsedRequest::new(create, request.options))?;
-    match (create.session, create.request_id) {
+    // Stands for the call: it has its options, and is not sent.
+    let whole = WriteOp::Check { path: path.clone(), precondition: Precondition::None };
+    let whole = call.build_request(ParsedRequest::new(whole, request.options.clone()))?;
+    let wish = Wish { traffic: traffic.clone(), ..parse_wish(&request, &whole, arrived)? };
+    match (whole.session, whole.request_id) {
         (Some(_), None) => Err(Refusal::bad("options.request_id", "required with a session: it names the attempt")),
         (Some(_), _) if request.timeout_ms != 0 => Err(Refusal::bad("timeout_ms", "not allowed with a session")),
         (None, Some(_)) => Err(Refusal::bad("options.request_id", "needs a session: open one first")),
         (None, _) if wish.keeps_place => Err(Refusal::bad("keep_place", "needs a session: open one first")),
         (Some(_), Some(_)) | (None, None) => Ok(()),
     }?;
-    traffic.iter().try_for_each(|traffic| traffic.admit(Cost::of(&create.op)))?;
+    traffic.iter().try_for_each(|traffic| traffic.admit(Cost::of(&whole.op)))?;
     let _counted = traffic.filter(|_| request.wait_ms > 0).map(|traffic| traffic.open_stream()).transpose()?;
 
-    let id = create.request_id.unwrap_or(RequestId { client: 0, sequence: 1, acknowledged_through: 0 });
+    let id = whole.request_id.unwrap_or(RequestId { client: 0, sequence: 1, acknowledged_through: 0 });
     let attempt = |session| Attempt::new(router, &call, path.clone(), session, id);
-    let (session, held) = match create.session {
+    let (session, held) = match whole.session {
         Some(session) => (session, attempt(session).acquire(&wish).await?),
         None => {
             let opened = router.opened_sessions.open(&router.handles, &call, request.timeout_ms).await?;
@@ -168,7 +170,7 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         }
     };
     let session = v1::SessionCredential { session_id: session.0.0, secret: Bytes::copy_from_slice(&session.1.0) };
-    let (sequence, owns_session) = (id.sequence, create.session.is_none());
+    let (sequence, owns_session) = (id.sequence, whole.session.is_none());
     let precondition = Some(v1::check_request::Precondition::Mzxid(held.token.0));
     Ok(v1::AcquireResponse {
         header: Some(reply_header(&router.handles.published.header())),
@@ -185,7 +187,7 @@ fn parse_directory(path: &str) -> Result<Path, Refusal> {
     (path.components().count() <= LEVELS_MAX).then_some(path).ok_or_else(too_deep)
 }
 
-fn parse_wish(request: &v1::AcquireRequest, arrived: Instant) -> Result<Wish, Refusal> {
+fn parse_wish(request: &v1::AcquireRequest, whole: &Request, arrived: Instant) -> Result<Wish, Refusal> {
     let mode = match v1::LockMode::try_from(request.mode) {
         Ok(v1::LockMode::Unspecified) => v1::LockMode::Exclusive,
         Ok(mode) => mode,
@@ -205,6 +207,9 @@ fn parse_wish(request: &v1::AcquireRequest, arrived: Instant) -> Result<Wish, Re
         acl: request.acl.clone().map(convert::acl_entries).transpose()?,
         wait_until: arrived + Duration::from_millis(request.wait_ms.into()),
         keeps_place: request.keep_place,
+        min_zxid: whole.min_zxid,
+        timeline: whole.timeline,
+        traffic: None,
     })
 }
 

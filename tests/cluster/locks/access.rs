@@ -138,3 +138,16 @@ async fn revoked_token_ends_waits_and_observers() {
     assert_eq!([failure(waiting.await.unwrap()), failure(observed.message().await)], ["TOKEN_REFUSED"; 2]);
     bob.wait_for_length(1).await;
 }
+
+#[tokio::test]
+async fn all_written_bytes_count_for_the_rate_and_a_release_is_not_held_up() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    run_as_operator(&files, &server, "tenant create shop --write-rate 1KiB");
+    let alice = Caller::with_token(&server, &files.mint("--subject alice --tenant shop"));
+    // Each of the 60 parents gets this ACL.
+    let (path, acl) = ("/x".repeat(60), acl(&[("world", "anyone", Perms::ALL); 100]));
+    let held = alice.acquire(AcquireRequest { path, acl, ..one_call() }).await.unwrap();
+    assert_eq!(failure(alice.acquire(one_call()).await), "TENANT_THROTTLED");
+    alice.release(&held.hold.unwrap()).await.unwrap();
+}

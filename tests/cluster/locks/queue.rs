@@ -102,6 +102,9 @@ async fn refused_calls_say_why_and_leave_nothing_behind() {
     assert!(
         caller.acquire(AcquireRequest { timeout_ms: 3_600_000, ..one_call() }).await.unwrap().valid_ms >= 3_600_000
     );
+    let min_zxid = Some(v1::ZxidBound { cluster_id: caller.client.last_header().unwrap().cluster_id, zxid: 1 });
+    let options = Some(v1::RequestOptions { min_zxid, timeline_id: Some(7), ..Default::default() });
+    assert_eq!(failure(caller.acquire(AcquireRequest { options, ..one_call() }).await), "ZXID_UNKNOWN");
     for request in [one_call(), attempt(&hold)] {
         assert_eq!(failure(caller.acquire(AcquireRequest { wait_ms: 50, ..request }).await), "LOCK_HELD");
         assert_eq!(caller.queue().await.len(), 1);

@@ -29,6 +29,8 @@ async fn repeated_acquire_finds_its_place_and_token_at_any_server_and_after_many
         let options = attempt(&Hold { sequence, ..first.clone() }).options;
         znodes.set_data(v1::SetDataRequest { path: "/locks".into(), options, ..Default::default() }).await.unwrap();
     }
+    // A new contender would be refused now.
+    callers[0].client.set(super::LOCK, "value").await.unwrap();
     assert_eq!((queue.len(), repeat_all().await), (2, queue));
     callers[1].release(&first).await.unwrap();
     callers[2].acquire(attempt(&second)).await.unwrap();

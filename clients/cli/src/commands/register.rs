@@ -74,6 +74,9 @@ enum End {
     Failed(Failure),
 }
 
+/// Maximum delay of the service while the servers do not answer.
+const PATH_CHECK_MAX: Duration = Duration::from_secs(2);
+
 impl Register {
     pub(crate) async fn run(self, client: &Client) -> Result<(), Failure> {
         self.check_path(client).await?;
@@ -100,7 +103,7 @@ impl Register {
     /// Reports what the recipe would silently wait for. A service starts even while the servers are down.
     async fn check_path(&self, client: &Client) -> Result<(), Failure> {
         let path = &self.path;
-        match client.exists(path).await.map(|existence| existence.stat) {
+        match client.exists(path).timeout(PATH_CHECK_MAX).await.map(|existence| existence.stat) {
             Ok(None) => {}
             Ok(Some(stat)) if stat.is_ephemeral() => {
                 let owner = hex(stat.ephemeral_owner);

@@ -2,7 +2,7 @@
 
 use super::guard::Guard;
 use super::names::{ContenderKind, ContenderName, LockMode};
-use super::wait_queue::{Contender, QueueEntry, Standing, WaitQueue};
+use super::wait_queue::{Contender, Standing, WaitQueue};
 use crate::{Data, Error, Session};
 
 /// A fair read-write lock among all sessions that use the same path: many readers or one writer. Readers wait for all
@@ -60,15 +60,13 @@ impl RwLock {
     /// Acquires a read lock if no writer holds the lock or waits for it.
     ///
     /// # Errors
-    /// Those of [`crate::Client::acquire_lock`], which needs servers with `LockService`, and a path without data.
+    /// See [`Error`].
     pub async fn try_read(&self) -> Result<Option<Guard>, Error> {
-        let acquire = self.queue.session.client.acquire_lock(&*self.queue.directory);
-        let entry = match acquire.mode(crate::LockMode::Read).data(self.data.clone()).await {
-            Ok(acquired) => QueueEntry { path: acquired.znode, czxid: acquired.token },
-            Err(error) if error.reason_name() == Error::LOCK_HELD => return Ok(None),
-            Err(error) => return Err(error),
-        };
-        Ok(Some(Guard::new(Contender::new(&self.queue, Some(entry.clone())), entry)))
+        let (contender, entry) = Contender::join(&self.queue, ContenderKind::Read, &self.data).await?;
+        if self.queue.session.while_alive(contender.find_blocker(last_writer)).await?.is_none() {
+            return Ok(Some(Guard::new(contender, entry)));
+        }
+        contender.leave().await.map(|_| None)
     }
 
     /// Waits for the write lock, behind all earlier contenders. Dropping the future leaves the queue.

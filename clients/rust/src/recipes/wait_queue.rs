@@ -85,19 +85,15 @@ pub(super) struct Contender {
 }
 
 impl Contender {
-    /// `entry` is the znode of a holder that a server has created. Such a contender can only leave.
-    pub(super) fn new(queue: &WaitQueue, entry: Option<QueueEntry>) -> Contender {
-        let (guid, runtime) = (Guid::new(queue.session.session_id), Handle::current());
-        Contender { queue: queue.clone(), guid, entry, has_left: false, runtime }
-    }
-
     /// Joins the end of the queue.
     pub(super) async fn join(
         queue: &WaitQueue,
         kind: ContenderKind,
         data: &Data,
     ) -> Result<(Contender, QueueEntry), Error> {
-        let mut contender = Contender::new(queue, None);
+        let guid = Guid::new(queue.session.session_id);
+        let runtime = Handle::current();
+        let mut contender = Contender { queue: queue.clone(), guid, entry: None, has_left: false, runtime };
         let entry = queue.session.while_alive(contender.create(kind, data)).await?;
         contender.entry = Some(entry.clone());
         Ok((contender, entry))

@@ -4,13 +4,15 @@
 //! - The attempt's request id is spent once: by the creation of its znode, or by a release that comes first.
 //! - A call that gives up deletes the znode only while a blocker exists, when no copy can have answered "held".
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::v1::LockMode;
+use quorate_runtime::inbox::tenant_traffic::TenantTraffic;
 use quorate_types::{
     Acl, AclEntry, Child, Code, Consistency, CreateMode, Error, LocalOp, Path, Perms, Precondition, ReadOp, Reply,
-    Request, RequestId, Response, SessionId, Stat, Update, WatchScope, WriteOp, Zxid, path,
+    Request, RequestId, Response, SessionId, Stat, TimelineClaim, Update, WatchScope, WriteOp, Zxid, path,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -38,12 +40,16 @@ pub(super) struct Wish {
     pub(super) acl: Option<Vec<AclEntry>>,
     pub(super) wait_until: Instant,
     pub(super) keeps_place: bool,
+    pub(super) min_zxid: Zxid,
+    pub(super) timeline: TimelineClaim,
+    /// Of the caller's tenant, which pays for the written bytes.
+    pub(super) traffic: Option<Arc<TenantTraffic>>,
 }
 
 impl Wish {
     /// The creation of the contender. The readers of the directory may read it. No caller may change it, because the
     /// holder's check compares its mzxid.
-    pub(super) fn create(&self, directory: &Path, prefix: &str, acl: &[AclEntry]) -> Result<WriteOp, Error> {
+    fn create(&self, directory: &Path, prefix: &str, acl: &[AclEntry]) -> Result<WriteOp, Error> {
         let path = Path::new_sequential_prefix(path::join(directory.as_str(), prefix) + names::marker(self.mode));
         let path = path.map_err(|_| Error::new(Code::InvalidPath, "path: too long for the names of contenders"))?;
         let read_only = |entry: &AclEntry| AclEntry { perms: entry.perms.intersection(Perms::READ), ..entry.clone() };
@@ -132,9 +138,18 @@ impl Attempt {
 
     /// Creates the znode, unless the request id is spent.
     async fn join(&mut self, wish: &Wish) -> Result<(), Error> {
+        // A repeated call only reads, so it keeps its place even while writes are refused.
+        let (consistency, Wish { min_zxid, timeline, .. }) = (Consistency::Linearizable, wish);
+        let read = Request { consistency, min_zxid: *min_zxid, timeline: *timeline, ..self.read_znode()? };
+        let [znode] = self.directory.call_all([read]).await?;
+        if self.znode_in(znode.response)?.is_some() {
+            return Ok(());
+        }
         for _ in 0..JOINS_MAX {
             let ops = self.plan_joining(wish).await?;
-            match self.write(self.multi(ops, Some(self.id))?).await? {
+            let multi = self.multi(ops, Some(self.id))?;
+            wish.traffic.iter().for_each(|traffic| traffic.charge_bytes(&multi.op));
+            match self.write(multi).await? {
                 Some((_, error)) if matches!(error.code(), Code::NoParent | Code::NoNode | Code::NodeExists) => {}
                 Some((_, error)) => return Err(error),
                 None => return Ok(()),
@@ -177,7 +192,7 @@ impl Attempt {
     async fn read_directory(&mut self) -> Result<(Perms, Vec<AclEntry>, Stat), Error> {
         let path = self.directory.path.clone();
         let access = self.directory.read(ReadOp::Access { path: path.clone() })?;
-        let [access] = self.directory.call_all([Request { consistency: Consistency::Linearizable, ..access }]).await?;
+        let [access] = self.directory.call_all([access]).await?;
         let Reply::Access { perms, .. } = access.response? else { return Err(unexpected_reply()) };
         // For the caller, digests would be masked. They only get into the contender's ACL, where they are masked for all.
         let [acl] = self.directory.call_all([ignoring_acls(self.directory.read(ReadOp::GetAcl { path })?)]).await?;

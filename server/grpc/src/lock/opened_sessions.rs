@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
-use quorate_types::{Op, Reply, Request, Update};
+use quorate_types::{Code, Error, Op, Reply, Request, Update};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -30,7 +30,7 @@ const CLOSE_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Clone, Default)]
 pub(crate) struct OpenedSessions {
     stop: CancellationToken,
-    /// One task for each session.
+    /// The tasks that open sessions, and one for each that is open.
     closers: TaskTracker,
 }
 
@@ -48,6 +48,12 @@ impl OpenedSessions {
         call: &Call,
         wanted_ms: u32,
     ) -> Result<OpenedSession, Failure> {
+        // A task goes on if the caller leaves meanwhile. Its result is then dropped.
+        let opening = self.closers.spawn(self.clone().open_now(Arc::clone(handles), call.clone(), wanted_ms));
+        opening.await.map_err(|_| Error::new(Code::Unavailable, "the server is shutting down"))?
+    }
+
+    async fn open_now(self, handles: Arc<Handles>, call: Call, wanted_ms: u32) -> Result<OpenedSession, Failure> {
         let open = call.build_request(session::open(v1::OpenRequest { timeout_ms: wanted_ms })?)?;
         let close = call.build_request(ParsedRequest::new(Update::CloseSession, None))?;
         let Op::Update(Update::OpenSession { secret, .. }) = open.op else { unreachable!("it opens a session") };
@@ -55,7 +61,7 @@ impl OpenedSessions {
             return Err(unexpected_reply().into());
         };
         let close = Request { session: Some((id, secret)), deadline_ms: u64::MAX, ..close };
-        let (handles, stop, (keep, kept)) = (Arc::clone(handles), self.stop.clone(), oneshot::channel());
+        let (stop, (keep, kept)) = (self.stop.clone(), oneshot::channel());
         let closer = self.closers.spawn(async move {
             if kept.await.is_ok() {
                 return;

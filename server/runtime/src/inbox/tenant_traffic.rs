@@ -181,6 +181,13 @@ impl TenantTraffic {
         Err(Error::new(Code::Throttled, detail).with_retry_after_ms(delay_ms))
     }
 
+    /// Counts the bytes of a write whose call was admitted before their number was known.
+    pub fn charge_bytes(&self, op: &Op) {
+        let rate = self.limits().write_rate;
+        let (mut buckets, now) = self.lock_buckets();
+        buckets.written_bytes.take(Cost::of(op).written_bytes, rate, now);
+    }
+
     /// Reads the time under the lock, so that it never goes back for the buckets.
     fn lock_buckets(&self) -> (MutexGuard<'_, Buckets>, Instant) {
         (self.buckets.lock(), Instant::now())

@@ -137,7 +137,7 @@ impl AcquireLock {
             let (unfinished, id) = RequestIdGuard::begin_in_session(ids);
             let (path, credential) = (self.message.path.clone(), transport.credential.clone());
             let hold = Some(Hold { path, session: credential, sequence: id.sequence, owns_session: false });
-            let mut place = Place { session: session.clone(), hold, has_joined: false, runtime: Handle::current() };
+            let mut place = Place { session: session.clone(), hold, has_joined: true, runtime: Handle::current() };
             self.options.request_id = Some(id);
             let outcome = session.while_alive(self.join_and_wait(started, unfinished, &mut place)).await;
             let is_lost = fails_with(&outcome, Error::LOCK_LOST);

@@ -42,7 +42,7 @@ export type AcquireRequest = Message<"quorate.v1.AcquireRequest"> & {
   mode: LockMode;
 
   /**
-   * For others to read, such as the leader's address. At most 64 KiB. Whoever may read the directory may read it.
+   * For others to read, such as the leader's address. At most 64 KiB. The readers of the directory may read it.
    *
    * @generated from field: optional bytes data = 3;
    */
@@ -472,7 +472,7 @@ export const LockService: GenService<{
   },
   /**
    * Releases the lock, or leaves the queue. Succeeds if there is nothing to release. A copy of the attempt's Acquire that
-   * arrives later has no effect.
+   * arrives later has no effect. That takes a write, which a full disk or quota can refuse.
    *
    * @generated from rpc quorate.v1.LockService.Release
    */
