@@ -12,7 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
@@ -117,8 +119,7 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
         }
         let (header_timeout, write_timeout) = (config.header_timeout, config.write_timeout);
         let (builder, routers, handshake) = (builder.clone(), Arc::clone(&routers), config.handshake.clone());
-        // Each poll of a token takes its lock, so each connection has tokens of its own.
-        let (shutdown, abort, tracked) = (config.shutdown.child_token(), abort.child_token(), tasks.token());
+        let (shutdown, abort, tracked) = (config.shutdown.clone(), abort.clone(), tasks.token());
         let serve = move |stream| async move {
             let serve = async {
                 let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
@@ -127,7 +128,7 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
             };
             tokio::select! {
                 () = serve => {}
-                () = abort.cancelled() => {}
+                () = cancelled(&abort) => {}
             }
             drop((permit, shared_permit, address_permit, tracked));
         };
@@ -140,6 +141,11 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
         abort.cancel();
         tasks.wait().await;
     }
+}
+
+/// For a task that wakes up for each request. Polling a token takes two locks; this polls it only when it has woken.
+async fn cancelled(token: &CancellationToken) {
+    FuturesUnordered::from_iter([token.cancelled()]).next().await;
 }
 
 /// Configures HTTP/1 and HTTP/2.
@@ -201,7 +207,7 @@ async fn serve_connection(
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,
-        () = shutdown.cancelled() => {
+        () = cancelled(&shutdown) => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }
