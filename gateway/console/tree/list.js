@@ -43,7 +43,10 @@ export class TreeList {
 
   drawSoon = oncePerFrame(() => this.#draw());
   /** A key that is held down loads only the znode at which it stops. */
+  /** @type {Row | undefined} The selected row, while keys have moved on to a row that is not selected yet. */
+  #left;
   #selectSoon = debounce(() => {
+    this.#left = undefined;
     if (this.#current && this.element.isConnected) this.#listener.onSelect(this.#current.path, true);
   }, 80);
 
@@ -70,6 +73,11 @@ export class TreeList {
     const nearest = Math.min(top, Math.max(scrollTop, top + ROW_PX - clientHeight));
     if (top >= 0)
       this.element.scrollTop = Math.abs(nearest - scrollTop) > clientHeight ? top - clientHeight / 2 : nearest;
+  }
+
+  /** Shows the row of the address, unless a key has left it since. @param {Row | undefined} row */
+  showSelected(row) {
+    if (!row || row !== this.#left) this.show(row);
   }
 
   #draw() {
@@ -208,6 +216,7 @@ export class TreeList {
   /** @param {Row | undefined} row */
   #moveTo(row) {
     if (!row) return;
+    this.#left ??= this.#current;
     this.show(row);
     this.#selectSoon();
   }

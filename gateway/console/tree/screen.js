@@ -80,7 +80,7 @@ export function treeScreen(root, signal) {
     const row = await tree.reveal(currentRoute().path, signal);
     if (signal.aborted) return;
     isRowMissing = !row;
-    list.show(row);
+    list.showSelected(row);
   }
 
   tree.onChange = () => {
