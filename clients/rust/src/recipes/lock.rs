@@ -63,12 +63,7 @@ impl Lock {
     /// See [`Error`].
     pub async fn try_acquire(&self) -> Result<Option<Guard>, Error> {
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Lock, &self.data).await?;
-        let blocker = self.queue.session.while_alive(contender.find_blocker(|before| before.last())).await?;
-        if blocker.is_none() {
-            return Ok(Some(Guard::new(contender, entry)));
-        }
-        contender.leave().await?;
-        Ok(None)
+        Ok(contender.leave_if_blocked(|before| before.last()).await?.map(|holder| Guard::new(holder, entry)))
     }
 
     /// Lists the holder and the waiting contenders, in their order.

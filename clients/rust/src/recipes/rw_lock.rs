@@ -63,10 +63,7 @@ impl RwLock {
     /// See [`Error`].
     pub async fn try_read(&self) -> Result<Option<Guard>, Error> {
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Read, &self.data).await?;
-        if self.queue.session.while_alive(contender.find_blocker(last_writer)).await?.is_none() {
-            return Ok(Some(Guard::new(contender, entry)));
-        }
-        contender.leave().await.map(|_| None)
+        Ok(contender.leave_if_blocked(last_writer).await?.map(|holder| Guard::new(holder, entry)))
     }
 
     /// Waits for the write lock, behind all earlier contenders. Dropping the future leaves the queue.

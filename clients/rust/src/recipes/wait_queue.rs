@@ -158,6 +158,17 @@ impl Contender {
         Ok(select_blocker(&contenders[..own_index]).map(|contender| join_path(&self.queue.directory, &contender.name)))
     }
 
+    /// Returns this contender if it is its turn now.
+    pub(super) async fn leave_if_blocked(
+        self,
+        select_blocker: impl Fn(&[ContenderName]) -> Option<&ContenderName>,
+    ) -> Result<Option<Contender>, Error> {
+        match self.queue.session.while_alive(self.find_blocker(select_blocker)).await? {
+            None => Ok(Some(self)),
+            Some(_) => self.leave().await.map(|_| None),
+        }
+    }
+
     /// Leaves the queue. Returns a zxid at which the contender's znode no longer existed.
     pub(super) async fn leave(mut self) -> Result<u64, Error> {
         let zxid = delete_entry(&self.queue.session, &self.queue.directory, &self.guid, self.entry.as_ref()).await;
