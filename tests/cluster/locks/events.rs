@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::v1;
-use quorate_tests::harness::{Ensemble, Server};
+use quorate_tests::harness::{Ensemble, FileKinds, Server, ServerOptions};
 
 use super::{Caller, LOCK, attempt, failure, keeping_place, one_call};
 
@@ -125,4 +125,53 @@ async fn restore_ends_all_holds_and_tokens_keep_growing() {
     let after = caller.acquire(one_call()).await.unwrap();
     assert!(after.token > before.token);
     assert_ne!(after.header.unwrap().timeline_id, before.header.unwrap().timeline_id);
+}
+
+#[tokio::test]
+async fn full_disk_refuses_only_new_contenders_and_a_crash_keeps_the_holder() {
+    let mut server = Server::start_with(ServerOptions { allows_faults: true, ..ServerOptions::default() });
+    let caller = Caller::at(&server);
+    let [first, second, third] = [caller.take().await, caller.new_hold().await, caller.new_hold().await];
+    assert_eq!(failure(caller.acquire(keeping_place(&second)).await), "LOCK_HELD");
+    server.faults().fill(FileKinds::LOG);
+    // The log has reserved some space.
+    let mut writes = 0..2_000;
+    while caller.client.set("/filler", vec![0; 100_000]).upsert().await.is_ok() {
+        assert!(writes.next().is_some(), "the disk does not fill up");
+    }
+    assert_eq!(failure(caller.acquire(attempt(&third)).await), "DISK_FULL");
+    assert_eq!(failure(caller.acquire(keeping_place(&second)).await), "LOCK_HELD");
+    caller.renew(&first).await.unwrap();
+    caller.release(&first).await.unwrap();
+    let held = caller.acquire(attempt(&second)).await.unwrap();
+
+    server.kill();
+    server.faults().repair_disk();
+    server.restart();
+    assert_eq!(Caller::at(&server).acquire(attempt(&second)).await.unwrap().token, held.token);
+}
+
+#[tokio::test]
+async fn observer_that_does_not_read_delays_no_contender_and_skips_to_the_present() {
+    const HOLDS: usize = 60;
+    let server = Server::start();
+    let caller = Caller::at(&server);
+    let endpoint = tonic::transport::Channel::from_shared(format!("http://{}", server.address("grpc"))).unwrap();
+    let stalled = Caller { connection: endpoint.initial_stream_window_size(65_535).connect_lazy(), ..caller.clone() };
+    let (mut unread, mut read) = (stalled.observe().await.unwrap(), caller.observe().await.unwrap());
+    let messages_before = async |stream: &mut tonic::Streaming<v1::ObserveResponse>, token| {
+        let mut count = 0;
+        while stream.message().await.unwrap().unwrap().holders.iter().all(|holder| holder.token != token) {
+            count += 1;
+        }
+        count
+    };
+    for _ in 0..HOLDS {
+        let request = v1::AcquireRequest { data: Some(vec![0; 65_536].into()), ..one_call() };
+        let held = caller.acquire(request).await.unwrap();
+        messages_before(&mut read, held.token).await;
+        caller.release(&held.hold.unwrap()).await.unwrap();
+    }
+    let buffered = messages_before(&mut unread, caller.acquire(one_call()).await.unwrap().token).await;
+    assert!(buffered < HOLDS / 2, "{buffered} messages have piled up");
 }
