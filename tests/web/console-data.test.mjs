@@ -13,6 +13,8 @@ const load = (name) => import(pathToFileURL(repository(`gateway/console/data/${n
 const [{ diffLines }, { editable, openContent }, { indentJson, syntaxOf, tokensOf }, { parseExport }, { recognize }] =
   await Promise.all(["diff", "content", "syntax", "export-file", "recipes"].map(load));
 
+const [{ breakage }, { encodingsOf, readable }] = await Promise.all(["syntax", "names"].map(load));
+
 const bytes = (...parts) => new Uint8Array(Buffer.concat(parts.map((part) => Buffer.from(part))));
 
 /** Returns a function for numbers below a bound, which are the same in each run. */
@@ -92,6 +94,72 @@ test("JSON is indented without a change of its numbers and strings", () => {
         .join(""),
       indented,
     );
+});
+
+test("an edit that breaks YAML is found, with its line", () => {
+  const valid = [
+    "# a: b: c",
+    "url: http://db:5432/x#y # it's",
+    "list:",
+    "- a",
+    "- b: 'it''s: \"'",
+    '  c: [1, {d: "]"}, it\'s,',
+    "    2]",
+    "- - &x y",
+    "script: |",
+    "  if: a: b",
+    "  \t[",
+    "long: one",
+    "  two",
+    '"a: b": !!str',
+    "  *x",
+    "---",
+    "url: 1",
+  ].join("\n");
+  const before = "a: 1\nb: 2\n";
+  for (const text of [valid, valid.replaceAll("\n", "\r\n"), "", '{"a":1}', "? a\n: b", "[a]: b", "a: -1"])
+    assert.equal(breakage(before, text), undefined);
+  for (const [text, reason] of [
+    ["a:\n\tb: 1", /line 2, .*tabs/],
+    ["a: 1\n  b: 2", /line 2, .*too far/],
+    ["a:\n    b: 1\n  c: 2", /line 3, .*indentation/],
+    ["a:\n  - b\n  c: 2", /line 3, .*indentation/],
+    ["a: 1\nb 2", /line 2, .*neither/],
+    ["a: 1\nb:2", /line 2, .*neither/],
+    ["a: b: c", /line 1, .*needs quotes/],
+    ["a: *.example", /line 1, .*needs quotes/],
+    ['a: "x\nb: 2', /line 1, a " is not closed/],
+    ['a: "x\nb: "y"', /line 1, text follows/],
+    ["a: [1, 2\nb: {c: 1}", /line 1, a \[ is not closed/],
+    ["a: 1\nb:\n  a: 1\na: 2", /line 4, the key a is there twice/],
+  ])
+    assert.match(breakage(before, text) ?? text, reason);
+  for (const other of ["Dear all,\nnote: this", "a=1\nb=2", "a: {{ x }}/y\nb: 1", "<3 you", "a: b"])
+    assert.equal(breakage(other, "a: b: c"), undefined);
+});
+
+test("an edit that breaks XML is found, with its line", () => {
+  const valid = `<?xml version="1.0"?>\n<!-- <a> -->\n<é x:y='>"' z="&amp;"><b/><![CDATA[<&]]>&#x41;</é >\n`;
+  for (const text of [valid, '<!DOCTYPE a [<!ENTITY e "x">]><a>&e;</a>'])
+    assert.equal(breakage(valid, text), undefined);
+  for (const [text, reason] of [
+    ["<a>\n<b>\n</a>", /line 3, <\/a> comes before <\/b>/],
+    ["<a>\n<b/>", /line 1, <a> is not closed/],
+    ["<a>\n<b c=1/></a>", /line 2, a tag/],
+    ["<a>\n\nx & y</a>", /line 3, write &/],
+    ['<a b="1" b="2"/>', /twice/],
+    ["<a/><b/>", /second root/],
+    ["<a/>\nx", /line 2, there is text/],
+    ["", /no element/],
+  ])
+    assert.match(breakage(valid, text) ?? text, reason);
+  assert.equal(breakage("<p>HTML<br></p>", "<p>"), undefined);
+});
+
+test("only names that are URL-encoded are decoded", () => {
+  assert.deepEqual(["a%3A%2F%2Fb+c%2B", "c++ %C3%BC"].map(readable), ["a://b c+", "c++ ü"]);
+  for (const name of ["100%", "a+b", "%ff", "a%0Ab", "%E2%80%AEa", "%20"]) assert.equal(readable(name), name);
+  assert.deepEqual(["db-7", "a (b"].map(encodingsOf), [[], ["a%20(b", "a%20%28b", "a+%28b"]]);
 });
 
 test("an export is read as editors save it, and refused if it is not whole", () => {

@@ -88,6 +88,34 @@ test("a move neither undoes a change of an ACL nor loses its digests", async (t)
   assert.equal(await client.get("/moved"), undefined);
 });
 
+test("quotas move with their subtree, and are copied and deleted on request", async (t) => {
+  const { client, cli, page } = await start(t, "#/tree/app");
+  cli("setquota", "-N", "9", "/app");
+  cli("setquota", "-N", "2", "/app/a");
+  cli("setquota", "-N", "7", "/app/c");
+  cli("delquota", "/app/c");
+  const quotas = () =>
+    [...cli("listquota").matchAll(/^(\/.*)\n.*?(\d+) used.*hard limit (\d+)/gm)].map((m) => m.slice(1).join());
+  await button(page, "Move").click();
+  await page.getByLabel(/^New path/).fill("/new/app");
+  await confirm(page, "Move 5 znodes");
+  assert.deepEqual(quotas(), ["/new/app,5,9", "/new/app/a,2,2"]);
+
+  await page.goto(`${client.base}/console/#/tree/new/app/a`);
+  await page.getByRole("heading", { name: "a", exact: true }).waitFor();
+  await button(page, "Copy").click();
+  await page.getByLabel(/^New path/).fill("/deep/er/copy");
+  await page.getByLabel("Copy the quota of /new/app/a, too").check();
+  await confirm(page, "Copy 2 znodes");
+  assert.deepEqual(quotas(), ["/deep/er/copy,2,2", "/new/app,5,9", "/new/app/a,2,2"]);
+
+  await page.getByRole("heading", { name: "copy" }).waitFor();
+  await button(page, "Delete").click();
+  await page.getByLabel("Delete the quota of /deep/er/copy, too").check();
+  await confirm(page, "Delete 2 znodes");
+  assert.deepEqual((await client.send("GET", "children/zookeeper/quota")).children, [{ name: "new" }]);
+});
+
 test("an import with too much data in a znode is refused before its preview", async (t) => {
   const { client, page } = await start(t, "#/tree");
   const znodes = [{ path: "/new" }, { path: "/new/large", data: "x".repeat(1_048_488) }];

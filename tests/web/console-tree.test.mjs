@@ -122,6 +122,7 @@ test("100,000 children appear at once, and scroll without long tasks", async (t)
   if (process.env.QUORATE_TEST_REPORT) appendFileSync(process.env.QUORATE_TEST_REPORT, `${report}\n`);
   assert.ok(steps.toSorted((a, b) => a - b)[15] < 100, String(steps));
   assert.ok((await page.getByRole("treeitem").count()) < 70);
+  await shows(page, "1 to 25 of 100,000");
   assert.equal(await row(page, "n-0000099999").getAttribute("aria-posinset"), "100000");
   await client.multi([create]);
   await row(page, "n-0000100000").waitFor();
@@ -146,6 +147,57 @@ test("a search finds names and values, and opens them in the tree", async (t) =>
   await showsValue(page, "db-8");
   await field.fill("nowhere");
   await shows(page, "Nothing found");
+});
+
+test("names that are URL-encoded are shown and found as text", async (t) => {
+  const server = await Server.start(t);
+  const url = "dubbo://10.0.0.7:20880/shop.Cart?methods=add,list";
+  const name = encodeURIComponent(url);
+  await new Client(server.http).put({ [`/providers/${name}`]: "7:20880/shop", "/plain": "7:20880/shop" });
+  const page = await openConsole(t, server.http, "#/tree/providers");
+  await link(page.getByRole("table"), url).waitFor();
+  await page.getByRole("searchbox").fill("7:20880/shop");
+  await shows(page, "2 matches");
+  await page.getByRole("searchbox").fill("Cart?methods=add");
+  await shows(page, "1 match");
+  assert.deepEqual(await page.locator(".results mark").allTextContents(), ["Cart?methods=add"]);
+  await page.getByRole("searchbox").press("Enter");
+  await page.getByRole("heading", { name: url }).waitFor();
+  await page.getByText(name).click();
+  assert.equal(await page.evaluate(() => String(getSelection())), name);
+  await page.getByRole("searchbox").press("Escape");
+  await row(page, url).waitFor();
+});
+
+test("a parent shows its children with their values, page by page", async (t) => {
+  const server = await Server.start(t);
+  const client = new Client(server.http);
+  await client.put({ "/p/a": "one\ntwo", "/p/b/x": "", "/p/c": Buffer.of(0), "/p/d": "x".repeat(20_480), "/p/e": "s" });
+  await client.send("PUT", "acls/p/e", { acl: [{ scheme: "ip", id: "10.0.0.1", perms: "r" }] });
+  await client.multi(Array.from({ length: 21 }, (_, at) => ({ op: "create", path: `/p/n-${at + 10}` })));
+  const page = await openConsole(t, server.http, "#/tree/p");
+  const table = page.getByRole("table", { name: "Children" });
+  await shows(page, "1 to 25 of 26");
+  const rows = await table.locator("tbody tr").evaluateAll((all) => {
+    return all.map(({ cells }) => [...cells].map((cell) => cell.textContent).join("|"));
+  });
+  assert.deepEqual(
+    rows.slice(0, 5).map((text) => text.replace(/just now|\d+ s ago/, "time")),
+    [
+      "a|one two|7 bytes||time",
+      "b|||1|time",
+      "c|binary|1 byte||time",
+      "d|large|20 KiB||time",
+      "e|You may not read it|||",
+    ],
+  );
+  await button(page, "Next").click();
+  await shows(page, "26 to 26 of 26");
+  await client.put({ "/p/a": "changed" });
+  await client.delete("/p/n-30");
+  await shows(table, "changed");
+  await link(table, "a").click();
+  await showsValue(page, "changed");
 });
 
 test("markup in names and values is shown as text", async (t) => {

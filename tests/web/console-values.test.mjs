@@ -59,6 +59,26 @@ test("a save shows its differences first, and a draft survives a look at other z
   await button(page, "Edit").waitFor();
 });
 
+test("the review warns of broken YAML and XML", async (t) => {
+  const { page } = await start(t, { "/yaml": "a: 1\nb: 2\n", "/xml": "<a><b/></a>" }, "#/tree");
+  for (const [name, broken, valid, warning] of [
+    ["yaml", "a: 1\n  b: 2\n", "a:\n  b: 2\n", "The value was YAML, but the new one is not: in line 2"],
+    ["xml", "<a><b></a>", "<a><c/></a>", "The value was XML, but the new one is not: in line 1"],
+  ]) {
+    await row(page, name).click();
+    await page.getByRole("heading", { name }).waitFor();
+    await edit(page, broken);
+    await button(page, "Review and save").click();
+    await shows(dialog(page), warning);
+    await button(dialog(page), "Cancel").click();
+    await editor(page).fill(valid);
+    await button(page, "Review and save").click();
+    await changedLines(dialog(page));
+    assert.equal(await dialog(page).locator(".note").count(), 0);
+    await save(page);
+  }
+});
+
 test("of two tabs, the second one to save sees both versions and decides", async (t) => {
   const { server, client, page } = await start(t, { "/a": "base" }, "#/tree/a");
   const other = await openConsole(t, server.http, "#/tree/a");

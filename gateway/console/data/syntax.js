@@ -1,4 +1,8 @@
-// Recognizes JSON and YAML, and finds their tokens. Values are never parsed into numbers, which would lose digits.
+// Recognizes JSON, YAML and XML, and finds their tokens and mistakes. Values are never parsed into numbers, which would
+// lose digits.
+
+import { xmlMistake } from "./xml.js";
+import { yamlMistake } from "./yaml.js";
 
 /** @typedef {{ kind?: string, text: string }} Token */
 
@@ -19,10 +23,30 @@ export function jsonError(text) {
 /** @param {string} text @returns {"json" | "yaml" | "text"} */
 export function syntaxOf(text) {
   if (/^\s*[[{]/.test(text) && !jsonError(text)) return "json";
-  const lines = text.split("\n", 50).filter((line) => /^[^\s#]/.test(line));
+  // A licence can come before the first key.
+  const lines = text.split("\n", 200).filter((line) => /^[^\s#]/.test(line));
   const isYaml =
-    lines.length > 0 && text.trim().includes("\n") && lines.every((line) => /^(---|- |[\w"'./-]+:(\s|$))/.test(line));
+    lines.length > 0 &&
+    text.trim().includes("\n") &&
+    lines.every((line) => /^(---|-\s|-$|![\w!]|[\w"'./-]+:(\s|$))/.test(line));
   return isYaml ? "yaml" : "text";
+}
+
+/**
+ * Warns of a change that breaks a value. Only a value that was valid counts, so plain text and templates never do.
+ * @param {string} before @param {string} after
+ */
+export function breakage(before, after) {
+  const warning = (/** @type {string} */ name, /** @type {string | undefined} */ reason) => {
+    return reason && `The value was ${name}, but the new one is not: ${reason}`;
+  };
+  if (syntaxOf(before) === "json") return warning("JSON", jsonError(after));
+  const isXml = /^\s*</.test(before);
+  const mistakeIn = isXml ? xmlMistake : yamlMistake;
+  const mistake = (isXml || syntaxOf(before) === "yaml") && !mistakeIn(before) && mistakeIn(after);
+  if (!mistake) return undefined;
+  const [reason, offset] = mistake;
+  return warning(isXml ? "XML" : "YAML", `in line ${after.slice(0, offset).split("\n").length}, ${reason}`);
 }
 
 /** Puts each value of valid JSON on its own line. @param {string} text */

@@ -3,6 +3,7 @@
 import { may } from "../account/account.js";
 import { ignore } from "../api/request.js";
 import { getChildren, readAll } from "../api/znodes.js";
+import { readable } from "../data/names.js";
 import { childOf } from "../data/paths.js";
 import { recognize } from "../data/recipes.js";
 import { draw, h } from "../ui/dom.js";
@@ -48,7 +49,10 @@ export function recipeView(path, { kind, members }, sessions, onEnded) {
     const label = format.clip(data || name, 80);
     const cells = [
       badge(role, session && troubleOf(session) ? "warn" : isWaiting ? "plain" : "good"),
-      h.a({ href: link("tree", childOf(path, name)), title: name }, kind === "Group" ? name : label),
+      h.a(
+        { href: link("tree", childOf(path, name)), title: name },
+        kind === "Group" ? format.clip(readable(name), 120) : label,
+      ),
       h.span({ title: format.time(stat.ctime_ms) }, format.ago(stat.ctime_ms)),
       ...(may.listSessions() ? [clientOf(session), lastHeard(session)] : [h.code(id)]),
       endButton(id, onEnded),

@@ -1,6 +1,7 @@
 // `TreeList`: shows a tree as one flat list with rows of a fixed height, of which only those on the screen are
 // elements.
 
+import { readable } from "../data/names.js";
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { icon } from "../ui/icons.js";
@@ -110,7 +111,8 @@ export class TreeList {
 
   /** @param {Row} row */
   #create(row) {
-    const element = h.div({ class: "tree-row", role: "treeitem", id: `row-${this.#nextId++}`, "aria-label": row.name });
+    const id = `row-${this.#nextId++}`;
+    const element = h.div({ class: "tree-row", role: "treeitem", id, "aria-label": readable(row.name) });
     element.style.setProperty("--depth", String(row.depth));
     element.onclick = (event) => this.#onClick(event, row);
     this.#shown.set(row, element);
@@ -149,7 +151,7 @@ export class TreeList {
     draw(
       element,
       h.span({ class: "twist" }, element.ariaExpanded && icon("chevron")),
-      h.span({ class: "name", title: row.name }, row.name),
+      h.span({ class: "name", title: row.name }, readable(row.name)),
       stat?.ephemeral_owner && h.span({ class: "sign", title: "Ephemeral" }, icon("bolt")),
       isEdited && h.span({ class: "sign", title: "Has changes that are not saved" }, icon("edit")),
       row.isDenied && h.span({ class: "sign", title: "You may not read it" }, icon("lock")),
@@ -209,7 +211,7 @@ export class TreeList {
     const text = (timeStamp - this.#typed.at < TYPING_MS ? this.#typed.text : "") + key.toLowerCase();
     this.#typed = { text, at: timeStamp };
     const start = text.length > 1 ? at : at + 1;
-    const fits = (/** @type {Row} */ row) => row.name.toLowerCase().startsWith(text);
+    const fits = (/** @type {Row} */ row) => readable(row.name).toLowerCase().startsWith(text);
     return this.#tree.rows.slice(start).find(fits) ?? this.#tree.rows.find(fits);
   }
 

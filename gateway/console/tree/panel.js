@@ -4,6 +4,7 @@ import { account, may } from "../account/account.js";
 import { isProblem } from "../api/request.js";
 import { Watch } from "../api/watch.js";
 import { getPermissions, getZnode } from "../api/znodes.js";
+import { readable } from "../data/names.js";
 import { isPermanent, isReserved, lineageOf, nameOf, parentOf } from "../data/paths.js";
 import { RecipeCard } from "../screens/recipe-card.js";
 import { draw, h } from "../ui/dom.js";
@@ -19,6 +20,7 @@ import { exportZnodes } from "./actions/export.js";
 import { importZnodes } from "./actions/import.js";
 import { draftOf } from "./drafts.js";
 import { aclTab } from "./tabs/acl.js";
+import { childrenTable } from "./tabs/children.js";
 import { historyTab } from "./tabs/history.js";
 import { quotaTab } from "./tabs/quota.js";
 import { statTab } from "./tabs/stat.js";
@@ -44,7 +46,7 @@ import { valueTab } from "./tabs/value.js";
 const INTERVAL_MS = 3000;
 
 const TABS = [
-  { name: "", title: "Value", show: valueTab },
+  { name: "", title: "Value", show: overviewTab },
   { name: "history", title: "History", show: historyTab },
   { name: "stat", title: "Stat", show: statTab },
   { name: "acl", title: "ACL", show: aclTab },
@@ -152,17 +154,19 @@ export class ZnodePanel {
   #title() {
     const { path } = this;
     const crumbs = ["/", ...lineageOf(parentOf(path))].map((above) =>
-      h.a({ href: linkWith({}, above) }, nameOf(above)),
+      h.a({ href: linkWith({}, above) }, readable(nameOf(above))),
     );
     const isFavourite = this.#favourites.paths.includes(path);
     const toggle = () => (this.#favourites.toggle(path), this.#draw());
+    const [stored, name] = [nameOf(path), readable(nameOf(path))];
     return [
       h.nav({ class: "crumbs", "aria-label": "Ancestors" }, path !== "/" && crumbs),
       h.div(
-        { class: "row" },
-        h.h1(nameOf(path)),
+        { class: "row title" },
+        h.h1({ class: name.length > 60 && "long" }, name),
         iconButton("star", "Favourite", toggle, { "aria-pressed": String(isFavourite) }),
       ),
+      name !== stored && h.p({ class: "stored muted", "data-key": "stored" }, "Stored as ", h.code(stored)),
     ];
   }
 
@@ -230,6 +234,14 @@ export class ZnodePanel {
       isRemovable && button([icon("trash"), "Delete"], remove, { class: "risky", "aria-keyshortcuts": "Delete" }),
     );
   }
+}
+
+/** @type {Tab} */
+function overviewTab(root, subject, signal) {
+  const [value, children] = [h.div(), h.div({ class: "children" })];
+  root.append(value, children);
+  const updates = [valueTab(value, subject, signal), childrenTable(children, subject, signal)];
+  return () => updates.forEach((update) => update());
 }
 
 /** @type {Tab} */

@@ -1,6 +1,7 @@
 // The screen "Tree": the tree or the results of a search on the left, the selected znode on the right.
 
 import { may } from "../account/account.js";
+import { readable } from "../data/names.js";
 import { nameOf, topsOf } from "../data/paths.js";
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
@@ -45,7 +46,8 @@ export function treeScreen(root, signal) {
     draw(
       favouriteLinks,
       favourites.paths.map((path) => {
-        return h.a({ href: link("tree", path), title: path, "data-key": path }, icon("star"), h.span(nameOf(path)));
+        const name = h.span(format.clip(readable(nameOf(path)), 60));
+        return h.a({ href: link("tree", path), title: path, "data-key": path }, icon("star"), name);
       }),
     );
   }

@@ -1,6 +1,7 @@
 // `Search`: the search field, and its results, which appear while the server finds them.
 
 import { streamZnodes } from "../api/znodes.js";
+import { encodingsOf, readable } from "../data/names.js";
 import { nameOf, typedPath } from "../data/paths.js";
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
@@ -11,6 +12,8 @@ import { Latest, oncePerFrame } from "../ui/timing.js";
 /** @import { Route } from "../ui/route.js" */
 
 const MATCHES_MAX = 200;
+/** Servers refuse a longer text. */
+const TEXT_BYTES_MAX = 1024;
 
 export class Search {
   #filter = filterField("Search names and values", () => this.#submit());
@@ -76,20 +79,28 @@ export class Search {
     this.#found = { text, top, matches: [] };
     const found = this.#found;
     if (!text) return;
-    /** @type {AsyncGenerator<Api.SearchLine[]>} */
-    const stream = streamZnodes("search", top, { query: { text, limit: MATCHES_MAX }, signal });
+    const encoded = encodingsOf(text).filter(({ length }) => length <= TEXT_BYTES_MAX);
+    let truncated = false;
     try {
-      for await (const lines of stream) {
-        for (const line of lines) {
-          if (line.type === "end") found.end = line;
-          else found.matches.push(line);
+      for (const query of [{ text }, ...encoded.map((text) => ({ text, in: "names" }))]) {
+        if (truncated) break;
+        /** @type {AsyncGenerator<Api.SearchLine[]>} */
+        const stream = streamZnodes("search", top, { query: { ...query, limit: MATCHES_MAX }, signal });
+        for await (const lines of stream) {
+          for (const line of lines) {
+            if (line.type === "end") truncated ||= line.truncated;
+            else if (found.matches.some(({ path }) => path === line.path)) continue;
+            else if (found.matches.length < MATCHES_MAX) found.matches.push(line);
+            else truncated = true;
+          }
+          this.#drawSoon();
         }
-        this.#drawSoon();
       }
+      found.end = { truncated };
     } catch (error) {
       found.error = error;
-      this.#drawSoon();
     }
+    this.#drawSoon();
   }
 
   #draw() {
@@ -99,7 +110,7 @@ export class Search {
       ? `The first ${matches.length} matches`
       : format.count(matches.length, "match", "matches");
     const other = top === "/" ? this.#selected : "/";
-    const label = other === "/" ? "Search everywhere" : `Only in ${nameOf(other)}`;
+    const label = other === "/" ? "Search everywhere" : `Only in ${readable(nameOf(other))}`;
     const isPath = text.startsWith("/");
     const summary = h.div(
       { class: "summary" },
@@ -121,10 +132,11 @@ export class Search {
   }
 
   /** @param {Api.Match} match */
-  #result({ path, in_name: isInName, excerpt, stat }) {
+  #result({ path, excerpt, stat }) {
     const { text } = this.#found;
     const cut = path.lastIndexOf("/") + 1;
-    const name = isInName ? highlighted(path.slice(cut), text) : path.slice(cut);
+    const [stored, decoded] = [path.slice(cut), readable(path.slice(cut))];
+    const name = highlighted(indexIn(decoded, text) < 0 && indexIn(stored, text) >= 0 ? stored : decoded, text);
     // Little text before the match, so that the match is on the screen.
     const data = excerpt?.data ?? "";
     const start = Math.max(0, indexIn(data, text) - 12);
@@ -132,7 +144,7 @@ export class Search {
     const binary = `in ${format.size(stat.data_length)} of binary data`;
     return h.a(
       { href: linkWith({ tab: null }, path), "aria-current": path === this.#selected && "true", "data-key": path },
-      h.div({ class: "path" }, path.slice(0, cut), name),
+      h.div({ class: "path" }, path.slice(0, cut).split("/").map(readable).join("/"), name),
       excerpt && h.div({ class: "excerpt mono" }, excerpt.encoding === "utf8" ? quote : binary),
     );
   }

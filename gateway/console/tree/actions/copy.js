@@ -7,7 +7,8 @@ import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
-import { creations, hasHiddenDigest, readSubtrees } from "./subtrees.js";
+import { deleteEmptyParents, newQuotaZnodes, offerQuotas, quotaPath } from "./quotas.js";
+import { creations, deletions, hasHiddenDigest, readSubtrees } from "./subtrees.js";
 
 /**
  * Returns the path of the copy, or of the parent of several copies.
@@ -29,6 +30,7 @@ export async function copyZnodes(tops, verb) {
   const masked = znodes.find(hasHiddenDigest);
   if (masked) throw new Error(`the ACL of ${masked.path} has digests that you may not see, so it cannot be kept`);
   if (znodes.length === 0) throw new Error("there is nothing to copy");
+  const quotas = await offerQuotas(tops, verb);
   const [single] = tops.length === 1 ? tops : [];
   const target = nameInput({ required: true, autofocus: true, value: single ?? commonTopOf(tops.map(parentOf)) });
   const number = format.count(znodes.length, "znode");
@@ -45,8 +47,13 @@ export async function copyZnodes(tops, verb) {
     });
     const operations = [...(await ancestorCreations(placeOf(tops[0] ?? "/"))), ...copies];
     // A move must not lose a write that came after the copies were read.
-    for (const { path, stat } of isMove ? znodes.toReversed() : [])
-      operations.push({ op: "delete", path, mzxid: stat.mzxid });
+    const limits = tops.flatMap((top) => {
+      const own = quotas.chosen().filter(({ path }) => isWithin(path, quotaPath(top)));
+      return own.map((znode) => ({ ...znode, path: rebase(znode.path, quotaPath(top), quotaPath(placeOf(top))) }));
+    });
+    if (limits[0])
+      operations.push(...(await ancestorCreations(limits[0].path)), ...creations(await newQuotaZnodes(limits)));
+    if (isMove) operations.push(...deletions([...znodes, ...quotas.chosen()]));
     if (toTransactions(operations).length > 1) throw new Error("this is too much for one txn: use Export and Import");
     // A txn has no condition for an ACL that it does not change.
     const present = await readAll(znodes.map(({ path }) => ({ op: "exists", path })));
@@ -58,6 +65,7 @@ export async function copyZnodes(tops, verb) {
     await transact(operations).catch((error) => {
       throw isProblem(error, "BAD_VERSION", "NOT_EMPTY", "NO_NODE") ? changed : error;
     });
+    if (isMove) await deleteEmptyParents(quotas.chosen());
     notify(`${isMove ? "Moved" : "Copied"} ${number} to ${typed}.`);
     return typed;
   }
@@ -66,6 +74,7 @@ export async function copyZnodes(tops, verb) {
     field(single ? "New path" : "New parent", target, "Missing parents are created. Nothing is overwritten."),
     pathList(znodes.map(({ path }) => path)),
     omissions && note("warn", `The copy leaves out ${omissions}.`),
+    quotas.view,
     h.p({ class: "muted" }, "Values and ACLs are kept; versions start again. It happens completely or not at all."),
   ];
   return ask({

@@ -5,7 +5,8 @@ import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { note, notify, pathList } from "../../ui/parts.js";
-import { applyInSteps, readSubtrees } from "./subtrees.js";
+import { deleteEmptyParents, offerQuotas } from "./quotas.js";
+import { applyInSteps, deletions, readSubtrees } from "./subtrees.js";
 
 /** Returns whether the znodes are deleted. @param {string[]} tops */
 export async function deleteZnodes(tops) {
@@ -16,6 +17,7 @@ export async function deleteZnodes(tops) {
   if (znodes.length === 0) throw new Error("there is nothing to delete: another client was faster");
   const all = format.count(znodes.length, "znode");
   const ephemerals = znodes.filter(({ stat }) => stat.ephemeral_owner).length;
+  const quotas = await offerQuotas(tops, "Delete");
   const body = [
     pathList(znodes.map(({ path }) => path)),
     ephemerals > 0 &&
@@ -23,13 +25,15 @@ export async function deleteZnodes(tops) {
         "warn",
         `This includes ${format.count(ephemerals, "ephemeral znode")} of running clients. The holder of a lock may go on working without it.`,
       ),
+    quotas.view,
     h.p({ class: "muted" }, "Deleting cannot be undone. To keep a copy, export the znodes first."),
   ];
-  /** @type {Api.Operation[]} */
-  const operations = znodes.toReversed().map(({ path, stat }) => ({ op: "delete", path, mzxid: stat.mzxid }));
+  const operations = deletions(znodes);
   /** @param {(text: string) => void} progress */
   async function run(progress) {
     await applyInSteps(operations, progress);
+    await applyInSteps(deletions(quotas.chosen()), progress);
+    await deleteEmptyParents(quotas.chosen());
     notify(`Deleted ${all}.`);
     return true;
   }

@@ -4,7 +4,7 @@ import { isProblem } from "../../api/request.js";
 import { create, getZnode, transact } from "../../api/znodes.js";
 import { areEqual, encode } from "../../data/bytes.js";
 import { openContent } from "../../data/content.js";
-import { jsonError, syntaxOf } from "../../data/syntax.js";
+import { breakage } from "../../data/syntax.js";
 import { ask } from "../../ui/dialog.js";
 import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
@@ -28,9 +28,9 @@ export async function save(path, base, data, options = {}) {
     notify("Nothing to save: the value is the same.");
     return "done";
   }
-  const error = before.text !== undefined && syntaxOf(before.text) === "json" && jsonError(after.text ?? "");
+  const warning = before.text !== undefined && breakage(before.text, after.text ?? "");
   const body = [
-    error && note("warn", `The value was JSON, but the new one is not: ${error}`),
+    warning && note("warn", warning),
     !base && note("warn", "The znode does not exist. It is created as a persistent znode that is open to all clients."),
     contentDiff(before, after),
     base && h.p({ class: "muted" }, "It is saved only if no other client has changed the value meanwhile."),

@@ -73,6 +73,13 @@ export function creations(znodes, unfinished = new Set()) {
 }
 
 /**
+ * The changes that delete znodes, unless they were written since they were read.
+ * @param {Api.TreeNode[]} znodes Parents first. @returns {Api.Operation[]}
+ */
+export const deletions = (znodes) =>
+  znodes.toReversed().map(({ path, stat }) => ({ op: "delete", path, mzxid: stat.mzxid }));
+
+/**
  * Makes changes in as few txns as possible. A znode that is to be deleted may be gone already. After a failure,
  * `operations` has those that remain.
  * @param {Api.Operation[]} operations @param {(text: string) => void} progress

@@ -10,11 +10,11 @@ import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { button, empty, failure, field, limitInput, limitOf, muted, notify, table, usage } from "../../ui/parts.js";
 import { linkWith } from "../../ui/route.js";
+import { deleteUpwards, quotaPath } from "../actions/quotas.js";
 
 /** @typedef {Record<(typeof KEYS)[number][0], number | null>} Limits */
 /** @typedef {{ path: string, limits: Limits, used: Limits, mzxid: string }} Quota */
 
-const TOP = "/zookeeper/quota";
 const KEYS = /** @type {const} */ ([
   ["count", "Soft limit of znodes"],
   ["countHardLimit", "Hard limit of znodes"],
@@ -23,8 +23,8 @@ const KEYS = /** @type {const} */ ([
 ]);
 const MEANING = "Above a soft limit, the leader logs a warning. Above a hard limit, writes fail.";
 
-const limitsPath = (/** @type {string} */ path) => `${TOP}${path}/zookeeper_limits`;
-const statsPath = (/** @type {string} */ path) => `${TOP}${path}/zookeeper_stats`;
+const limitsPath = (/** @type {string} */ path) => `${quotaPath(path)}/zookeeper_limits`;
+const statsPath = (/** @type {string} */ path) => `${quotaPath(path)}/zookeeper_stats`;
 
 /** @type {import("../panel.js").Tab} */
 export function quotaTab(root, subject, signal) {
@@ -123,10 +123,7 @@ async function writeQuota(path, limits, mzxid) {
   if (Object.values(limits).every((limit) => limit === null)) {
     if (!mzxid) return;
     await transact([{ op: "delete", path: limitsPath(path), mzxid }]);
-    // The usage goes, too, and then the parents that have become empty.
-    for (const unused of lineageOf(statsPath(path)).slice(2).reverse()) {
-      await transact([{ op: "delete", path: unused }]).catch(ignore("NO_NODE", "NOT_EMPTY"));
-    }
+    await deleteUpwards(statsPath(path));
   } else if (mzxid) {
     await transact([{ op: "set", path: limitsPath(path), data: toText(limits), mzxid }]);
   } else {

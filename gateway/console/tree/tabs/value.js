@@ -7,7 +7,7 @@ import { indentJson, syntaxOf, tokensOf } from "../../data/syntax.js";
 import { chooseFile, download, draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
-import { badge, button, empty, note } from "../../ui/parts.js";
+import { badge, button, empty, muted, note } from "../../ui/parts.js";
 import { save } from "../actions/save.js";
 import { draftOf, setDraft } from "../drafts.js";
 import { editor } from "./editor.js";
@@ -20,6 +20,8 @@ import { editor } from "./editor.js";
 const COLOURED_CHARACTERS_MAX = 32 * 1024;
 /** No server accepts more data. */
 const UPLOAD_BYTES_MAX = 16 * 1024 * 1024;
+
+const ROOT_ADVICE = "Choose a znode, search for one, or create one with New child.";
 
 const MODES = /** @type {const} */ ([
   ["text", "Text"],
@@ -48,6 +50,8 @@ export function valueTab(root, subject, signal) {
       const content = await openContent(znode.data);
       if (signal.aborted || znode !== subject.znode) return undefined;
       shown = { znode, content, syntax: content.text === undefined ? "hex" : syntaxOf(content.text) };
+      drawView();
+    } else if (shown?.content.bytes.length === 0) {
       drawView();
     }
     return drawToolbar();
@@ -85,6 +89,7 @@ export function valueTab(root, subject, signal) {
     draw(
       toolbar,
       hasData && h.div({ class: "choices", role: "group", "aria-label": "Show as" }, choices),
+      !hasData && !!subject.znode?.stat.num_children && muted(path === "/" ? ROOT_ADVICE : emptiness(znode)),
       content.compression && badge(`${content.compression}, ${format.size(content.bytes.length)} opened`),
       h.span({ class: "grow" }),
       hasData &&
@@ -106,8 +111,11 @@ export function valueTab(root, subject, signal) {
 
   function drawView() {
     if (!shown) return;
-    const { znode, content } = shown;
-    draw(view, content.bytes.length > 0 ? valueView(content, mode()) : emptyView(path, znode));
+    const { content } = shown;
+    const znode = subject.znode ?? shown.znode;
+    if (content.bytes.length > 0) draw(view, valueView(content, mode()));
+    // The children of a parent get the room.
+    else draw(view, znode.stat.num_children === 0 && empty(emptiness(znode), path === "/" && ROOT_ADVICE));
   }
 
   /** @param {Znode} base */
@@ -123,12 +131,8 @@ export function valueTab(root, subject, signal) {
   return update;
 }
 
-/** @param {string} path @param {Znode} znode */
-function emptyView(path, { data, stat }) {
-  if (path === "/")
-    return empty("This is the root", "Choose a znode in the tree, search for one, or create one with New child.");
-  return empty(data ? "The value is empty" : "No value", stat.num_children > 0 && "Its children are in the tree.");
-}
+/** @param {Znode} znode */
+const emptiness = ({ data }) => (data ? "The value is empty" : "No value");
 
 /** @param {Content} content @param {Mode} mode */
 function valueView({ bytes, text = "" }, mode) {
