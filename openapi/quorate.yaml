@@ -3250,6 +3250,137 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+  /v1/sizes/{path}:
+    get:
+      tags:
+      - znodes
+      summary: Measure a subtree.
+      description: |-
+        Sums up a znode and its descendants as of one zxid, and lists the children whose subtrees are the biggest. The
+        server visits every descendant, while it serves other requests. The caller needs READ on the znode.
+      operationId: getSize
+      parameters:
+      - name: limit
+        in: query
+        description: 'Maximum number of listed children. Default: 20.'
+        required: false
+        schema:
+          type: integer
+          format: int32
+          maximum: 1000
+          minimum: 1
+        example: 10
+      - name: consistency
+        in: query
+        description: 'Required freshness of the state. Default: `session`.'
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: The size
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SubtreeSize'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
   /v1/stats/{path}:
     get:
       tags:
@@ -6070,6 +6201,44 @@ components:
         stat:
           $ref: '#/components/schemas/Stat'
           description: The metadata. Missing unless requested and permitted.
+    ChildSize:
+      type: object
+      description: The space that a child and its descendants take.
+      required:
+      - path
+      - znodes
+      - data_bytes
+      - memory_bytes
+      - mostly_in
+      properties:
+        data_bytes:
+          type: integer
+          format: int64
+          description: Size of their data in bytes.
+          example: 480000
+          minimum: 0
+        memory_bytes:
+          type: integer
+          format: int64
+          description: Approximate size in a server's memory, in bytes.
+          example: 619000
+          minimum: 0
+        mostly_in:
+          type:
+          - string
+          - 'null'
+          description: The deepest descendant whose subtree has more than half of the child's memory; null if there is none.
+          example: /app/jobs
+        path:
+          type: string
+          description: The full path of the child.
+          example: /app
+        znodes:
+          type: integer
+          format: int64
+          description: Number of znodes, including the child.
+          example: 1201
+          minimum: 0
     Children:
       type: object
       description: A page of children, ordered by the bytes of their names.
@@ -6383,7 +6552,9 @@ components:
           - 'null'
           items:
             $ref: '#/components/schemas/AclEntry'
-          description: 'ACL of the znode. Default: all permissions for all callers.'
+          description: |-
+            ACL of the znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
+            callers.
         data:
           description: |-
             The data: text in the given `encoding`, or null for null data, which is the default. Any other JSON value is
@@ -7810,6 +7981,56 @@ components:
           example: corp/alice
           minLength: 1
       additionalProperties: false
+    SubtreeSize:
+      type: object
+      description: The space that a znode and its descendants take.
+      required:
+      - path
+      - zxid
+      - znodes
+      - data_bytes
+      - memory_bytes
+      - unreadable
+      - biggest
+      properties:
+        biggest:
+          type: array
+          items:
+            $ref: '#/components/schemas/ChildSize'
+          description: The children whose subtrees take the most memory, in descending order.
+        data_bytes:
+          type: integer
+          format: int64
+          description: Size of their data in bytes.
+          example: 480000
+          minimum: 0
+        memory_bytes:
+          type: integer
+          format: int64
+          description: 'Approximate size in a server''s memory, in bytes: names, data, and about 100 bytes for each znode.'
+          example: 620000
+          minimum: 0
+        path:
+          type: string
+          description: The top of the subtree.
+          example: /
+        unreadable:
+          type: integer
+          format: int64
+          description: Number of znodes that the caller may not read. No size includes them or their descendants.
+          example: 0
+          minimum: 0
+        znodes:
+          type: integer
+          format: int64
+          description: Number of znodes, including the top.
+          example: 1205
+          minimum: 0
+        zxid:
+          type: string
+          description: The zxid of the measured state.
+          example: '0x10000000a'
+          pattern: ^0x[0-9a-f]{1,16}$
     Tenant:
       type: object
       description: A team that shares the ensemble with others. Its callers see only its subtree, with `/tenants/NAME` as the root.
@@ -8241,7 +8462,9 @@ components:
           - 'null'
           items:
             $ref: '#/components/schemas/AclEntry'
-          description: 'ACL of a new znode. Default: all permissions for all callers.'
+          description: |-
+            ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
+            callers.
         data:
           description: 'The data: text in the given `encoding`, or null for null data. Any other JSON value is stored as JSON text.'
         encoding:

@@ -42,7 +42,7 @@ use crate::problem::{Problem, Rejection};
 use crate::representation::accepts_page;
 use crate::routes::{
     access_checks, acls, children, cluster, gateway_info, history, holders, locks, members, multi, operations,
-    revocations, search, sessions, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
+    revocations, search, sessions, sizes, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
 };
 
 pub use crate::config::{Config, Origins};
@@ -86,6 +86,7 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
         .route("/v1/tree/", routing::get(tree::get))
         .route("/v1/search/", routing::get(search::get))
         .route("/v1/history/", routing::get(history::get))
+        .route("/v1/sizes/", routing::get(sizes::get))
         .with_state(gateway.clone())
         .merge(others)
         .fallback(async move |request| reject_unknown_path(&request, home))
@@ -112,6 +113,7 @@ fn api_without_metrics() -> OpenApiRouter<Gateway> {
         .routes(routes!(tree::get))
         .routes(routes!(search::get))
         .routes(routes!(history::get))
+        .routes(routes!(sizes::get))
         .routes(routes!(multi::post))
         .routes(routes!(watch::get))
         .routes(routes!(holders::get, locks::acquire, locks::renew, locks::release))
@@ -148,9 +150,8 @@ fn reject_unknown_path(request: &Request, home: &'static str) -> Response {
         return (StatusCode::FOUND, [(LOCATION, home)]).into_response();
     }
     let hint = match url {
-        "/v1/znodes" | "/v1/children" | "/v1/stats" | "/v1/acls" | "/v1/tree" | "/v1/search" | "/v1/history" => {
-            "; the root znode is at the same URL with a slash at the end"
-        }
+        "/v1/znodes" | "/v1/children" | "/v1/stats" | "/v1/acls" | "/v1/tree" | "/v1/search" | "/v1/history"
+        | "/v1/sizes" => "; the root znode is at the same URL with a slash at the end",
         _ => "; /docs describes all resources",
     };
     Problem::rejection(Rejection::NoRoute, format!("no resource at {url}{hint}")).into_response()

@@ -25,6 +25,7 @@ pub(crate) enum Resource {
     Tree,
     Search,
     History,
+    Sizes,
     Multi,
     Watch,
     Locks,
@@ -37,7 +38,7 @@ pub(crate) enum Resource {
 }
 
 impl Resource {
-    const ALL: [Resource; 16] = [
+    const ALL: [Resource; 17] = [
         Resource::Znodes,
         Resource::Children,
         Resource::Stats,
@@ -46,6 +47,7 @@ impl Resource {
         Resource::Tree,
         Resource::Search,
         Resource::History,
+        Resource::Sizes,
         Resource::Multi,
         Resource::Watch,
         Resource::Locks,
@@ -68,6 +70,7 @@ impl Resource {
             "tree" => Resource::Tree,
             "search" => Resource::Search,
             "history" => Resource::History,
+            "sizes" => Resource::Sizes,
             "multi" => Resource::Multi,
             "watch" => Resource::Watch,
             "locks" => Resource::Locks,
@@ -88,6 +91,7 @@ impl Resource {
             Resource::Tree => "tree",
             Resource::Search => "search",
             Resource::History => "history",
+            Resource::Sizes => "sizes",
             Resource::Multi => "multi",
             Resource::Watch => "watch",
             Resource::Locks => "locks",

@@ -294,6 +294,7 @@ impl InFlightRequest {
                 | Resource::Tree
                 | Resource::Search
                 | Resource::History
+                | Resource::Sizes
         );
         is_tree && self.method.is_safe()
     }

@@ -14,6 +14,7 @@ pub(crate) mod operations;
 pub(crate) mod revocations;
 pub(crate) mod search;
 pub(crate) mod sessions;
+pub(crate) mod sizes;
 pub(crate) mod snapshot;
 pub(crate) mod stats;
 pub(crate) mod tenants;

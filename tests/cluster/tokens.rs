@@ -17,6 +17,7 @@
 //! | `migration` | an ensemble starts to require tokens, and no request fails |
 //! | `quick_start` | the commands of a new user |
 //! | `tenants` | the commands of operators, and of teams that share servers |
+//! | `protection` | a protected subtree, and another token of the same tenant |
 //! | `neighbours` | a tenant that fills its limits, or has many znodes expire, does not harm another |
 //! | `new_member` | a server joins an ensemble that requires tokens and certificates |
 //! | `secrets` | which texts in logs, metrics, traces and errors the harness detects as secrets |
@@ -30,6 +31,7 @@ mod issuer;
 mod migration;
 mod neighbours;
 mod new_member;
+mod protection;
 mod provider_table;
 mod providers;
 mod proxies;

@@ -4,9 +4,9 @@ use clap::Subcommand;
 use quorate_client::Client;
 
 use crate::commands::{
-    acl, add_watch, bench, config, count, create, delete, elect, ephemerals, export, history, import, list, lock,
-    members, multi, quota, read, reconfig, register, search, sessions, set, shell, status, sync, takeover, tenant,
-    tree, version, watch, who_am_i,
+    acl, add_watch, bench, config, count, create, delete, du, elect, ephemerals, export, history, import, list, lock,
+    members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status, sync, takeover,
+    tenant, tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -48,6 +48,12 @@ pub enum Command {
     #[command(name = "setAcl", visible_alias = "set-acl", after_help = acl::EXAMPLES,
         after_long_help = with_exit_codes(acl::EXAMPLES))]
     SetAcl(acl::SetAcl),
+    /// Make a subtree private: its znodes, and those that are created in it later
+    #[command(after_help = protect::EXAMPLES, after_long_help = with_exit_codes(protect::EXAMPLES))]
+    Protect(protect::Protect),
+    /// Show where the space goes: the size of a subtree, and its biggest parts
+    #[command(after_help = du::EXAMPLES, after_long_help = with_exit_codes(du::EXAMPLES))]
+    Du(du::Du),
     /// Set the quota of a subtree
     #[command(name = "setquota", visible_alias = "set-quota", after_help = quota::SET_EXAMPLES,
         after_long_help = with_exit_codes(quota::SET_EXAMPLES))]
@@ -174,6 +180,7 @@ impl Command {
                 | Command::Ls2(_)
                 | Command::Stat(_)
                 | Command::GetAcl(_)
+                | Command::Du(_)
                 | Command::ListQuota(_)
                 | Command::WhoAmI(_)
                 | Command::Tenant(tenant::TenantCommand::Show { .. } | tenant::TenantCommand::List)
@@ -208,6 +215,8 @@ impl Command {
             Command::Deleteall(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::GetAcl(command) => command.run(client, printer).await,
             Command::SetAcl(command) => command.run(client, printer).await,
+            Command::Protect(command) => command.run(client, printer).await,
+            Command::Du(command) => command.run(client, printer).await,
             Command::SetQuota(command) => command.run(client, printer).await,
             Command::ListQuota(command) => command.run(client, printer).await,
             Command::DelQuota(command) => command.run(client, printer).await,

@@ -25,6 +25,7 @@ pub(crate) use self::run_with_parent::{CANNOT_START, NOT_FOUND, RunWithParent};
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
+use crate::exposure::warn_if_open;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::{self, Signals};
@@ -161,11 +162,15 @@ impl GuardedCommand {
         signals: &mut Signals,
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
-        if self.command.is_empty() {
-            hold(what, &guard, signals, printer).await
-        } else {
-            self.run(what, &guard, client, signals).await
-        }
+        let held = async {
+            match self.command.is_empty() {
+                true => hold(what, &guard, signals, printer).await,
+                false => self.run(what, &guard, client, signals).await,
+            }
+        };
+        // The command does not wait for the warning, because the lock could be lost meanwhile.
+        let fence = guard.fence();
+        tokio::join!(held, warn_if_open(client, fence.path())).0
     }
 
     async fn run(&self, what: &str, guard: &Guard, client: &Client, signals: &mut Signals) -> Result<Outcome, Failure> {

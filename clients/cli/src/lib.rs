@@ -14,6 +14,7 @@ mod confirm;
 mod document;
 mod duration;
 mod exit;
+mod exposure;
 mod global;
 mod guarded_command;
 mod hidden_znodes;

@@ -943,7 +943,8 @@ type AclEntry struct {
 	// The scheme of `id`: `world`, `digest`, `auth`, ...
 	Scheme string `protobuf:"bytes,2,opt,name=scheme,proto3" json:"scheme,omitempty"`
 	// `anyone` for `world`; `user:base64(sha1(user:password))` for `digest`; ignored for `auth`, which stands for all
-	// authenticated identities of the caller.
+	// authenticated identities of the caller. The scheme `subtree` names no caller: with the id `protected`, it gives the
+	// ACL also to all descendants, and to those that are created later without an ACL.
 	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -99,7 +99,7 @@ type AcquireRequest struct {
 	// Without a session: the timeout of the one that the server opens; 0 for 30,000. Refused if it is above the servers'
 	// `session_timeout_ms_max`, which is 300,000 by default.
 	TimeoutMs uint32 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// Of the directory and its parents, if this call creates them. Default: open to all.
+	// Of the directory and its parents, if this call creates them. Default: as for a create.
 	Acl *Acl `protobuf:"bytes,7,opt,name=acl,proto3,oneof" json:"acl,omitempty"`
 	// `request_id` is required with a session, and not allowed without one.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`

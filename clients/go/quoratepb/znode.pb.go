@@ -87,9 +87,10 @@ type CreateRequest struct {
 	Mode CreateMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.CreateMode" json:"mode,omitempty"`
 	// For the TTL modes: 1 to 2^40 - 1.
 	TtlMs uint64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// Default: all permissions for all callers.
+	// Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers.
 	Acl *Acl `protobuf:"bytes,5,opt,name=acl,proto3,oneof" json:"acl,omitempty"`
-	// Create missing ancestors, as persistent znodes with null data and the same ACL. A Multi cannot do this: it fails
+	// Create missing ancestors, as persistent znodes with null data. In a protected subtree they get the ACL of their
+	// parent, and elsewhere the ACL of this request. A Multi cannot do this: it fails
 	// with BAD_ARGUMENTS if an ancestor is missing.
 	CreateParents bool `protobuf:"varint,6,opt,name=create_parents,json=createParents,proto3" json:"create_parents,omitempty"`
 	// Default: none.
@@ -486,7 +487,7 @@ type SetDataRequest struct {
 	Precondition isSetDataRequest_Precondition `protobuf_oneof:"precondition"`
 	// If the znode does not exist, create it as a persistent znode. Fails with BAD_ARGUMENTS if a precondition is set.
 	Upsert bool `protobuf:"varint,5,opt,name=upsert,proto3" json:"upsert,omitempty"`
-	// ACL of a znode that `upsert` creates. Default: all permissions for all callers.
+	// ACL of a znode that `upsert` creates. Default: as for a create.
 	Acl *Acl `protobuf:"bytes,6,opt,name=acl,proto3,oneof" json:"acl,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
@@ -3287,6 +3288,271 @@ func (x *CountDescendantsResponse) GetCount() uint64 {
 	return 0
 }
 
+// See ZnodeService.GetSize.
+type GetSizeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The top of the subtree.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Maximum number of listed children, at most 1,000. Default: 20.
+	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Default: none.
+	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSizeRequest) Reset() {
+	*x = GetSizeRequest{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSizeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSizeRequest) ProtoMessage() {}
+
+func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSizeRequest.ProtoReflect.Descriptor instead.
+func (*GetSizeRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *GetSizeRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *GetSizeRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *GetSizeRequest) GetOptions() *RequestOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// See ZnodeService.GetSize.
+type GetSizeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied. The zxid is that of the measured state.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The size of the whole subtree.
+	Total *Size `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
+	// Number of znodes that the caller may not read. No size includes them or their descendants.
+	Unreadable uint64 `protobuf:"varint,3,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// The children whose subtrees take the most memory, in descending order.
+	Biggest       []*ChildSize `protobuf:"bytes,4,rep,name=biggest,proto3" json:"biggest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSizeResponse) Reset() {
+	*x = GetSizeResponse{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSizeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSizeResponse) ProtoMessage() {}
+
+func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSizeResponse.ProtoReflect.Descriptor instead.
+func (*GetSizeResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *GetSizeResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetSizeResponse) GetTotal() *Size {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *GetSizeResponse) GetUnreadable() uint64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return 0
+}
+
+func (x *GetSizeResponse) GetBiggest() []*ChildSize {
+	if x != nil {
+		return x.Biggest
+	}
+	return nil
+}
+
+// Sums over a znode and its descendants.
+type Size struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of znodes.
+	Znodes uint64 `protobuf:"varint,1,opt,name=znodes,proto3" json:"znodes,omitempty"`
+	// Size of their data in bytes.
+	DataBytes uint64 `protobuf:"varint,2,opt,name=data_bytes,json=dataBytes,proto3" json:"data_bytes,omitempty"`
+	// Approximate size in a server's memory, in bytes: names, data, and about 100 bytes for each znode.
+	MemoryBytes   uint64 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Size) Reset() {
+	*x = Size{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Size) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Size) ProtoMessage() {}
+
+func (x *Size) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Size.ProtoReflect.Descriptor instead.
+func (*Size) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *Size) GetZnodes() uint64 {
+	if x != nil {
+		return x.Znodes
+	}
+	return 0
+}
+
+func (x *Size) GetDataBytes() uint64 {
+	if x != nil {
+		return x.DataBytes
+	}
+	return 0
+}
+
+func (x *Size) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+// The subtree of a child.
+type ChildSize struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The full path of the child.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The size of its subtree.
+	Size *Size `protobuf:"bytes,2,opt,name=size,proto3" json:"size,omitempty"`
+	// The deepest descendant whose subtree has more than half of the child's memory; absent if there is none.
+	MostlyIn      *string `protobuf:"bytes,3,opt,name=mostly_in,json=mostlyIn,proto3,oneof" json:"mostly_in,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChildSize) Reset() {
+	*x = ChildSize{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChildSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChildSize) ProtoMessage() {}
+
+func (x *ChildSize) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChildSize.ProtoReflect.Descriptor instead.
+func (*ChildSize) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *ChildSize) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ChildSize) GetSize() *Size {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
+func (x *ChildSize) GetMostlyIn() string {
+	if x != nil && x.MostlyIn != nil {
+		return *x.MostlyIn
+	}
+	return ""
+}
+
 var File_quorate_v1_znode_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_znode_proto_rawDesc = "" +
@@ -3546,11 +3812,36 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\b_options\"a\n" +
 	"\x18CountDescendantsResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count*^\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x81\x01\n" +
+	"\x0eGetSizeRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
+	"\n" +
+	"\b_options\"\xbb\x01\n" +
+	"\x0fGetSizeResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12&\n" +
+	"\x05total\x18\x02 \x01(\v2\x10.quorate.v1.SizeR\x05total\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x03 \x01(\x04R\n" +
+	"unreadable\x12/\n" +
+	"\abiggest\x18\x04 \x03(\v2\x15.quorate.v1.ChildSizeR\abiggest\"`\n" +
+	"\x04Size\x12\x16\n" +
+	"\x06znodes\x18\x01 \x01(\x04R\x06znodes\x12\x1d\n" +
+	"\n" +
+	"data_bytes\x18\x02 \x01(\x04R\tdataBytes\x12!\n" +
+	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\"u\n" +
+	"\tChildSize\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
+	"\x04size\x18\x02 \x01(\v2\x10.quorate.v1.SizeR\x04size\x12 \n" +
+	"\tmostly_in\x18\x03 \x01(\tH\x00R\bmostlyIn\x88\x01\x01B\f\n" +
+	"\n" +
+	"_mostly_in*^\n" +
 	"\fSearchTarget\x12\x1d\n" +
 	"\x19SEARCH_TARGET_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SEARCH_TARGET_NAMES\x10\x01\x12\x16\n" +
-	"\x12SEARCH_TARGET_DATA\x10\x022\xcc\t\n" +
+	"\x12SEARCH_TARGET_DATA\x10\x022\x90\n" +
+	"\n" +
 	"\fZnodeService\x12?\n" +
 	"\x06Create\x12\x19.quorate.v1.CreateRequest\x1a\x1a.quorate.v1.CreateResponse\x126\n" +
 	"\x03Get\x12\x16.quorate.v1.GetRequest\x1a\x17.quorate.v1.GetResponse\x12?\n" +
@@ -3569,7 +3860,8 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04Sync\x12\x17.quorate.v1.SyncRequest\x1a\x18.quorate.v1.SyncResponse\x12T\n" +
 	"\rGetEphemerals\x12 .quorate.v1.GetEphemeralsRequest\x1a!.quorate.v1.GetEphemeralsResponse\x12N\n" +
 	"\vCheckAccess\x12\x1e.quorate.v1.CheckAccessRequest\x1a\x1f.quorate.v1.CheckAccessResponse\x12]\n" +
-	"\x10CountDescendants\x12#.quorate.v1.CountDescendantsRequest\x1a$.quorate.v1.CountDescendantsResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
+	"\x10CountDescendants\x12#.quorate.v1.CountDescendantsRequest\x1a$.quorate.v1.CountDescendantsResponse\x12B\n" +
+	"\aGetSize\x12\x1a.quorate.v1.GetSizeRequest\x1a\x1b.quorate.v1.GetSizeResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_znode_proto_rawDescOnce sync.Once
@@ -3584,7 +3876,7 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_quorate_v1_znode_proto_goTypes = []any{
 	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
 	(*CreateRequest)(nil),            // 1: quorate.v1.CreateRequest
@@ -3629,135 +3921,146 @@ var file_quorate_v1_znode_proto_goTypes = []any{
 	(*CheckAccessResponse)(nil),      // 40: quorate.v1.CheckAccessResponse
 	(*CountDescendantsRequest)(nil),  // 41: quorate.v1.CountDescendantsRequest
 	(*CountDescendantsResponse)(nil), // 42: quorate.v1.CountDescendantsResponse
-	(CreateMode)(0),                  // 43: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 44: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 45: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 46: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 47: quorate.v1.Stat
-	(*Event)(nil),                    // 48: quorate.v1.Event
-	(*Error)(nil),                    // 49: quorate.v1.Error
-	(*AclEntry)(nil),                 // 50: quorate.v1.AclEntry
+	(*GetSizeRequest)(nil),           // 43: quorate.v1.GetSizeRequest
+	(*GetSizeResponse)(nil),          // 44: quorate.v1.GetSizeResponse
+	(*Size)(nil),                     // 45: quorate.v1.Size
+	(*ChildSize)(nil),                // 46: quorate.v1.ChildSize
+	(CreateMode)(0),                  // 47: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 48: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 49: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 50: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 51: quorate.v1.Stat
+	(*Event)(nil),                    // 52: quorate.v1.Event
+	(*Error)(nil),                    // 53: quorate.v1.Error
+	(*AclEntry)(nil),                 // 54: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	43, // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	44, // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	45, // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	47, // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	45, // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	47, // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	45, // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	47, // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	44, // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	45, // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	47, // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	45, // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	45, // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
-	13, // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	47, // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	47, // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	45, // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
-	16, // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	47, // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	44, // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	43, // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
-	0,  // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
-	45, // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
-	19, // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
-	47, // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
-	45, // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	48, // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
-	45, // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	44, // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	47, // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	44, // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	45, // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	47, // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
-	29, // 44: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	45, // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
-	1,  // 46: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
-	9,  // 47: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
-	7,  // 48: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	24, // 49: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	26, // 50: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	46, // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
-	31, // 52: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
-	2,  // 53: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
-	10, // 54: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
-	8,  // 55: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
-	25, // 56: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
-	27, // 57: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
-	4,  // 58: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
-	6,  // 59: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
-	12, // 60: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
-	23, // 61: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	49, // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
-	33, // 63: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	45, // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
-	3,  // 65: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
-	5,  // 66: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
-	11, // 67: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	22, // 68: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	46, // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
-	31, // 70: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	45, // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	45, // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	45, // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	50, // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	45, // 78: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	46, // 79: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	1,  // 80: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	3,  // 81: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	5,  // 82: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	7,  // 83: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	9,  // 84: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	11, // 85: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	14, // 86: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	17, // 87: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
-	20, // 88: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	22, // 89: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	24, // 90: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	28, // 91: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	32, // 92: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	35, // 93: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	37, // 94: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	39, // 95: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	41, // 96: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	2,  // 97: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	4,  // 98: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	6,  // 99: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	8,  // 100: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	10, // 101: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	12, // 102: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	15, // 103: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	18, // 104: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
-	21, // 105: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
-	23, // 106: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	25, // 107: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	30, // 108: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	34, // 109: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	36, // 110: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	38, // 111: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	40, // 112: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	42, // 113: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	97, // [97:114] is the sub-list for method output_type
-	80, // [80:97] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	47,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	48,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	49,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	49,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	49,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	48,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	49,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	49,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	13,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
+	51,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	51,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	49,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	16,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
+	51,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	48,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	47,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	0,   // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
+	49,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	19,  // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
+	51,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	49,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	52,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	49,  // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	48,  // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	51,  // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	48,  // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	49,  // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	29,  // 44: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
+	49,  // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	1,   // 46: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
+	9,   // 47: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
+	7,   // 48: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	24,  // 49: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	26,  // 50: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
+	50,  // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	31,  // 52: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
+	2,   // 53: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
+	10,  // 54: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
+	8,   // 55: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
+	25,  // 56: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
+	27,  // 57: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
+	4,   // 58: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
+	6,   // 59: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
+	12,  // 60: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
+	23,  // 61: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
+	53,  // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	33,  // 63: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
+	49,  // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	3,   // 65: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
+	5,   // 66: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
+	11,  // 67: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	22,  // 68: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	50,  // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	31,  // 70: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
+	49,  // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	54,  // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	49,  // 78: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 79: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 80: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
+	50,  // 81: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
+	45,  // 82: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
+	46,  // 83: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
+	45,  // 84: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
+	1,   // 85: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	3,   // 86: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	5,   // 87: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	7,   // 88: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	9,   // 89: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	11,  // 90: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	14,  // 91: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	17,  // 92: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	20,  // 93: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	22,  // 94: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	24,  // 95: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	28,  // 96: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	32,  // 97: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	35,  // 98: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	37,  // 99: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	39,  // 100: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	41,  // 101: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	43,  // 102: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
+	2,   // 103: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	4,   // 104: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	6,   // 105: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	8,   // 106: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	10,  // 107: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	12,  // 108: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	15,  // 109: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	18,  // 110: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	21,  // 111: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	23,  // 112: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	25,  // 113: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	30,  // 114: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	34,  // 115: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	36,  // 116: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	38,  // 117: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	40,  // 118: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	42,  // 119: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	44,  // 120: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
+	103, // [103:121] is the sub-list for method output_type
+	85,  // [85:103] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -3829,13 +4132,15 @@ func file_quorate_v1_znode_proto_init() {
 	file_quorate_v1_znode_proto_msgTypes[36].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[38].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[40].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[42].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

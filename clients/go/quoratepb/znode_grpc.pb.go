@@ -38,6 +38,7 @@ const (
 	ZnodeService_GetEphemerals_FullMethodName    = "/quorate.v1.ZnodeService/GetEphemerals"
 	ZnodeService_CheckAccess_FullMethodName      = "/quorate.v1.ZnodeService/CheckAccess"
 	ZnodeService_CountDescendants_FullMethodName = "/quorate.v1.ZnodeService/CountDescendants"
+	ZnodeService_GetSize_FullMethodName          = "/quorate.v1.ZnodeService/GetSize"
 )
 
 // ZnodeServiceClient is the client API for ZnodeService service.
@@ -85,6 +86,9 @@ type ZnodeServiceClient interface {
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
 	// Counts the descendants of a znode.
 	CountDescendants(ctx context.Context, in *CountDescendantsRequest, opts ...grpc.CallOption) (*CountDescendantsResponse, error)
+	// Measures a subtree as of one zxid, and lists the children whose subtrees are the biggest. Needs READ on the znode.
+	// The server visits every descendant, while it serves other requests.
+	GetSize(ctx context.Context, in *GetSizeRequest, opts ...grpc.CallOption) (*GetSizeResponse, error)
 }
 
 type znodeServiceClient struct {
@@ -283,6 +287,16 @@ func (c *znodeServiceClient) CountDescendants(ctx context.Context, in *CountDesc
 	return out, nil
 }
 
+func (c *znodeServiceClient) GetSize(ctx context.Context, in *GetSizeRequest, opts ...grpc.CallOption) (*GetSizeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetSizeResponse)
+	err := c.cc.Invoke(ctx, ZnodeService_GetSize_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ZnodeServiceServer is the server API for ZnodeService service.
 // All implementations must embed UnimplementedZnodeServiceServer
 // for forward compatibility.
@@ -328,6 +342,9 @@ type ZnodeServiceServer interface {
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
 	// Counts the descendants of a znode.
 	CountDescendants(context.Context, *CountDescendantsRequest) (*CountDescendantsResponse, error)
+	// Measures a subtree as of one zxid, and lists the children whose subtrees are the biggest. Needs READ on the znode.
+	// The server visits every descendant, while it serves other requests.
+	GetSize(context.Context, *GetSizeRequest) (*GetSizeResponse, error)
 	mustEmbedUnimplementedZnodeServiceServer()
 }
 
@@ -388,6 +405,9 @@ func (UnimplementedZnodeServiceServer) CheckAccess(context.Context, *CheckAccess
 }
 func (UnimplementedZnodeServiceServer) CountDescendants(context.Context, *CountDescendantsRequest) (*CountDescendantsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountDescendants not implemented")
+}
+func (UnimplementedZnodeServiceServer) GetSize(context.Context, *GetSizeRequest) (*GetSizeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetSize not implemented")
 }
 func (UnimplementedZnodeServiceServer) mustEmbedUnimplementedZnodeServiceServer() {}
 func (UnimplementedZnodeServiceServer) testEmbeddedByValue()                      {}
@@ -702,6 +722,24 @@ func _ZnodeService_CountDescendants_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ZnodeService_GetSize_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetSizeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ZnodeServiceServer).GetSize(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ZnodeService_GetSize_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ZnodeServiceServer).GetSize(ctx, req.(*GetSizeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ZnodeService_ServiceDesc is the grpc.ServiceDesc for ZnodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -768,6 +806,10 @@ var ZnodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CountDescendants",
 			Handler:    _ZnodeService_CountDescendants_Handler,
+		},
+		{
+			MethodName: "GetSize",
+			Handler:    _ZnodeService_GetSize_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

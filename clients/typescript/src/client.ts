@@ -17,7 +17,7 @@ import { fromWireAcl, fromWireChild, fromWireStat, fromWireTree, fromWireZnode }
 import type { AclEntry, Child, Data, Stat, TreeZnode, Znode } from "./znode.js";
 
 export interface CreateOptions extends CreateProperties, CallOptions {
-  /** Creates missing ancestors, as persistent znodes with null data and the same ACL. */
+  /** Creates missing ancestors, as persistent znodes with null data and, outside of protected subtrees, the same ACL. */
   parents?: boolean;
 }
 

@@ -18,8 +18,8 @@ pub(super) use members::{
     transfer_response,
 };
 pub(super) use read::{
-    check_access, count_descendants, exists, get, get_acl, get_ephemerals, list_changes, list_children, multi_read,
-    search, stream_tree, sync,
+    check_access, count_descendants, exists, get, get_acl, get_ephemerals, get_size, list_changes, list_children,
+    multi_read, search, stream_tree, sync,
 };
 pub(super) use reply::{ReplyContext, channel_result, response, unexpected_reply};
 pub(super) use sessions::{end_session, end_session_response, list_sessions, list_sessions_response};
@@ -172,8 +172,8 @@ fn acl_entry(entry: v1::AclEntry) -> Result<AclEntry, Refusal> {
 }
 
 /// Returns the default ACL if the client set none.
-pub(super) fn acl_entries_or_open(acl: Option<v1::Acl>) -> Result<Vec<AclEntry>, Refusal> {
-    acl.map_or_else(|| Ok(Acl::OPEN.entries()), acl_entries)
+pub(super) fn acl_entries_or_default(acl: Option<v1::Acl>) -> Result<Vec<AclEntry>, Refusal> {
+    acl.map_or_else(|| Ok(Acl::default_entries()), acl_entries)
 }
 
 pub(super) fn wire_acl(entries: Vec<AclEntry>) -> v1::Acl {

@@ -27,6 +27,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         "GetEphemerals" => call.request(convert::get_ephemerals, response::get_ephemerals).await,
         "CheckAccess" => call.request(convert::check_access, response::check_access).await,
         "CountDescendants" => call.request(convert::count_descendants, response::count_descendants).await,
+        "GetSize" => call.request(convert::get_size, response::get_size).await,
         _ => return None,
     })
 }

@@ -13,10 +13,12 @@ use bytes::Bytes;
 use quorate_types::{Change, Resume, Zxid};
 
 mod changes;
+mod protections;
 mod segment;
 mod znode_changes;
 
 pub(crate) use changes::{ChangeRef, Changes};
+use protections::Protection;
 use segment::Segment;
 
 /// Size at which a segment is complete, so that some hundred ordinary changes share its overhead.
@@ -44,6 +46,8 @@ pub struct ChangeHistory {
     /// Size of all segments but the last.
     complete_bytes: usize,
     bytes_max: usize,
+    /// Oldest first.
+    protections: VecDeque<Protection>,
 }
 
 /// A position in the history: before the change with index `from` in the txn with sequence number `txn`.
@@ -88,7 +92,8 @@ impl ChangeHistory {
     /// An empty window that begins after `start` and takes at most `bytes_max` bytes.
     #[must_use]
     pub fn new(start: Zxid, bytes_max: usize) -> ChangeHistory {
-        ChangeHistory { segments: VecDeque::new(), next: 0, start, end: start, complete_bytes: 0, bytes_max }
+        let (segments, protections) = (VecDeque::new(), VecDeque::new());
+        ChangeHistory { segments, next: 0, start, end: start, complete_bytes: 0, bytes_max, protections }
     }
 
     /// Appends the changes of a txn, and drops the oldest segments above the limit.

@@ -70,6 +70,7 @@ mod messages;
 pub mod outbox;
 mod outputs;
 mod pipeline;
+mod protection;
 mod reads;
 pub mod recovery;
 pub mod replica;

@@ -127,6 +127,7 @@ impl Replica {
         let changes = self.cx.tree.apply(zxid, txn);
         self.apply_budget.charge_updates(updates_of(txn).max(changes.len()));
         let is_awaited = self.cx.pending.remove_applied(zxid);
+        self.watches.history_mut().add_protections(zxid, txn);
         let first_event = self.cx.effects.outbox.len();
         match sessions {
             Some(ended) => {

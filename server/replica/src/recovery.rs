@@ -108,11 +108,15 @@ impl Recovery {
             self.watch_history = ChangeHistory::new(Zxid(frame.zxid().0 - 1), self.config.history_bytes);
         }
         match frame.kind() {
-            FrameKind::Txn => match decode(frame.zxid(), frame.payload())?.changes(frame.zxid()) {
-                Some(changes) => self.watch_history.push(frame.zxid(), changes),
-                // The record does not list its changes, so no watch can resume from before it.
-                None => self.watch_history.push_gap(frame.zxid()),
-            },
+            FrameKind::Txn => {
+                let txn = decode(frame.zxid(), frame.payload())?;
+                self.watch_history.add_protections(frame.zxid(), &txn);
+                match txn.changes(frame.zxid()) {
+                    Some(changes) => self.watch_history.push(frame.zxid(), changes),
+                    // The record does not list its changes, so no watch can resume from before it.
+                    None => self.watch_history.push_gap(frame.zxid()),
+                }
+            }
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
                 self.watch_history.push(frame.zxid(), Vec::new());
             }
@@ -126,6 +130,7 @@ impl Recovery {
             FrameKind::Txn => {
                 let txn = decode(zxid, frame.payload())?;
                 let changes = self.tree.apply(zxid, &txn);
+                self.watch_history.add_protections(zxid, &txn);
                 match txn.replaces_state() {
                     true => self.watch_history.push_gap(zxid),
                     false => self.watch_history.push(zxid, changes),

@@ -16,13 +16,13 @@ use crate::agreement::Serving;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
 use crate::inspection::inspect;
 use crate::messages::encode_request;
-use crate::reads::counts::CountRequest;
+use crate::reads::counts::{CountRequest, Counted};
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::{SessionUse, secret_for_operator};
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
-use crate::{limits, reads, tenants, timeline, writes};
+use crate::{limits, protection, reads, tenants, timeline, writes};
 
 impl Replica {
     pub(crate) fn handle_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
@@ -167,12 +167,14 @@ impl Replica {
         if let Err(error) = supported.and_then(|()| writes::check_leader(&request, &self.cx)) {
             return self.cx.answer(outbox, tag, Err(error));
         }
+        // A write that cannot be forwarded keeps its entries, because the next leader may know them.
+        let adapted = protection::for_older_leader(&request, &self.cx);
         let remaining_ms = match request.deadline_ms {
             u64::MAX => u64::MAX,
             deadline_ms => deadline_ms - self.cx.now_ms(),
         };
         let owns_session = request.session.is_some_and(|(session, _)| self.sessions.is_owner(session, outbox));
-        let message = encode_request(outbox, tag, remaining_ms, owns_session, &request);
+        let message = encode_request(outbox, tag, remaining_ms, owns_session, adapted.as_ref().unwrap_or(&request));
         if let Err(error) = writes::check_message(&message, &self.cx) {
             return self.cx.answer(outbox, tag, Err(error));
         }
@@ -234,6 +236,7 @@ impl Replica {
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
             timeline::check_backup(update, &self.cx.tree)?;
             tenants::check_members(update, &self.cx)?;
+            protection::check_members(update, &self.cx)?;
             writes::check_members(update, &self.cx)?;
         }
         self.cx.agreement.check_min_zxid(request.min_zxid)
@@ -498,8 +501,12 @@ impl Replica {
         let cx = &mut self.cx;
         let response = match request.op {
             LocalOp::Read { op: ReadOp::CountDescendants { path }, .. } => {
-                let Request { caller, deadline_ms, .. } = request;
-                return self.counts.count(CountRequest { outbox, tag, caller, path, deadline_ms }, cx);
+                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Descendants(path));
+                return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
+            }
+            LocalOp::Size(query) => {
+                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Size(query));
+                return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
             }
             LocalOp::Read { op, watch } => {
                 let response = reads::read(&cx.tree, &op, &request.caller, session, &mut cx.pipeline.budget);
@@ -578,9 +585,12 @@ fn use_of_write(op: &Proposal) -> SessionUse {
 /// A session may still send reads while its end is proposed and not applied.
 fn use_of_local(op: &LocalOp) -> SessionUse {
     match op {
-        LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::Sync | LocalOp::Watch(_) | LocalOp::History(_) => {
-            SessionUse::Read
-        }
+        LocalOp::Read { .. }
+        | LocalOp::MultiRead(_)
+        | LocalOp::Sync
+        | LocalOp::Watch(_)
+        | LocalOp::History(_)
+        | LocalOp::Size(_) => SessionUse::Read,
         _ => SessionUse::Write,
     }
 }

@@ -337,8 +337,10 @@ pub(crate) fn check_local(request: &Request<LocalOp>, cx: &Context) -> Result<()
     if decides(cx) {
         return Ok(());
     }
-    let reads_znodes =
-        matches!(request.op, LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::StreamTree(_) | LocalOp::Watch(_));
+    let reads_znodes = matches!(
+        request.op,
+        LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::StreamTree(_) | LocalOp::Size(_) | LocalOp::Watch(_)
+    );
     if request.session.is_some() {
         Err(undecided(cx))
     } else if reads_znodes && cx.tree.takeover().is_none_or(Takeover::is_loading) {

@@ -321,6 +321,10 @@ impl Watches {
     pub(crate) fn history(&self) -> &ChangeHistory {
         &self.history
     }
+
+    pub(crate) fn history_mut(&mut self) -> &mut ChangeHistory {
+        &mut self.history
+    }
 }
 
 #[cfg(test)]

@@ -58,6 +58,10 @@ pub(crate) fn work_of(op: &Update, prepared: &Prepared, cx: &Context) -> WorkBud
         }
         _ => 1,
     });
+    if matches!(op, Update::Write(write @ WriteOp::SetAcl { .. }) if write.protects_subtree()) {
+        // Also the descendants that keep their ACLs were visited.
+        work.charge_updates(DELETE_TREE_MAX as usize);
+    }
     if matches!(op, Update::DeleteTree { .. }) {
         work.charge_changes(cx.pending.changed_znodes());
     }

@@ -1,7 +1,7 @@
 //! Access control: [`permits`] decides every operation on a znode and every event about it.
 //!
-//! Permissions that no entry grants are denied. ACLs are not inherited. There are no deny entries, so the order of
-//! entries has no meaning. [`SCHEMES`] defines the schemes.
+//! Permissions that no entry grants are denied. Only the znode's own ACL counts: protected subtrees work by copying
+//! ACLs, see `pending::protection`. There are no deny entries, so the order of entries has no meaning. [`SCHEMES`] defines the schemes.
 
 use alloc::format;
 use alloc::string::String;
@@ -12,7 +12,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
-use quorate_types::{Acl, AclEntry, Caller, Code, Error, Identity, Perms, Scopes, TenantName, codec, limits};
+use quorate_types::{
+    Acl, AclEntry, Caller, Code, Error, Identity, Perms, Scopes, SubtreeEntry, TenantName, codec, limits,
+};
 use sha1::{Digest, Sha1};
 
 /// Scheme of identities that pass every check. ACL entries cannot have it.
@@ -94,6 +96,14 @@ const SCHEMES: &[Scheme] = &[
         is_valid: is_of_issuer,
         matches: Matching::SameId,
         authenticates: true,
+        mask: |id| String::from(id),
+    },
+    Scheme {
+        name: SubtreeEntry::SCHEME,
+        // The other entries of this scheme are never stored.
+        is_valid: |id| id == "protected",
+        matches: Matching::By(|_, _| false),
+        authenticates: false,
         mask: |id| String::from(id),
     },
     Scheme {
@@ -219,20 +229,28 @@ fn matches_caller(entry: &AclEntry, caller: &Caller) -> bool {
 /// [`Code::InvalidAcl`] if there is no entry, an entry is invalid, or `auth` matches no identity; [`Code::TooLarge`] if
 /// there are more than [`limits::ACL_ENTRIES_MAX`] entries or [`limits::ACL_BYTES_MAX`] bytes.
 pub fn normalize(entries: &[AclEntry], caller: &Caller) -> Result<Acl, Error> {
-    normalize_within(entries, caller, limits::ACL_ENTRIES_MAX)
+    normalize_within(entries.iter(), caller, limits::ACL_ENTRIES_MAX)
 }
 
 /// As [`normalize`], with another maximum number of entries.
-pub(crate) fn normalize_within(entries: &[AclEntry], caller: &Caller, entries_max: usize) -> Result<Acl, Error> {
-    if let [only] = entries
+pub(crate) fn normalize_within<'a>(
+    entries: impl Iterator<Item = &'a AclEntry> + Clone,
+    caller: &'a Caller,
+    entries_max: usize,
+) -> Result<Acl, Error> {
+    let mut first = entries.clone();
+    if let (Some(only), None) = (first.next(), first.next())
         && only.perms == Perms::ALL
         && only.scheme == "world"
         && only.id == "anyone"
     {
         return Ok(Acl::OPEN);
     }
-    if entries.is_empty() {
+    if entries.clone().next().is_none() {
         return Err(Error::new(Code::InvalidAcl, "the ACL has no entry; use world:anyone for an open znode"));
+    }
+    if entries.clone().all(|entry| SubtreeEntry::Protected.is(entry)) {
+        return Err(Error::new(Code::InvalidAcl, "the ACL names no caller: add entries for the users of the subtree"));
     }
     let mut resolved = DistinctEntries { entries: Vec::new(), known: HashSet::with_hasher(HASHER) };
     for AclEntry { perms, scheme, id } in entries {

@@ -35,13 +35,16 @@ pub(crate) struct AclTable {
     hasher: FixedState,
     /// See [`AclTable::memory`].
     memory: usize,
+    /// Number of ACLs that protect a subtree.
+    protecting: usize,
 }
 
 impl AclTable {
     pub(crate) fn new(hash_seed: u64) -> AclTable {
         let mut slots = GradualSlab::default();
         slots.insert(Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1 });
-        AclTable { slots, by_content: GradualTable::default(), hasher: FixedState::with_seed(hash_seed), memory: 0 }
+        let hasher = FixedState::with_seed(hash_seed);
+        AclTable { slots, by_content: GradualTable::default(), hasher, memory: 0, protecting: 0 }
     }
 
     pub(crate) fn acl(&self, id: AclId) -> &Acl {
@@ -69,6 +72,7 @@ impl AclTable {
             return *id;
         }
         self.memory += memory_of(acl);
+        self.protecting += usize::from(acl.protects_subtree());
         let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1 };
         let id = AclId(slots.insert(slot));
         self.by_content.insert(hash, id, |id| hasher.hash_one(&slots[id.0].acl));
@@ -94,12 +98,17 @@ impl AclTable {
             let removed = self.by_content.remove(self.hasher.hash_one(&acl), |other| *other == id);
             assert!(removed.is_some(), "ACL {} is not in the index by content", id.0);
             self.memory -= memory_of(&acl);
+            self.protecting -= usize::from(acl.protects_subtree());
         }
     }
 
     /// Number of distinct ACLs, including the open one.
     pub(crate) fn len(&self) -> usize {
         self.slots.len()
+    }
+
+    pub(crate) fn any_protects_subtree(&self) -> bool {
+        self.protecting > 0
     }
 
     /// Estimated memory of all ACLs.

@@ -12,6 +12,7 @@ mod expiry;
 mod overhead;
 mod overlay;
 mod preparation;
+mod protection;
 mod request_ids;
 mod restore;
 mod session;

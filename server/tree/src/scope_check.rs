@@ -70,6 +70,7 @@ pub fn required_scope(op: &Op) -> Scopes {
             | LocalOp::Watch(_)
             | LocalOp::StreamTree(_)
             | LocalOp::History(_)
+            | LocalOp::Size(_)
             | LocalOp::Tenants(TenantQuery::Own),
         ) => Scopes::ZNODE_READ,
         Op::Local(LocalOp::Snapshot) => Scopes::CLUSTER_ADMIN,

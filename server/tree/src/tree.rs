@@ -37,6 +37,10 @@ const SWEEP_PER_TXN: usize = 64;
 /// Estimated memory of a session, including what a server stores about it outside of the tree.
 const SESSION_BYTES: usize = 256;
 
+/// Estimated memory of a znode outside of the slab. The allocator wastes about 16 bytes for its name and data, and its
+/// entry in the parent's list of children has 4 to 8 bytes.
+pub(crate) const ZNODE_EXTRA_BYTES: usize = 16 + 8;
+
 /// Spreads the last timestamp over all bits of the digest. Odd, so that different timestamps have different terms.
 const TIMESTAMP_FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 
@@ -441,6 +445,11 @@ impl Tree {
         self.results.len()
     }
 
+    #[must_use]
+    pub fn has_protected_subtree(&self) -> bool {
+        self.acls.any_protects_subtree()
+    }
+
     /// Number of distinct ACLs.
     #[must_use]
     pub fn acl_count(&self) -> usize {
@@ -461,15 +470,11 @@ impl Tree {
     /// Estimates the memory without traversing the state.
     #[must_use]
     pub fn memory(&self) -> Memory {
-        // The allocator wastes about 16 bytes per body (the name and data of a znode). An entry in the parent's list of
-        // children has 4 to 8 bytes.
-        const BODY_OVERHEAD: usize = 16;
-        const CHILD_BYTES: usize = 8;
         Memory {
             znodes: self.slab.allocated_bytes()
                 + self.sizes.body_bytes
                 + self.acls.memory()
-                + self.slab.len() * (BODY_OVERHEAD + CHILD_BYTES),
+                + self.slab.len() * ZNODE_EXTRA_BYTES,
             index: self.index.allocated_bytes(),
             results: self.results.allocated_bytes(),
             views: self.views.total_bytes() + self.replaced_znodes.allocated_bytes(),

@@ -178,7 +178,7 @@ impl Tree {
         }
     }
 
-    fn in_view(&self, view: Option<ViewId>, id: ZnodeId) -> (&Znode, &Acl) {
+    pub(crate) fn in_view(&self, view: Option<ViewId>, id: ZnodeId) -> (&Znode, &Acl) {
         let old_version = view.and_then(|view| self.views.find(view, id));
         old_version.unwrap_or_else(|| (&self.slab[id], self.acl_of(id)))
     }

@@ -44,7 +44,46 @@ pub struct AclEntry {
     pub id: String,
 }
 
-/// The ACL of a znode. Children do not inherit the ACL of their parent. A permission that no entry grants is denied.
+/// An entry with the scheme `subtree`. It names no caller, but says how the ACL relates to those of other znodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SubtreeEntry {
+    /// The znode is the top of a *protected subtree*. This is the only one of these entries that znodes store.
+    Protected,
+    /// Beside `Protected`: the descendants keep their ACLs.
+    Unchanged,
+    /// In a create: inside a protected subtree, the znode gets the ACL of its parent instead of the other entries,
+    /// limited to the permissions of this entry.
+    Inherit,
+}
+
+impl SubtreeEntry {
+    pub const SCHEME: &str = "subtree";
+
+    const fn id(self) -> &'static str {
+        match self {
+            SubtreeEntry::Protected => "protected",
+            SubtreeEntry::Unchanged => "unchanged",
+            SubtreeEntry::Inherit => "inherit",
+        }
+    }
+
+    #[must_use]
+    pub fn is(self, entry: &AclEntry) -> bool {
+        entry.scheme == SubtreeEntry::SCHEME && entry.id == self.id()
+    }
+
+    #[must_use]
+    pub fn is_in(self, entries: &[AclEntry]) -> bool {
+        entries.iter().any(|entry| self.is(entry))
+    }
+
+    #[must_use]
+    pub fn with(self, perms: Perms) -> AclEntry {
+        AclEntry { perms, scheme: String::from(SubtreeEntry::SCHEME), id: String::from(self.id()) }
+    }
+}
+
+/// The ACL of a znode. It alone decides about the znode. A permission that no entry grants is denied.
 ///
 /// The open ACL (`world:anyone`, all permissions), which most znodes have, takes no memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -77,6 +116,19 @@ impl Acl {
                 alloc::vec![AclEntry { perms: Perms::ALL, scheme: String::from("world"), id: String::from("anyone") }]
             }
         }
+    }
+
+    /// What a create without an ACL asks for: the parent's ACL inside a protected subtree, the open one elsewhere.
+    #[must_use]
+    pub fn default_entries() -> Vec<AclEntry> {
+        let open = AclEntry { perms: Perms::ALL, scheme: String::from("world"), id: String::from("anyone") };
+        alloc::vec![open, SubtreeEntry::Inherit.with(Perms::ALL)]
+    }
+
+    /// Whether the znode is the top of a protected subtree.
+    #[must_use]
+    pub fn protects_subtree(&self) -> bool {
+        self.restricted().is_some_and(|entries| SubtreeEntry::Protected.is_in(entries))
     }
 
     /// The entries of an ACL that restricts access; `None` for [`Acl::OPEN`].

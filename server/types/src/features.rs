@@ -52,6 +52,9 @@ impl Features {
     /// A learner that is handed the leadership during discovery sends its log to the former leader, and hands it back.
     pub const LOG_LOANS: Features = Features(1 << 12);
 
+    /// A leader knows the ACL entries of [`crate::SubtreeEntry`], and a learner tells it which creates have no ACL.
+    pub const PROTECTED_SUBTREES: Features = Features(1 << 13);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -59,6 +62,7 @@ impl Features {
             | Features::CONFIG_VERSIONS.0
             | Features::TIMELINES.0
             | Features::TENANTS.0
+            | Features::PROTECTED_SUBTREES.0
             | Features::HIGHER_LIMITS.0
             | Features::SESSION_LISTS.0
             | Features::TAKEOVER.0

@@ -34,6 +34,7 @@ pub mod restore;
 pub mod scopes;
 pub mod search;
 pub mod session_list;
+pub mod size;
 pub mod stat;
 pub mod takeover;
 pub mod tenant;
@@ -44,7 +45,7 @@ pub mod txn;
 pub mod zookeeper;
 pub mod zxid;
 
-pub use acl::{Acl, AclEntry, Caller, Identity, Perms};
+pub use acl::{Acl, AclEntry, Caller, Identity, Perms, SubtreeEntry};
 pub use code::{Code, Error};
 pub use ensemble::{Ensemble, MemberState, MemberStatus};
 pub use event::{Change, ChangeKind, Event};
@@ -67,6 +68,7 @@ pub use restore::{Restore, RestoreTarget, TenantRestore};
 pub use scopes::Scopes;
 pub use search::{Search, SearchTarget};
 pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
+pub use size::{ChildSize, Size, SizeQuery, SubtreeSize};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};
 pub use tenant::{

@@ -106,6 +106,9 @@ pub const LISTED_EPHEMERALS_MAX: usize = 100;
 /// Maximum number of changes of a znode that can be requested in one page.
 pub const HISTORY_PAGE_MAX: u32 = 1_000;
 
+/// Maximum number of children that are listed with the size of a subtree. The others are too small to matter.
+pub const BIGGEST_CHILDREN_MAX: u32 = 1_000;
+
 /// Maximum length of the text of a search, in bytes: longer than what people type or paste.
 pub const SEARCH_TEXT_BYTES_MAX: usize = 1_024;
 

@@ -99,6 +99,7 @@ pub enum Reply {
         zxid: Zxid,
     },
     History(Box<HistoryPage>),
+    Size(Box<crate::SubtreeSize>),
     SessionPage(Box<SessionPage>),
     Status(Box<Status>),
     Takeover(Box<TakeoverStatus>),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::limits::PAGE_BYTES_MAX;
 use crate::{
     AclEntry, Caller, CreateMode, MembersChange, Path, Restore, Search, ServerId, SessionId, SessionQuery,
-    SessionSecret, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery, TimelineClaim, WatchId, Zxid,
+    SessionSecret, SizeQuery, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery, TimelineClaim, WatchId, Zxid,
 };
 
 /// A request as an API submits it to the replica. `O` is the type of the operation: [`Op`] in the API, and a more
@@ -244,6 +244,8 @@ pub enum LocalOp {
     StreamTree(StreamTree),
     /// The changes of a znode that this server's history still has.
     History(HistoryQuery),
+    /// Measures a subtree as of one zxid.
+    Size(SizeQuery),
     /// Waits until a snapshot on this server's disk includes every txn that this server had applied when the request
     /// arrived.
     Snapshot,
@@ -330,7 +332,8 @@ pub enum WriteOp {
         /// As the client sent it. The leader resolves `auth` entries and rejects invalid ones.
         acl: Vec<AclEntry>,
         mode: CreateMode,
-        /// Creates missing ancestors as persistent znodes with the same ACL.
+        /// Creates missing ancestors as persistent znodes. Inside a protected subtree they inherit their ACL, and elsewhere
+        /// they get this one.
         parents: bool,
     },
     Delete {
@@ -369,6 +372,26 @@ impl WriteOp {
             | WriteOp::SetData { path, .. }
             | WriteOp::SetAcl { path, .. }
             | WriteOp::Check { path, .. } => path,
+        }
+    }
+
+    /// The ACL that the operation sets, or may set.
+    pub fn acl_mut(&mut self) -> Option<&mut Vec<AclEntry>> {
+        match self {
+            WriteOp::Create { acl, .. } | WriteOp::SetAcl { acl, .. } => Some(acl),
+            WriteOp::SetData { create, .. } => create.as_mut(),
+            WriteOp::Delete { .. } | WriteOp::Check { .. } => None,
+        }
+    }
+
+    /// Whether the operation makes its znode the top of a protected subtree, or may do so.
+    #[must_use]
+    pub fn protects_subtree(&self) -> bool {
+        match self {
+            WriteOp::Create { acl, .. } | WriteOp::SetAcl { acl, .. } | WriteOp::SetData { create: Some(acl), .. } => {
+                crate::SubtreeEntry::Protected.is_in(acl)
+            }
+            WriteOp::SetData { create: None, .. } | WriteOp::Delete { .. } | WriteOp::Check { .. } => false,
         }
     }
 }

@@ -6,8 +6,8 @@ use alloc::string::String;
 
 use crate::path::PathError;
 use crate::{
-    Error, HistoryQuery, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, StreamTree, StreamWatch,
-    TenantName, Update, WatchOp, WriteOp,
+    Error, HistoryQuery, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, SizeQuery, StreamTree,
+    StreamWatch, TenantName, Update, WatchOp, WriteOp,
 };
 
 impl TenantName {
@@ -22,6 +22,7 @@ impl TenantName {
             Op::Update(Update::DeleteTree { path, .. })
             | Op::Local(LocalOp::Watch(WatchOp::Create(StreamWatch { path, .. })))
             | Op::Local(LocalOp::History(HistoryQuery { path, .. }))
+            | Op::Local(LocalOp::Size(SizeQuery { path, .. }))
             | Op::Local(LocalOp::StreamTree(StreamTree { path, .. })) => self.enter_path(path),
             Op::Local(LocalOp::Read { op, .. }) => self.enter_read(op),
             Op::Local(LocalOp::MultiRead(read)) => read.ops.iter_mut().try_for_each(|op| self.enter_read(op)),
@@ -116,6 +117,11 @@ impl TenantName {
             Reply::Created { path, .. } => self.leave_path(path),
             Reply::Ephemerals(paths) => paths.iter_mut().for_each(|path| self.leave_path(path)),
             Reply::History(page) => page.changes.iter_mut().for_each(|change| self.leave_path(&mut change.path)),
+            Reply::Size(size) => {
+                for child in &mut size.biggest {
+                    child.mostly_in.iter_mut().chain([&mut child.path]).for_each(|path| self.leave_path(path));
+                }
+            }
             Reply::SessionPage(page) => {
                 let paths = page.sessions.iter_mut().flat_map(|session| &mut session.ephemerals);
                 paths.for_each(|path| self.leave_path(path));

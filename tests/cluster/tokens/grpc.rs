@@ -113,6 +113,7 @@ fn rows(path: &str) -> Vec<Row> {
         ("ZnodeService/ListChildren", ZNODE_READ, znode.clone()),
         ("ZnodeService/StreamTree", ZNODE_READ, znode.clone()),
         ("ZnodeService/Search", ZNODE_READ, search.encode_to_vec()),
+        ("ZnodeService/GetSize", ZNODE_READ, znode.clone()),
         ("ZnodeService/ListChanges", ZNODE_READ, znode.clone()),
         ("ZnodeService/GetAcl", ZNODE_READ, znode.clone()),
         ("ZnodeService/SetAcl", ZNODE_WRITE, acl.encode_to_vec()),

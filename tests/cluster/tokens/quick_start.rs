@@ -33,12 +33,13 @@ async fn quick_start_leads_to_a_server_that_requires_tokens() {
 
     let lines = format!(
         "export QUORATE_TOKEN=$(quorate token mint --key local.key --subject me)
-         quorate create /greeting hello
-         curl -H \"Authorization: Bearer $QUORATE_TOKEN\" http://{http}/v1/znodes/greeting"
+         quorate protect /me
+         quorate create /me/greeting hello
+         curl -H \"Authorization: Bearer $QUORATE_TOKEN\" http://{http}/v1/znodes/me/greeting"
     );
     let used = shell(dir, &lines).env("QUORATE_SERVER", grpc).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&used.stdout), "/greeting\nhello", "{used:?}");
-    let without_token = get(&RestClient::new(http), "/v1/znodes/greeting", None).await;
+    assert_eq!(String::from_utf8_lossy(&used.stdout), "/me is protected\n/me/greeting\nhello", "{used:?}");
+    let without_token = get(&RestClient::new(http), "/v1/znodes/me/greeting", None).await;
     assert_eq!(without_token.status, StatusCode::UNAUTHORIZED);
 
     drop(server.stdin.take());

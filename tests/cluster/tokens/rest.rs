@@ -30,6 +30,7 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /v1/stats/{path}", ZNODE_READ, "/v1/stats~/a", ""),
     ("GET /v1/tree/{path}", ZNODE_READ, "/v1/tree~/a", ""),
     ("GET /v1/search/{path}", ZNODE_READ, "/v1/search~/a?text=x", ""),
+    ("GET /v1/sizes/{path}", ZNODE_READ, "/v1/sizes~/a", ""),
     ("GET /v1/history/{path}", ZNODE_READ, "/v1/history~/a", ""),
     ("GET /v1/acls/{path}", ZNODE_READ, "/v1/acls~/a", ""),
     ("PUT /v1/acls/{path}", ZNODE_WRITE, "/v1/acls~/c", r#"{"acl":[]}"#),

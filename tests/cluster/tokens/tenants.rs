@@ -65,7 +65,7 @@ impl<'a> User<'a> {
 
     /// Runs a command that must fail with this exit code and an error that contains `text`.
     #[track_caller]
-    fn fail(&self, command: &str, code: i32, text: &str) {
+    pub(super) fn fail(&self, command: &str, code: i32, text: &str) {
         let output = self.output_of(command);
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.code() == Some(code) && error.contains(text), "{command}: {output:?}");

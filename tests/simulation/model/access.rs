@@ -4,7 +4,8 @@ use std::net::Ipv4Addr;
 
 use quorate_types::{AclEntry, Caller, Code, Identity, Perms, limits};
 
-use super::{Model, error};
+use super::write::RESERVED;
+use super::{Model, error, parent_of};
 
 /// Schemes of the identities that replace the scheme `auth` in an ACL.
 const AUTHENTICATED: &[&str] = &["digest", "x509", "sasl"];
@@ -23,6 +24,60 @@ impl Model {
     ) -> Result<(), quorate_types::Error> {
         if self.permits(path, caller, wanted) { Ok(()) } else { Err(error(Code::NoAuth)) }
     }
+}
+
+/// Protected subtrees.
+impl Model {
+    fn is_top(&self, path: &str) -> bool {
+        self.znodes[path].acl.iter().any(|entry| is_subtree_entry(entry, "protected"))
+    }
+
+    pub(super) fn check_may_unprotect(&self, path: &str, caller: &Caller) -> Result<(), quorate_types::Error> {
+        if self.is_top(path) { self.check_permission(path, caller, Perms::ADMIN) } else { Ok(()) }
+    }
+
+    /// The ACL that a child of `parent` inherits, if any.
+    pub(super) fn inherited(&self, parent: &str, perms: Perms) -> Option<Vec<AclEntry>> {
+        let is_inside = std::iter::successors(Some(parent), |path| parent_of(path)).any(|path| self.is_top(path));
+        (is_inside && !self.acl_of(parent).is_open()).then(|| passed_on(&self.znodes[parent].acl, perms))
+    }
+
+    /// The descendants whose ACL changes when `top` is protected with `acl`, and their new ACLs.
+    pub(super) fn acls_of_descendants(
+        &self,
+        top: &str,
+        acl: &[AclEntry],
+        caller: &Caller,
+    ) -> Result<Vec<(String, Vec<AclEntry>)>, quorate_types::Error> {
+        let mut changed = Vec::new();
+        for path in self.subtree(top).into_iter().filter(|path| path != top) {
+            let mut between = std::iter::successors(Some(&*path), |path| parent_of(path)).take_while(|at| *at != top);
+            if between.any(|at| self.is_top(at) || RESERVED.contains(&at)) {
+                continue;
+            }
+            let znode = &self.znodes[&path];
+            let is_contender = znode.kind.owner().is_some() && passed_on(&znode.acl, Perms::READ) == znode.acl;
+            let new = passed_on(acl, if is_contender { Perms::READ } else { Perms::ALL });
+            if new != znode.acl {
+                self.check_permission(&path, caller, if is_contender { Perms::READ } else { Perms::ADMIN })?;
+                changed.push((path, new));
+            }
+        }
+        Ok(changed)
+    }
+}
+
+pub(super) fn is_subtree_entry(entry: &AclEntry, id: &str) -> bool {
+    entry.scheme == "subtree" && entry.id == id
+}
+
+pub(super) fn without(acl: &[AclEntry], id: &str) -> Vec<AclEntry> {
+    acl.iter().filter(|entry| !is_subtree_entry(entry, id)).cloned().collect()
+}
+
+fn passed_on(acl: &[AclEntry], perms: Perms) -> Vec<AclEntry> {
+    let limited = |entry: AclEntry| AclEntry { perms: entry.perms.intersection(perms), ..entry };
+    without(acl, "protected").into_iter().map(limited).collect()
 }
 
 /// Whether an ACL grants the caller any of these permissions.
@@ -58,7 +113,7 @@ fn bits(address: &str) -> String {
 
 /// Converts an ACL from a request into the form that a znode stores.
 pub(super) fn resolve(acl: &[AclEntry], caller: &Caller) -> Result<Vec<AclEntry>, quorate_types::Error> {
-    if acl.is_empty() {
+    if without(acl, "protected").is_empty() {
         return Err(error(Code::InvalidAcl));
     }
     let mut resolved: Vec<AclEntry> = Vec::new();
@@ -96,6 +151,7 @@ fn is_valid(entry: &AclEntry) -> bool {
         "ip" => entry.id.starts_with(|character: char| character.is_ascii_digit()),
         "x509" => entry.id.is_empty() || entry.id.contains('='),
         "sasl" => !entry.id.is_empty(),
+        "subtree" => entry.id == "protected",
         _ => false,
     }
 }

@@ -6,11 +6,11 @@ use quorate_types::{
     Zxid, limits, path,
 };
 
-use super::access::resolve;
+use super::access::{is_subtree_entry, resolve, without};
 use super::{Model, ModelZnode, UpdateRequest, error, parent_of};
 
 /// Znodes that always exist.
-const RESERVED: &[&str] = &["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
+pub(super) const RESERVED: &[&str] = &["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 struct CreateArguments<'a> {
     path: &'a str,
@@ -127,7 +127,7 @@ impl Model {
         if arguments.mode.is_ephemeral() {
             self.require_session(request.session)?;
         }
-        let acl = resolve(arguments.acl, &request.caller)?;
+        let acl = resolve(&without(arguments.acl, "inherit"), &request.caller)?;
         // A sequential create of `/` creates a child of the root.
         let parent = parent_of(arguments.path).unwrap_or("/");
         if arguments.parents {
@@ -144,6 +144,8 @@ impl Model {
         if Path::new(path.as_str()).is_err() {
             return Err(error(Code::InvalidPath));
         }
+        let inherit = arguments.acl.iter().find(|entry| is_subtree_entry(entry, "inherit"));
+        let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms)).unwrap_or(acl);
         self.create_at(&path, arguments.data, acl, arguments.mode.kind(request.session), request, changes)?;
         let stat = self.stat(&path);
         Ok(Reply::Created { path, stat })
@@ -161,9 +163,12 @@ impl Model {
             return Ok(());
         }
         let parent = parent_of(path).expect("the root is never missing");
-        self.create_missing(parent, acl, request, changes)?;
+        let mut ancestors = std::iter::successors(Some(parent), |path| parent_of(path));
+        let existing = ancestors.find(|path| self.znodes.contains_key(*path)).expect("the root exists");
+        let acl = self.inherited(existing, Perms::ALL).unwrap_or_else(|| acl.to_vec());
+        self.create_missing(parent, &acl, request, changes)?;
         self.check_permission(parent, &request.caller, Perms::CREATE)?;
-        self.create_at(path, None, acl.to_vec(), NodeKind::Persistent, request, changes)
+        self.create_at(path, None, acl, NodeKind::Persistent, request, changes)
     }
 
     fn create_at(
@@ -200,6 +205,7 @@ impl Model {
         changes: &mut Vec<Change>,
     ) -> Result<Reply, Error> {
         self.check_deletable(path, request)?;
+        self.check_may_unprotect(path, &request.caller)?;
         let stat = self.stat(path);
         check_precondition(precondition, stat.version, stat.mzxid)?;
         if stat.num_children > 0 {
@@ -236,6 +242,7 @@ impl Model {
         for path in paths.iter().filter(|path| *path != top) {
             self.check_permission(parent_of(path).expect("the path is below `top`"), &request.caller, Perms::DELETE)?;
         }
+        paths.iter().try_for_each(|path| self.check_may_unprotect(path, &request.caller))?;
         // Children have to be removed before their parent.
         let mut deepest_first = paths;
         deepest_first.sort_by_key(|path| std::cmp::Reverse(path::components(path).count()));
@@ -282,13 +289,24 @@ impl Model {
         precondition: Precondition,
         request: &UpdateRequest,
     ) -> Result<Reply, Error> {
-        let acl = resolve(acl, &request.caller)?;
+        let keeps_descendants = acl.iter().any(|entry| is_subtree_entry(entry, "unchanged"));
+        let acl = resolve(&without(acl, "unchanged"), &request.caller)?;
         let Some(znode) = self.znodes.get(path) else { return Err(error(Code::NoNode)) };
         self.check_permission(path, &request.caller, Perms::ADMIN)?;
         check_precondition(precondition, znode.stat.aversion, znode.stat.mzxid)?;
-        let znode = self.znodes.get_mut(path).expect("found above");
-        znode.acl = acl;
-        znode.stat.aversion = znode.stat.aversion.wrapping_add(1);
+        let protects = acl.iter().any(|entry| is_subtree_entry(entry, "protected"));
+        let mut new_acls = Vec::new();
+        if protects && !keeps_descendants && self.stat(path).num_children > 0 {
+            if matches!(request.op, quorate_types::Update::Multi(_)) {
+                return Err(error(Code::BadArguments));
+            }
+            new_acls = self.acls_of_descendants(path, &acl, &request.caller)?;
+        }
+        for (path, acl) in new_acls.into_iter().chain([(path.to_owned(), acl)]) {
+            let znode = self.znodes.get_mut(&path).expect("found above");
+            znode.acl = acl;
+            znode.stat.aversion = znode.stat.aversion.wrapping_add(1);
+        }
         Ok(Reply::Changed { stat: self.stat(path) })
     }
 

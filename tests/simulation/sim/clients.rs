@@ -9,9 +9,9 @@ use quorate_replica::{Delivery, SessionEnd};
 use quorate_simulation::linearizability::Action;
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Acl, Caller, Code, Consistency, CreateMode, Error, ListedSession, LocalOp, Op, Origin, OutboxId, Path,
-    Precondition, ReadOp, Reply, Request, RequestId, Response, SessionId, SessionSecret, Tag, TenantChange,
-    TenantLimits, TenantName, Update, WriteOp, Zxid,
+    Acl, AclEntry, Caller, Code, Consistency, CreateMode, Error, ListedSession, LocalOp, Op, Origin, OutboxId, Path,
+    Perms, Precondition, ReadOp, Reply, Request, RequestId, Response, SessionId, SessionSecret, SubtreeEntry, Tag,
+    TenantChange, TenantLimits, TenantName, Update, WriteOp, Zxid,
 };
 
 use super::client_links::ClientLink;
@@ -341,6 +341,7 @@ impl Client {
                 None => (RequestKind::CloseSession, Op::Update(Update::CloseSession), None),
             },
             80..84 => (RequestKind::Other, self.multi(SHARED[self.id as usize % SHARED.len()]), None),
+            84 if context.swarm.has_protection => (RequestKind::Other, self.protect(), None),
             84 => (RequestKind::Other, self.change_quota(), None),
             85 => {
                 let path = Path::new(format!("{}/m", self.root())).unwrap();
@@ -469,6 +470,14 @@ impl Client {
         }))
     }
 
+    /// Gives all sequential znodes another ACL in one txn. All clients keep their permissions.
+    fn protect(&mut self) -> Op {
+        let user = AclEntry { perms: Perms::READ, scheme: "sasl".into(), id: format!("user{}", self.rng.below(3)) };
+        let acl = [Acl::OPEN.entries(), vec![user, SubtreeEntry::Protected.with(Perms(0))]].concat();
+        let path = Path::new(format!("{}/seq", self.root())).unwrap();
+        WriteOp::SetAcl { path, acl, precondition: Precondition::None }.into()
+    }
+
     fn write(&mut self, write: Write, context: &ClientContext<'_>) -> (RequestKind, Op, Option<RequestId>) {
         let op = self.op_of(&write, context);
         (RequestKind::Write(write, None), op, None)
@@ -484,7 +493,7 @@ impl Client {
     }
 
     fn op_of(&mut self, write: &Write, context: &ClientContext<'_>) -> Op {
-        let acl = Acl::OPEN.entries();
+        let acl = if context.swarm.has_protection { Acl::default_entries() } else { Acl::OPEN.entries() };
         let is_replaced = matches!(write, Write::Register { .. });
         let bytes_max = if is_replaced { context.swarm.value_bytes } else { context.swarm.kept_bytes };
         let padding = "x".repeat(self.rng.below(bytes_max) as usize);

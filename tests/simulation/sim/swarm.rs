@@ -60,6 +60,8 @@ pub(crate) struct Swarm {
     /// Clients have addresses, which learners report; the administrator lists sessions; and sessions are closed as by
     /// an operator.
     pub(crate) has_operators: bool,
+    /// Whether clients protect a subtree in which others create znodes.
+    pub(crate) has_protection: bool,
     /// The servers follow ZooKeeper. Their txns are then checked by `takeover`, not by the models of the clients.
     pub(crate) follows_zookeeper: bool,
 }
@@ -216,6 +218,7 @@ impl Swarm {
             restores: RestoreSwarm::draw(latest),
             has_tenants: false,
             has_operators: false,
+            has_protection: false,
             follows_zookeeper: false,
         }
     }
@@ -246,6 +249,11 @@ impl Swarm {
     /// The reports of clients change the course of a run, so this is for a remainder that no regression seed has.
     pub(crate) fn with_operators(self, seed: u64) -> Swarm {
         Swarm { has_operators: seed % 8 == 2, ..self }
+    }
+
+    /// Also for a remainder that no regression seed has.
+    pub(crate) fn with_protection(self, seed: u64) -> Swarm {
+        Swarm { has_protection: seed % 16 == 7, ..self }
     }
 
     /// In some seeds, lets the syncs of some servers be slow for minutes. `rng` is a generator of its own.

@@ -147,7 +147,7 @@ impl World {
         let mut latest = Rng::new(seed.rotate_left(56));
         let swarm = Swarm::draw(&mut rng, &mut later, &mut latest);
         let swarm = swarm.with_scarce_space(&mut Rng::new(seed.rotate_left(24)));
-        let swarm = swarm.with_tenants(&mut Rng::new(seed.rotate_left(4))).with_operators(seed);
+        let swarm = swarm.with_tenants(&mut Rng::new(seed.rotate_left(4))).with_operators(seed).with_protection(seed);
         let swarm = swarm.with_wide_network(&mut Rng::new(seed.rotate_left(16) ^ 0x44));
         let swarm = change(swarm.with_slow_syncs(&mut Rng::new(seed.rotate_left(40))));
         let mut new_rng = || Rng::new(rng.next_u64());

@@ -120,7 +120,8 @@ impl Client {
             }
             88..92 => draw_session_op(rng),
             92 => LocalOp::Tenants(TenantQuery::Own).into(),
-            93..96 => {
+            93 => LocalOp::Size(quorate_types::SizeQuery { path: self.draw_path(rng), limit: 2 }).into(),
+            94..96 => {
                 LocalOp::History(HistoryQuery { path: self.draw_path(rng), before: Zxid(u64::MAX), limit: 1 }).into()
             }
             96 => LeaderOp::Sessions(SessionQuery::Page { after: SessionId::NONE, limit: 100 }).into(),
@@ -235,6 +236,8 @@ fn draw_acl(rng: &mut Rng) -> Vec<AclEntry> {
         0 => vec![entry(Perms::READ, "world", "anyone")],
         1 => vec![entry(Perms::ALL, "auth", "")],
         2 => vec![entry(Perms::ALL, "jwt", "local/alice"), entry(Perms::READ, "world", "anyone")],
+        3 => vec![entry(Perms::ALL, "jwt", "local/alice"), entry(Perms(0), "subtree", "protected")],
+        4..12 => Acl::default_entries(),
         _ => Acl::OPEN.entries(),
     }
 }

@@ -141,6 +141,14 @@ pub(super) enum TestAcl {
     BobAdmin,
     /// All permissions for Bob's network and Alice's certificate.
     NetworkAndCertificate,
+    /// What a create without an ACL becomes.
+    Default,
+    /// The same for the contender of a lock.
+    DefaultToRead,
+    /// Protects a subtree, in which `world:anyone` lacks the permission with this bit, if there is one.
+    Protected(u32),
+    /// Protects a subtree for Alice, and leaves its descendants unchanged.
+    OnlyTop,
     Empty,
     UnknownScheme,
     SuperScheme,
@@ -178,6 +186,17 @@ impl TestAcl {
             TestAcl::BobAdmin => vec![entry(Perms::ALL, "digest", BOB), entry(Perms::READ, "world", "anyone")],
             TestAcl::NetworkAndCertificate => {
                 vec![entry(Perms::ALL, "ip", "10.1.0.0/16"), entry(Perms::ALL, "x509", ALICE_SUBJECT)]
+            }
+            TestAcl::Default => vec![entry(Perms::ALL, "world", "anyone"), entry(Perms::ALL, "subtree", "inherit")],
+            TestAcl::DefaultToRead => {
+                vec![entry(Perms::READ, "world", "anyone"), entry(Perms::READ, "subtree", "inherit")]
+            }
+            TestAcl::Protected(bit) => {
+                let owner = [entry(Perms::ALL, "digest", ALICE), entry(Perms(0), "subtree", "protected")];
+                [TestAcl::Without(bit).entries(), owner.to_vec()].concat()
+            }
+            TestAcl::OnlyTop => {
+                [TestAcl::Protected(5).entries(), vec![entry(Perms(0), "subtree", "unchanged")]].concat()
             }
             TestAcl::Empty => vec![],
             TestAcl::UnknownScheme => vec![entry(Perms::ALL, "guild", "smiths")],
@@ -234,7 +253,7 @@ fn any_write() -> impl Strategy<Value = WriteStep> {
         2 => (any_path(), any_condition()).prop_map(|(path, condition)| WriteStep::Delete { path, condition }),
         4 => (any_path(), any_data(), any_condition(), prop::option::weighted(0.3, any_acl()))
             .prop_map(|(path, data, condition, create)| WriteStep::SetData { path, data, condition, create }),
-        1 => (any_path(), any_acl(), any_condition())
+        2 => (any_path(), any_new_acl(), any_condition())
             .prop_map(|(path, acl, condition)| WriteStep::SetAcl { path, acl, condition }),
         1 => (any_path(), any_condition(), any::<bool>())
             .prop_map(|(path, condition, not_exists)| WriteStep::Check { path, condition, not_exists }),
@@ -307,9 +326,18 @@ fn any_condition() -> impl Strategy<Value = Condition> {
     ]
 }
 
+/// For a znode that exists.
+fn any_new_acl() -> impl Strategy<Value = TestAcl> {
+    let usual = any_acl().prop_map(|acl| if matches!(acl, TestAcl::Default) { TestAcl::Open } else { acl });
+    prop_oneof![3 => usual, 2 => (0..12_u32).prop_map(TestAcl::Protected), 1 => Just(TestAcl::OnlyTop)]
+}
+
 fn any_acl() -> impl Strategy<Value = TestAcl> {
     prop_oneof![
-        50 => Just(TestAcl::Open),
+        20 => Just(TestAcl::Open),
+        30 => Just(TestAcl::Default),
+        2 => Just(TestAcl::DefaultToRead),
+        5 => (0..12_u32).prop_map(TestAcl::Protected),
         1 => Just(TestAcl::ReadOnly),
         3 => (0..5_u32).prop_map(TestAcl::Without),
         1 => Just(TestAcl::AliceOnly),

@@ -25,6 +25,7 @@ Examples:
   quorate setAcl /app world:anyone:cdrwa -v 0  only if the ACL was never changed
   quorate setAcl -R /app world:anyone:cra      for all descendants, too
 
+New znodes do not get the ACL of their parent, except after `quorate protect`.
 An ACL without ADMIN (a) can be changed only by a super user.";
 
 /// Znode that shows the configuration of the ensemble.
@@ -67,7 +68,7 @@ impl GetAcl {
 /// variable.
 pub(crate) fn parse_acl(text: &str) -> Result<Acl, String> {
     let acl: Acl = text.parse().map_err(|error: Error| error.message().to_owned())?;
-    match acl.0.iter().find(|entry| entry.perms == Perms::default()) {
+    match acl.0.iter().find(|entry| entry.perms == Perms::default() && entry.scheme != "subtree") {
         Some(entry) => {
             let advice = "append one or more of the letters cdrwa, or remove the entry";
             Err(format!("`{entry}` grants no permission: {advice}"))
@@ -148,9 +149,28 @@ impl SetAcl {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        if self.recursive {
-            return self.set_recursively(client, printer).await;
+        if self.recursive && self.acl.is_for_subtree() {
+            return Err(Failure::Usage("to protect a subtree of any size, use `quorate protect`".to_owned()));
         }
+        let was_protected = match client.acl(&self.path).await {
+            Ok(present) => present.acl.is_for_subtree(),
+            // Otherwise the user would wait twice for servers that do not answer.
+            Err(error) if error.is_retryable() => return Err(error.into()),
+            Err(_) => false,
+        };
+        let warning = (was_protected && !self.acl.is_for_subtree()).then(|| {
+            let remedy = "to change the ACL and keep the protection, use `quorate protect`";
+            format!("warning: {} is no longer protected, so new znodes do not get its ACL; {remedy}", self.path)
+        });
+        match self.recursive {
+            true => self.set_recursively(client, printer).await?,
+            false => self.set_one(client, printer).await?,
+        }
+        warning.into_iter().for_each(print_message);
+        Ok(())
+    }
+
+    async fn set_one(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let updated = self.build_call(client).await?;
         if printer.is_json() {
             let stat = StatDocument::from(&updated.stat);

@@ -12,6 +12,7 @@ use crate::commands::acl;
 use crate::document::ZnodeStatDocument;
 use crate::duration;
 use crate::exit::Failure;
+use crate::exposure::warn_if_open;
 use crate::input::DataInput;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -106,6 +107,7 @@ impl Create {
         let interrupted = wait_for_interruption()?;
         print(&created, printer)?;
         printer.flush()?;
+        warn_if_open(client, &created.path).await;
         print_message(format_args!("{} exists until this command is interrupted", created.path));
         let mut states = session.states();
         tokio::select! {
@@ -129,6 +131,7 @@ impl Create {
     /// Creates the znode and returns. An ephemeral znode belongs to the session of `client`.
     pub(crate) async fn run_on(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let created = self.build_call(client)?.await?;
+        warn_if_open(client, &created.path).await;
         print(&created, printer)
     }
 

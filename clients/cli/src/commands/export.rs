@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use futures_util::StreamExt as _;
-use quorate_client::{Client, Tree, TreeNode};
+use quorate_client::{Acl, Client, Tree, TreeNode};
 
 use crate::commands::export_document::{End, EndLine, Head, Node};
 use crate::commands::export_tar::TarEncoder;
@@ -216,8 +216,16 @@ impl Export {
         let mut znodes = 0;
         let mut masked = 0_u64;
         let mut hidden = HiddenZnodes::new();
+        // The prefix of the paths in the protected subtree that the stream has reached.
+        let mut protected: Option<String> = None;
         while let Some(node) = tree.next().await {
-            let node = node?;
+            let mut node = node?;
+            protected.take_if(|prefix| !node.path.starts_with(prefix.as_str()));
+            if protected.is_none() && node.acl.as_ref().is_some_and(Acl::is_for_subtree) {
+                protected = Some(format!("{}/", node.path.trim_end_matches('/')));
+            }
+            // An import gives a znode without an ACL the open one, except in a protected subtree.
+            node.acl.take_if(|acl| protected.is_none() && *acl == Acl::open());
             self.count_hidden(&mut hidden, &node, has_chroot);
             if !self.includes(&node, has_chroot) {
                 continue;

@@ -76,7 +76,7 @@ impl Attributes {
         Attributes {
             mode,
             ttl_ms,
-            acl: node.acl.as_ref().filter(|acl| **acl != Acl::open()).map(acl::to_documents),
+            acl: node.acl.as_ref().map(acl::to_documents),
             stat: Some(StatDocument::from(&node.stat)),
         }
     }

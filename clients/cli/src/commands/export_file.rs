@@ -138,7 +138,7 @@ fn read_znode(piece: &Piece, limit: DataLimit<'_>) -> Result<ImportedZnode, Stri
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use quorate_client::{Acl, CreateMode, Stat, TreeNode};
+    use quorate_client::{CreateMode, Stat, TreeNode};
     use serde::Serialize;
 
     use super::super::export_document::End;
@@ -166,7 +166,7 @@ mod tests {
         [
             json(&Head::new("/a", 16, 1)),
             json(&Node::new(&node("/a"))),
-            json(&Node::new(&TreeNode { data: None, acl: Some(Acl::open()), ..node("/a/b") })),
+            json(&Node::new(&TreeNode { data: None, acl: None, ..node("/a/b") })),
             json(&EndLine { end: End { znodes: 2 } }),
         ]
     }

@@ -17,13 +17,14 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_client::{Client, Error, Reason, Stat};
 use tokio::runtime::Handle;
 
-use self::deferred_parents::{create_znode, is_unfinished, parents_with_acl, repeat_create, set_data_and_acl};
+use self::deferred_parents::{Importer, parents_with_acl, set_data_and_acl};
 use self::rehearsal::DataProbe;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
 use crate::commands::export_document::{Contents, ImportedZnode};
 use crate::commands::export_file;
 use crate::concurrent_requests::{IN_FLIGHT_MAX, send_until_failure};
 use crate::exit::Failure;
+use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
 use crate::report::print_message;
 
@@ -37,11 +38,12 @@ Examples:
   quorate export --server old:7181 | quorate import - --server new:7181
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
-out, since their sessions cannot be imported. A parent with an ACL gets its ACL
-and data after its descendants: until then, it is empty and open to all clients.
+out, since their sessions cannot be imported. A parent with an ACL also grants
+you everything until its descendants exist. If you have no token, certificate or
+password, it is empty and has no ACL of its own until then.
 After an interrupted import, repeat the command with --existing skip, or without
 a change if it has --existing overwrite. This creates the missing znodes, and
-sets the ACL and data of parents that lack both.";
+completes these parents.";
 
 #[derive(Args, Debug)]
 pub struct Import {
@@ -90,14 +92,17 @@ impl Import {
         let Source { top, nodes, ephemeral } = self.read_source(client).await?;
         rehearsal::check_znodes(client, &self.file.display().to_string(), &nodes).await?;
         check_parents(client, &nodes).await?;
+        let importer = &Importer::identify(client, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
         if self.dry_run {
-            counts = self.count_dry_run(client, &top, &nodes, counts).await?;
+            counts = self.count_dry_run(importer, &top, &nodes, counts).await?;
         } else {
             let progress = progress_bar(nodes.len());
             let mut results = Results { counts, ..Results::default() };
-            self.create_all(client, nodes, &mut results, &progress).await;
+            let first = nodes.first().map(|node| node.path.clone());
+            self.create_all(importer, nodes, &mut results, &progress).await;
             progress.finish_and_clear();
+            warn_if_any_open(client, first.as_deref().into_iter()).await;
             if let Some(error) = results.first_error() {
                 if printer.is_json() {
                     // If standard output is closed, the error of the import is still reported.
@@ -154,13 +159,13 @@ impl Import {
     /// Counts the changes of a dry run.
     async fn count_dry_run(
         &self,
-        client: &Client,
+        importer: &Importer<'_>,
         top: &str,
         nodes: &[ImportedZnode],
         mut counts: Counts,
     ) -> Result<Counts, Failure> {
         let deferred = parents_with_acl(nodes);
-        let lookups = nodes.iter().map(|node| client.exists(&node.path).send());
+        let lookups = nodes.iter().map(|node| importer.client.exists(&node.path).send());
         let mut replies = stream::iter(lookups).buffered(IN_FLIGHT_MAX).zip(stream::iter(nodes));
         while let Some((reply, node)) = replies.next().await {
             let existing = reply?.stat;
@@ -170,7 +175,7 @@ impl Import {
                 }
             })?;
             let is_resumed =
-                existing.is_some() && deferred.contains(&node.path) && is_unfinished(client, &node.path).await?;
+                existing.is_some() && deferred.contains(&node.path) && importer.is_unfinished(node).await?;
             counts.count(if is_resumed { Outcome::Resumed } else { outcome });
         }
         Ok(counts)
@@ -197,14 +202,14 @@ impl Import {
     /// [`deferred_parents`].
     async fn create_all(
         &self,
-        client: &Client,
+        importer: &Importer<'_>,
         nodes: Vec<ImportedZnode>,
         results: &mut Results,
         progress: &ProgressBar,
     ) {
-        self.create_in_order(client, nodes, results, progress).await;
+        self.create_in_order(importer, nodes, results, progress).await;
         let sets = std::mem::take(&mut results.unfinished).into_iter().map(|parent| async move {
-            let error = set_data_and_acl(client, &parent).await.err()?;
+            let error = set_data_and_acl(importer.client, &parent).await.err()?;
             Some((parent.path, error))
         });
         let errors: Vec<_> = stream::iter(sets).buffered(IN_FLIGHT_MAX).filter_map(future::ready).collect().await;
@@ -218,7 +223,7 @@ impl Import {
     /// which parents need their ACL.
     async fn create_in_order(
         &self,
-        client: &Client,
+        importer: &Importer<'_>,
         nodes: Vec<ImportedZnode>,
         results: &mut Results,
         progress: &ProgressBar,
@@ -227,7 +232,7 @@ impl Import {
         let has_failed = Cell::new(false);
         let creates = nodes.into_iter().map(|node| {
             let is_deferred = deferred.contains(&node.path);
-            self.attempt(client, node, is_deferred, &has_failed)
+            self.attempt(importer, node, is_deferred, &has_failed)
         });
         let mut attempts = send_until_failure(creates, &has_failed);
         let mut orphans = Vec::new();
@@ -244,7 +249,7 @@ impl Import {
                 return;
             }
             let is_deferred = deferred.contains(&node.path);
-            let attempt = self.attempt(client, node, is_deferred, &has_failed).await;
+            let attempt = self.attempt(importer, node, is_deferred, &has_failed).await;
             if attempt.is_orphan() {
                 // All earlier creates are complete, so another attempt would fail, too.
                 has_failed.set(true);
@@ -257,12 +262,12 @@ impl Import {
     /// Creates a znode. Sets `has_failed` after an error, except if the parent does not exist.
     async fn attempt(
         &self,
-        client: &Client,
+        importer: &Importer<'_>,
         node: ImportedZnode,
         is_deferred: bool,
         has_failed: &Cell<bool>,
     ) -> Attempt {
-        let outcome = self.create(client, &node, is_deferred).await;
+        let outcome = self.create(importer, &node, is_deferred).await;
         let mut attempt = Attempt { node, outcome, is_unfinished: Ok(false) };
         if attempt.outcome.is_err() && !attempt.is_orphan() {
             has_failed.set(true);
@@ -270,7 +275,7 @@ impl Import {
         if is_deferred {
             attempt.is_unfinished = match &attempt.outcome {
                 Ok(outcome) => Ok(matches!(outcome, Outcome::Created | Outcome::Resumed)),
-                Err(error) if error.maybe_applied() => repeat_create(client, &attempt.node).await,
+                Err(error) if error.maybe_applied() => importer.repeat_create(&attempt.node).await,
                 Err(_) => Ok(false),
             };
         }
@@ -278,7 +283,8 @@ impl Import {
     }
 
     /// Creates a znode, or treats the existing one as requested.
-    async fn create(&self, client: &Client, node: &ImportedZnode, is_deferred: bool) -> Result<Outcome, Error> {
+    async fn create(&self, importer: &Importer<'_>, node: &ImportedZnode, is_deferred: bool) -> Result<Outcome, Error> {
+        let client = importer.client;
         if node.path == "/" {
             let outcome = self.predict(node, client.exists("/").await?.stat.as_ref())?;
             if outcome == Outcome::Overwritten {
@@ -286,7 +292,7 @@ impl Import {
             }
             return Ok(outcome);
         }
-        let Err(error) = create_znode(client, node, is_deferred).await else { return Ok(Outcome::Created) };
+        let Err(error) = importer.create_znode(node, is_deferred).await else { return Ok(Outcome::Created) };
         if self.existing == Existing::Fail {
             return Err(error);
         }
@@ -299,7 +305,7 @@ impl Import {
         if !exists {
             return Err(error);
         }
-        if is_deferred && is_unfinished(client, &node.path).await? {
+        if is_deferred && importer.is_unfinished(node).await? {
             return Ok(Outcome::Resumed);
         }
         if self.existing == Existing::Skip {
@@ -361,7 +367,7 @@ fn move_path(path: &str, from: &str, to: &str) -> Option<String> {
 }
 
 /// Creates a progress bar on standard error. It is hidden if standard error is not a terminal.
-fn progress_bar(znodes: usize) -> ProgressBar {
+pub(super) fn progress_bar(znodes: usize) -> ProgressBar {
     let bar = ProgressBar::with_draw_target(Some(znodes as u64), ProgressDrawTarget::stderr());
     if let Ok(style) = ProgressStyle::with_template("{bar:40} {pos}/{len} znodes, {per_sec}, {eta} left") {
         bar.set_style(style);

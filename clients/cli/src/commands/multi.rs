@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::commands::change::{Change, ChangeLine};
 use crate::document::hex;
 use crate::exit::Failure;
+use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
 use crate::report::usage_message;
 use crate::text;
@@ -148,6 +149,11 @@ impl Changes {
             return Err(Failure::Change { number: index + 1, total: requested.len(), error });
         }
         let results: Vec<MultiResult> = reply.results.into_iter().collect::<Result<_, _>>()?;
+        let is_new = |result: &MultiResult| {
+            matches!(result, MultiResult::Created(_)) || matches!(result, MultiResult::Updated(set) if set.created)
+        };
+        let created = requested.iter().zip(&results).filter(|(_, result)| is_new(result));
+        warn_if_any_open(client, created.map(|(requested, result)| requested.path_in(result))).await;
         if printer.is_json() {
             let results = requested.iter().zip(&results).map(|(requested, result)| ResultDocument {
                 op: requested.op,

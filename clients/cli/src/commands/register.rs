@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
+use crate::exposure::warn_if_open;
 use crate::guarded_command::{ChildProcess, result_of};
 use crate::report::print_message;
 use crate::signals::Signals;
@@ -134,7 +135,7 @@ impl Register {
             let data = self.data.clone().map(bytes::Bytes::from);
             let instance = instance.insert(PersistentEphemeral::start(client, &self.path, data, self.session_timeout));
             health = tokio::select! {
-                error = report_presence(instance) => return error,
+                error = report_presence(client, instance) => return error,
                 next = self.next_health(&health) => next,
             };
         }
@@ -185,13 +186,16 @@ async fn withdraw(instance: &mut Option<PersistentEphemeral>) {
 }
 
 /// Prints each change of the instance's state. Returns the error that has ended the recipe.
-async fn report_presence(instance: &PersistentEphemeral) -> Error {
+async fn report_presence(client: &Client, instance: &PersistentEphemeral) -> Error {
     let (path, mut presences, mut known) = (instance.path(), instance.presences(), Presence::Absent);
     loop {
         let next = presences.wait_for(|presence| *presence != known).await.map(|presence| presence.clone());
         known = next.expect("the last state is `Ended`");
         match &known {
-            Presence::Present(_) => print_message(format_args!("quorate: registered {path}")),
+            Presence::Present(_) => {
+                print_message(format_args!("quorate: registered {path}"));
+                warn_if_open(client, path).await;
+            }
             Presence::Absent => print_message(format_args!("quorate: lost {path}; registering it again")),
             Presence::Ended(error) => return error.clone(),
         }

@@ -6,6 +6,7 @@ use quorate_json::StatDocument;
 
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
+use crate::exposure::warn_if_open;
 use crate::input::DataInput;
 use crate::precondition::Precondition;
 use crate::printer::Printer;
@@ -63,6 +64,9 @@ impl Set {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let (path, stat) = (self.path.clone(), self.stat);
         let updated = self.build_call(client)?.await?;
+        if updated.created {
+            warn_if_open(client, &path).await;
+        }
         if printer.is_json() {
             let stat = StatDocument::from(&updated.stat);
             return printer.json(&ZnodeStatDocument { path: &path, created: Some(updated.created), stat });

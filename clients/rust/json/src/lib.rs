@@ -13,6 +13,7 @@ mod members;
 mod mode;
 mod search;
 mod session;
+mod size;
 mod stat;
 mod tenant;
 mod time;
@@ -29,6 +30,7 @@ pub use self::members::{
 pub use self::mode::Mode;
 pub use self::search::MatchDocument;
 pub use self::session::SessionDocument;
+pub use self::size::SizeDocument;
 pub use self::stat::StatDocument;
 pub use self::tenant::{LimitsDocument, TenantDocument, UsageDocument};
 pub use self::time::{Timestamp, parse_rfc3339};

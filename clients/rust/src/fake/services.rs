@@ -372,6 +372,10 @@ impl ZnodeService for FakeServer {
         unimplemented()
     }
 
+    async fn get_size(&self, _: Request<v1::GetSizeRequest>) -> Result<Response<v1::GetSizeResponse>, Status> {
+        unimplemented()
+    }
+
     async fn list_changes(
         &self,
         _: Request<v1::ListChangesRequest>,

@@ -70,13 +70,13 @@ impl Call<Create> {
         self
     }
 
-    /// Sets the ACL. Default: all permissions for all clients.
+    /// Sets the ACL. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers.
     pub fn acl(mut self, acl: Acl) -> Self {
         self.operation.0.acl = Some(acl.into_wire());
         self
     }
 
-    /// Creates missing ancestors, as persistent znodes with null data and the same ACL.
+    /// Creates missing ancestors, as persistent znodes with null data and, outside of protected subtrees, the same ACL.
     pub fn parents(mut self) -> Self {
         self.operation.0.create_parents = true;
         self
@@ -121,7 +121,7 @@ impl Call<SetData> {
         self
     }
 
-    /// Sets the ACL of a znode that `upsert` creates. Default: all permissions for all clients.
+    /// Sets the ACL of a znode that `upsert` creates. Default: as for a create.
     pub fn acl(mut self, acl: Acl) -> Self {
         self.operation.0.acl = Some(acl.into_wire());
         self

@@ -17,7 +17,7 @@ const LETTERS: [(char, Perms); 5] =
     [('c', Perms::CREATE), ('d', Perms::DELETE), ('r', Perms::READ), ('w', Perms::WRITE), ('a', Perms::ADMIN)];
 
 /// The schemes that servers accept in ACLs.
-const SCHEMES: [&str; 8] = ["world", "digest", "ip", "x509", "sasl", "jwt", "role", "auth"];
+const SCHEMES: [&str; 9] = ["world", "digest", "ip", "x509", "sasl", "jwt", "role", "auth", "subtree"];
 
 impl Perms {
     /// Read the data and list the children.
@@ -125,6 +125,28 @@ impl Acl {
     #[must_use]
     pub fn creator_all() -> Acl {
         Acl(vec![AclEntry { perms: Perms::ALL, scheme: "auth".into(), id: String::new() }])
+    }
+
+    /// Makes this the ACL of a protected subtree. All descendants get it: those that exist when it is set, and those
+    /// that are created later without an ACL.
+    /// ```no_run
+    /// # async fn example(client: quorate_client::Client) -> Result<(), quorate_client::Error> {
+    /// client.set_acl("/billing", quorate_client::Acl::creator_all().for_subtree()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn for_subtree(mut self) -> Acl {
+        if !self.is_for_subtree() {
+            self.0.push(AclEntry { perms: Perms(0), scheme: "subtree".into(), id: "protected".into() });
+        }
+        self
+    }
+
+    /// Whether this is the ACL of the top of a protected subtree.
+    #[must_use]
+    pub fn is_for_subtree(&self) -> bool {
+        self.0.iter().any(|entry| entry.scheme == "subtree" && entry.id == "protected")
     }
 
     pub(crate) fn into_wire(self) -> v1::Acl {

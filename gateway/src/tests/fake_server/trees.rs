@@ -30,6 +30,10 @@ impl ZnodeService for FakeServer {
         super::with_real_servers()
     }
 
+    async fn get_size(&self, _: Request<v1::GetSizeRequest>) -> Result<Response<v1::GetSizeResponse>, Status> {
+        super::with_real_servers()
+    }
+
     async fn list_changes(
         &self,
         _: Request<v1::ListChangesRequest>,

@@ -1,13 +1,16 @@
 //! Converts requests that read the tree.
 
 use quorate_proto::v1;
-use quorate_types::limits::{CHILDREN_PAGE_MAX, HISTORY_PAGE_MAX, SEARCH_TEXT_BYTES_MAX};
-use quorate_types::{HistoryQuery, LocalOp, ReadOp, Search, SearchTarget, StreamTree, Zxid};
+use quorate_types::limits::{BIGGEST_CHILDREN_MAX, CHILDREN_PAGE_MAX, HISTORY_PAGE_MAX, SEARCH_TEXT_BYTES_MAX};
+use quorate_types::{HistoryQuery, LocalOp, ReadOp, Search, SearchTarget, SizeQuery, StreamTree, Zxid};
 
 use super::{ParsedRequest, Refusal, convert_operations, parse_path, reject_options};
 
 /// Default number of changes in a page.
 const HISTORY_PAGE: u32 = 100;
+
+/// Default number of children that are listed with the size of a subtree.
+const BIGGEST_CHILDREN: u32 = 20;
 
 pub(crate) fn get(request: v1::GetRequest) -> Result<ParsedRequest, Refusal> {
     read_request(get_op(request)?)
@@ -81,6 +84,15 @@ pub(crate) fn list_changes(request: v1::ListChangesRequest) -> Result<ParsedRequ
     }
     let (before, limit) = (Zxid(before_zxid.unwrap_or(u64::MAX)), if limit == 0 { HISTORY_PAGE } else { limit });
     Ok(ParsedRequest::new(LocalOp::History(HistoryQuery { path: parse_path(path)?, before, limit }), options))
+}
+
+pub(crate) fn get_size(request: v1::GetSizeRequest) -> Result<ParsedRequest, Refusal> {
+    let v1::GetSizeRequest { path, limit, options } = request;
+    if limit > BIGGEST_CHILDREN_MAX {
+        return Err(Refusal::bad("limit", format!("must be at most {BIGGEST_CHILDREN_MAX}")));
+    }
+    let limit = if limit == 0 { BIGGEST_CHILDREN } else { limit };
+    Ok(ParsedRequest::new(LocalOp::Size(SizeQuery { path: parse_path(path)?, limit }), options))
 }
 
 pub(crate) fn multi_read(request: v1::MultiReadRequest) -> Result<ParsedRequest, Refusal> {

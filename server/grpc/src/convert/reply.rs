@@ -138,6 +138,17 @@ pub(crate) mod response {
         Some(v1::ListChangesResponse { header, changes, since_zxid: page.since.0, next_before_zxid })
     }
 
+    pub(crate) fn get_size(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::GetSizeResponse> {
+        let Reply::Size(subtree) = reply else { return None };
+        let wire = |quorate_types::Size { znodes, data_bytes, memory_bytes }| {
+            Some(v1::Size { znodes, data_bytes, memory_bytes })
+        };
+        let child =
+            |quorate_types::ChildSize { path, size, mostly_in }| v1::ChildSize { path, size: wire(size), mostly_in };
+        let biggest = subtree.biggest.into_iter().map(child).collect();
+        Some(v1::GetSizeResponse { header, total: wire(subtree.total), unreadable: subtree.unreadable, biggest })
+    }
+
     pub(crate) fn get(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::GetResponse> {
         let Reply::Data { data, stat } = reply else { return None };
         Some(v1::GetResponse { header, data, stat: Some(wire_stat(&stat)) })

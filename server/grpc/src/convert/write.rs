@@ -5,7 +5,9 @@ use quorate_proto::v1;
 use quorate_types::limits::{DELETE_TREE_MAX, HIGHEST_DATA_BYTES, TTL_MS_MAX};
 use quorate_types::{Code, CreateMode, Path, Precondition, Update, WriteOp, Zxid};
 
-use super::{ParsedRequest, Refusal, acl_entries, acl_entries_or_open, convert_operations, parse_path, reject_options};
+use super::{
+    ParsedRequest, Refusal, acl_entries, acl_entries_or_default, convert_operations, parse_path, reject_options,
+};
 
 pub(crate) fn create(request: v1::CreateRequest) -> Result<ParsedRequest, Refusal> {
     let (op, options) = create_op(request)?;
@@ -75,7 +77,7 @@ fn create_op(request: v1::CreateRequest) -> Result<OpAndOptions, Refusal> {
     let op = WriteOp::Create {
         path,
         data: checked_data(data)?,
-        acl: acl_entries_or_open(acl)?,
+        acl: acl_entries_or_default(acl)?,
         mode,
         parents: create_parents,
     };
@@ -113,7 +115,7 @@ fn set_data_op(request: v1::SetDataRequest) -> Result<OpAndOptions, Refusal> {
         Some(Wire::Version(version)) => Precondition::Version(version),
         Some(Wire::Mzxid(mzxid)) => Precondition::Mzxid(Zxid(mzxid)),
     };
-    let create = if upsert { Some(acl_entries_or_open(acl)?) } else { None };
+    let create = if upsert { Some(acl_entries_or_default(acl)?) } else { None };
     Ok((WriteOp::SetData { path: parse_path(path)?, data: checked_data(data)?, precondition, create }, options))
 }
 

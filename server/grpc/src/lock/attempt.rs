@@ -12,7 +12,8 @@ use quorate_proto::v1::LockMode;
 use quorate_runtime::inbox::tenant_traffic::TenantTraffic;
 use quorate_types::{
     Acl, AclEntry, Child, Code, Consistency, CreateMode, Error, LocalOp, Path, Perms, Precondition, ReadOp, Reply,
-    Request, RequestId, Response, SessionId, Stat, TimelineClaim, Update, WatchScope, WriteOp, Zxid, path,
+    Request, RequestId, Response, SessionId, Stat, SubtreeEntry, TimelineClaim, Update, WatchScope, WriteOp, Zxid,
+    path,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -53,7 +54,9 @@ impl Wish {
         let path = Path::new_sequential_prefix(path::join(directory.as_str(), prefix) + names::marker(self.mode));
         let path = path.map_err(|_| Error::new(Code::InvalidPath, "path: too long for the names of contenders"))?;
         let read_only = |entry: &AclEntry| AclEntry { perms: entry.perms.intersection(Perms::READ), ..entry.clone() };
-        let (acl, mode) = (acl.iter().map(read_only).collect(), CreateMode::EphemeralSequential);
+        // With the entry of a protected subtree, no caller could delete the contender.
+        let entries = acl.iter().filter(|entry| !SubtreeEntry::Protected.is(entry));
+        let (acl, mode) = (entries.map(read_only).collect(), CreateMode::EphemeralSequential);
         Ok(WriteOp::Create { path, data: self.data.clone(), acl, mode, parents: false })
     }
 }
@@ -171,11 +174,15 @@ impl Attempt {
                 (acl, perms.intersection(NEEDED) == NEEDED)
             }
             Err(error) if error.code() == Code::NoNode => {
-                let acl = wish.acl.clone().unwrap_or_else(|| Acl::OPEN.entries());
-                let parents = self.missing_parents().await?.into_iter().rev();
-                ops.extend(parents.map(|parent| create(parent, CreateMode::Persistent, acl.clone())));
+                let acl = wish.acl.clone().unwrap_or_else(Acl::default_entries);
+                let (parents, perms) = self.missing_parents().await?;
+                // In a protected subtree, the parents inherit their ACL, as those of any create do.
+                let inheriting = [acl.as_slice(), &[SubtreeEntry::Inherit.with(Perms::ALL)]].concat();
+                let parents = parents.into_iter().rev();
+                ops.extend(parents.map(|parent| create(parent, CreateMode::Persistent, inheriting.clone())));
                 ops.push(create(path.clone(), CreateMode::Container, acl.clone()));
-                (acl, wish.acl.is_none())
+                // The directory is open, or has the ACL of the znode that exists above it.
+                (acl, wish.acl.is_none() && perms.intersection(NEEDED) == NEEDED)
             }
             Err(error) => return Err(error),
         };
@@ -200,20 +207,21 @@ impl Attempt {
         Ok((perms, acl, stat))
     }
 
-    /// The nearest one first.
-    async fn missing_parents(&mut self) -> Result<Vec<Path>, Error> {
+    /// Returns the missing parents, the nearest one first, and the caller's permissions on the znode above them.
+    async fn missing_parents(&mut self) -> Result<(Vec<Path>, Perms), Error> {
         let mut missing = Vec::new();
         while let Some(parent) = missing.last().unwrap_or(&self.directory.path).parent() {
             let path = Path::new(parent).expect("the parent of a valid path is valid");
             let [found] =
                 self.directory.call_all([self.directory.read(ReadOp::Access { path: path.clone() })?]).await?;
             match found.response {
-                Ok(_) => break,
+                Ok(Reply::Access { perms, .. }) => return Ok((missing, perms)),
+                Ok(_) => return Err(unexpected_reply()),
                 Err(error) if error.code() == Code::NoNode => missing.push(path),
                 Err(error) => return Err(error),
             }
         }
-        Ok(missing)
+        Ok((missing, Perms::ALL))
     }
 
     /// Keeps the session alive, and finds the contender in a state that the leader has confirmed.
@@ -281,7 +289,7 @@ impl Attempt {
     /// Creates and deletes a child that is no contender.
     fn pass_through(&self, parent: &str) -> Result<[WriteOp; 2], Error> {
         let path = child_of(parent, &self.prefix)?;
-        Ok([create(path.clone(), CreateMode::Ephemeral, Acl::OPEN.entries()), delete(path)])
+        Ok([create(path.clone(), CreateMode::Ephemeral, Acl::default_entries()), delete(path)])
     }
 
     /// The request for [`Attempt::znode_in`].

@@ -29,7 +29,7 @@ impl ChangeHistory {
         if tree.acl(path).is_some_and(|acl| !acl::permits(&acl, caller, Perms::READ)) {
             return Err(Error::at(Code::NoAuth, path, "reading the changes of a znode requires READ on it"));
         }
-        let since = self.start.max(tree.visible_since(path, caller));
+        let since = self.start_for(path, caller, tree);
         let mut page = HistoryPage { changes: Vec::new(), since, next_before: None };
         let (mut compared, mut bytes, mut last) = (0, 0, *before);
         for (zxid, changes) in self.txns_before(*before).take_while(|(zxid, _)| *zxid > since) {

@@ -6,6 +6,7 @@ mod budgets;
 mod config_znode;
 mod lost_answers;
 mod member_lists;
+mod protection;
 mod quotas;
 mod restores;
 mod sessions;

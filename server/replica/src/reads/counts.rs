@@ -1,13 +1,14 @@
-//! `Counts`: descendant counts of large subtrees, computed one at a time, in one slice per flush.
+//! `Counts`: descendant counts and sizes of large subtrees, computed one at a time, in one slice per flush.
 //!
 //! Only the current count holds a view of the tree, which pins old versions of znodes. So memory does not depend on the
 //! number of requests.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 
-use quorate_tree::DescendantCount;
-use quorate_types::{Caller, Code, Error, OutboxId, Path, Reply, Response, Tag, TenantName, Zxid};
+use quorate_tree::{DescendantCount, Measurement, Tree};
+use quorate_types::{Caller, Code, Error, OutboxId, Path, Reply, Response, SizeQuery, Tag, TenantName, Zxid};
 
 use crate::context::Context;
 use crate::errors::deadline_exceeded;
@@ -19,15 +20,64 @@ pub(crate) struct CountRequest {
     pub(crate) outbox: OutboxId,
     pub(crate) tag: Tag,
     pub(crate) caller: Arc<Caller>,
-    pub(crate) path: Path,
+    pub(crate) counted: Counted,
     pub(crate) deadline_ms: u64,
+}
+
+#[derive(Debug)]
+pub(crate) enum Counted {
+    Descendants(Path),
+    Size(SizeQuery),
+}
+
+/// A count that has begun. It has to be ended, because it may hold a view.
+#[derive(Debug)]
+enum Count {
+    Descendants(DescendantCount),
+    Size(Measurement),
+}
+
+impl Count {
+    fn begin(request: &CountRequest, tree: &mut Tree) -> Result<Count, Error> {
+        match &request.counted {
+            Counted::Descendants(path) => tree.begin_count(path, &request.caller).map(Count::Descendants),
+            Counted::Size(query) => tree.begin_measurement(query, &request.caller).map(Count::Size),
+        }
+    }
+
+    /// Computes one slice. Returns the answer once the count is complete.
+    fn advance(&mut self, tree: &mut Tree) -> Option<(Zxid, Response)> {
+        let (reply, zxid) = match self {
+            Count::Descendants(count) => {
+                tree.continue_count(count, limits::SLICE_ITEMS).map(|(found, zxid)| (Reply::Count(found), zxid))
+            }
+            Count::Size(size) => {
+                size.advance(tree, limits::SLICE_ITEMS).map(|(size, zxid)| (Reply::Size(Box::new(size)), zxid))
+            }
+        }?;
+        Some((zxid, Ok(reply)))
+    }
+
+    fn pinned_bytes(&self, tree: &Tree) -> usize {
+        match self {
+            Count::Descendants(count) => tree.count_bytes(count),
+            Count::Size(size) => tree.view_bytes(size.view()),
+        }
+    }
+
+    fn end(self, tree: &mut Tree) {
+        match self {
+            Count::Descendants(mut count) => tree.cancel_count(&mut count),
+            Count::Size(size) => tree.end_measurement(size),
+        }
+    }
 }
 
 /// The count in progress, and the requests whose counts follow.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     waiting: VecDeque<CountRequest>,
-    current: Option<(CountRequest, DescendantCount)>,
+    current: Option<(CountRequest, Count)>,
 }
 
 impl Counts {
@@ -44,15 +94,16 @@ impl Counts {
 
     /// Returns the answer if one slice is enough for it. Otherwise the client is answered in a later turn.
     pub(crate) fn count(&mut self, request: CountRequest, cx: &mut Context) -> Option<(Zxid, Response)> {
-        let mut count = match cx.tree.begin_count(&request.path, &request.caller) {
+        let mut count = match Count::begin(&request, &mut cx.tree) {
             Ok(count) => count,
             Err(error) => return Some((cx.tree.applied(), Err(error))),
         };
         cx.pipeline.budget.charge_znodes(limits::SLICE_ITEMS);
-        if let Some((found, zxid)) = cx.tree.continue_count(&mut count, limits::SLICE_ITEMS) {
-            return Some((zxid, Ok(Reply::Count(found))));
+        let answer = count.advance(&mut cx.tree);
+        count.end(&mut cx.tree);
+        if answer.is_some() {
+            return answer;
         }
-        cx.tree.cancel_count(&mut count);
         if !self.has_capacity_for(request.caller.tenant.as_ref()) {
             let error = Error::new(Code::Throttled, "too many large subtrees wait to be counted; try again later");
             return Some((cx.tree.applied(), Err(error)));
@@ -79,13 +130,10 @@ impl Counts {
     /// Computes one slice of the current count, or begins the next count.
     pub(crate) fn work(&mut self, cx: &mut Context) {
         let Some((request, mut count)) = self.next(cx) else { return };
-        let answer = match cx.tree.continue_count(&mut count, limits::SLICE_ITEMS) {
-            Some((found, zxid)) => Some((zxid, Ok(Reply::Count(found)))),
-            None => stop_reason(&request, &count, cx).map(|error| (cx.tree.applied(), Err(error))),
-        };
-        match answer {
+        let answer = count.advance(&mut cx.tree);
+        match answer.or_else(|| stop_reason(&request, &count, cx).map(|error| (cx.tree.applied(), Err(error)))) {
             Some((zxid, response)) => {
-                cx.tree.cancel_count(&mut count);
+                count.end(&mut cx.tree);
                 cx.answer_at(zxid, request.outbox, request.tag, response);
             }
             None => self.current = Some((request, count)),
@@ -93,12 +141,12 @@ impl Counts {
     }
 
     /// Returns the current count, or the next count whose client is still connected.
-    fn next(&mut self, cx: &mut Context) -> Option<(CountRequest, DescendantCount)> {
-        if let Some((request, mut count)) = self.current.take() {
+    fn next(&mut self, cx: &mut Context) -> Option<(CountRequest, Count)> {
+        if let Some((request, count)) = self.current.take() {
             if cx.pipeline.contains(request.outbox) {
                 return Some((request, count));
             }
-            cx.tree.cancel_count(&mut count);
+            count.end(&mut cx.tree);
         }
         while let Some(request) = self.waiting.pop_front() {
             if !cx.pipeline.contains(request.outbox) {
@@ -106,7 +154,7 @@ impl Counts {
             }
             let started = match request.deadline_ms <= cx.now_ms() {
                 true => Err(deadline_exceeded()),
-                false => cx.tree.begin_count(&request.path, &request.caller),
+                false => Count::begin(&request, &mut cx.tree),
             };
             match started {
                 Ok(count) => return Some((request, count)),
@@ -118,11 +166,11 @@ impl Counts {
 }
 
 /// The error with which an incomplete count has to stop, if any.
-fn stop_reason(request: &CountRequest, count: &DescendantCount, cx: &Context) -> Option<Error> {
+fn stop_reason(request: &CountRequest, count: &Count, cx: &Context) -> Option<Error> {
     if request.deadline_ms <= cx.now_ms() {
         return Some(deadline_exceeded());
     }
-    let pins_too_much = cx.tree.count_bytes(count) > limits::PINNED_BYTES_MAX;
+    let pins_too_much = count.pinned_bytes(&cx.tree) > limits::PINNED_BYTES_MAX;
     pins_too_much.then(|| Error::new(Code::Throttled, "too many znodes have changed during the count; try again"))
 }
 
@@ -138,8 +186,8 @@ mod tests {
 
     fn add(counts: &mut Counts, tag: usize, tenant: Option<TenantName>) {
         let caller = Arc::new(Caller { tenant, ..Caller::anonymous() });
-        let (outbox, tag, path, deadline_ms) = (OutboxId(1), Tag(tag as u64), Path::root(), u64::MAX);
-        counts.waiting.push_back(CountRequest { outbox, tag, caller, path, deadline_ms });
+        let (outbox, tag, counted) = (OutboxId(1), Tag(tag as u64), Counted::Descendants(Path::root()));
+        counts.waiting.push_back(CountRequest { outbox, tag, caller, counted, deadline_ms: u64::MAX });
     }
 
     #[test]

@@ -126,7 +126,7 @@ impl Watches {
             );
             return Err(Rejection { error: Error::new(Code::ZxidUnknown, detail), resume: sent_zxid, compacted: None });
         }
-        let oldest = self.history.start().max(tree.visible_since(&key.path, &key.caller));
+        let oldest = self.history.start_for(&key.path, &key.caller, tree);
         let Some(cursor) = self.history.cursor_after(start).filter(|_| start.zxid >= oldest) else {
             let detail = format!(
                 "the watch begins after {}, but the history only after {oldest}; start again from the current state",

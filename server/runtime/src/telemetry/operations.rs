@@ -3,7 +3,7 @@
 use quorate_types::{LeaderOp, LocalOp, Op, ReadOp, TakeoverRequest, Update, WriteOp};
 
 /// Names of operations. [`op_index`] returns the index of an operation's name.
-pub(super) const OPS: [&str; 33] = [
+pub(super) const OPS: [&str; 34] = [
     "create",
     "delete",
     "set_data",
@@ -37,6 +37,7 @@ pub(super) const OPS: [&str; 33] = [
     "end_session",
     "takeover",
     "follow_zookeeper",
+    "size",
 ];
 
 pub(crate) fn op_name(index: usize) -> &'static str {
@@ -61,6 +62,7 @@ pub(crate) fn op_index(op: &Op) -> usize {
             LocalOp::Read { op: ReadOp::GetAcl { .. }, .. } => 10,
             LocalOp::Read { op: ReadOp::Ephemerals { .. }, .. } => 11,
             LocalOp::Read { op: ReadOp::CountDescendants { .. }, .. } => 12,
+            LocalOp::Size(_) => 33,
             LocalOp::Read { op: ReadOp::Access { .. }, .. } => 24,
             LocalOp::MultiRead(_) => 13,
             LocalOp::Sync => 14,

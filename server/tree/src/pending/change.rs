@@ -4,12 +4,13 @@ use alloc::string::String;
 
 use bytes::Bytes;
 use quorate_types::txn::RequestKind;
-use quorate_types::{AclEntry, Code, CreateMode, Error, Path, Perms, Precondition, TxnOp};
+use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, Path, Perms, Precondition, SubtreeEntry, TxnOp};
 
 use super::create::Create;
+use super::overlay::ZnodeState;
 use super::preparation::{self, Preparation};
 use crate::quotas::Usage;
-use crate::{acl, reserved, znode};
+use crate::{reserved, znode};
 
 impl Preparation<'_> {
     /// Sets the data. If the znode is missing and `create` has an ACL, creates it with that ACL.
@@ -44,11 +45,25 @@ impl Preparation<'_> {
         Ok(())
     }
 
-    pub(super) fn set_acl(&mut self, path: &str, acl: &[AclEntry], precondition: Precondition) -> Result<(), Error> {
-        let acl = acl::normalize_within(acl, self.caller, self.policy.limits.acl_entries)?;
-        let mut state = self.existing(path)?;
+    pub(super) fn set_acl(
+        &mut self,
+        path: &str,
+        entries: &[AclEntry],
+        precondition: Precondition,
+        kind: RequestKind,
+    ) -> Result<(), Error> {
+        let acl = self.normalize_without(SubtreeEntry::Unchanged, entries)?;
+        let state = self.existing(path)?;
         self.check_permission(path, &state, Perms::ADMIN)?;
         preparation::check_precondition(path, precondition, state.stat.aversion, state.stat.mzxid)?;
+        if acl.protects_subtree() && state.stat.num_children > 0 && !SubtreeEntry::Unchanged.is_in(entries) {
+            self.protect_descendants(path, &acl, kind)?;
+        }
+        // The last operation of the txn determines the reply.
+        self.replace_acl(path, state, acl)
+    }
+
+    pub(super) fn replace_acl(&mut self, path: &str, mut state: ZnodeState, acl: Acl) -> Result<(), Error> {
         state.stat.aversion = znode::next_version(state.stat.aversion);
         state.acl = acl.clone();
         let stat = state.stat;

@@ -8,12 +8,12 @@ use core::fmt::Write;
 use bytes::Bytes;
 use quorate_types::limits::{EPHEMERALS_PER_SESSION_MAX, PATH_BYTES_MAX};
 use quorate_types::txn::{self, RequestKind};
-use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, NodeKind, Path, Perms, TxnOp, path};
+use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, NodeKind, Path, Perms, SubtreeEntry, TxnOp, path};
 
 use super::overlay::ZnodeState;
 use super::preparation::Preparation;
 use crate::quotas::Usage;
-use crate::{acl, znode};
+use crate::znode;
 
 pub(super) struct Create<'a> {
     pub(super) path: &'a Path,
@@ -33,7 +33,7 @@ impl Preparation<'_> {
         if !create.mode.is_sequential() {
             check_not_prefix(create.path)?;
         }
-        let acl = acl::normalize_within(create.acl, self.caller, self.policy.limits.acl_entries)?;
+        let acl = self.normalize_without(SubtreeEntry::Inherit, create.acl)?;
         // `/` and the roots of tenants count as their own parents, so creating one fails with `NODE_EXISTS` or
         // `NO_AUTH`.
         let is_root = !create.mode.is_sequential() && self.tree.tenants().is_root(path);
@@ -51,6 +51,8 @@ impl Preparation<'_> {
                 }
             }
         }
+        let inherit = create.acl.iter().find(|entry| SubtreeEntry::Inherit.is(entry));
+        let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms)).unwrap_or(acl);
         self.create_one(parent, path, create.mode, create.data.cloned(), acl)
     }
 
@@ -62,6 +64,8 @@ impl Preparation<'_> {
             missing.push(path);
             next = path::parent(path);
         }
+        let inherited = next.and_then(|existing| self.inherited(existing, Perms::ALL));
+        let acl = inherited.as_ref().unwrap_or(acl);
         for ancestor in missing.into_iter().rev() {
             let parent = path::parent(ancestor).expect("the root is never missing");
             self.create_one(parent, ancestor, CreateMode::Persistent, None, acl.clone())?;

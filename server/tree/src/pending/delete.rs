@@ -26,6 +26,10 @@ impl Preparation<'_> {
         let (parent_path, parent) = self.parent_of_existing(path)?;
         self.check_permission(parent_path, &parent, Perms::DELETE)?;
         let state = self.existing(path)?;
+        if state.acl.protects_subtree() {
+            // Otherwise others could replace an empty top by an open znode.
+            self.check_permission(path, &state, Perms::ADMIN)?;
+        }
         preparation::check_precondition(path, precondition, state.stat.version, state.stat.mzxid)?;
         if state.stat.num_children > 0 {
             let children = state.stat.num_children;
@@ -50,7 +54,7 @@ impl Preparation<'_> {
         let (parent_path, parent) = self.parent_of_existing(top)?;
         self.check_permission(parent_path, &parent, Perms::DELETE)?;
         self.existing(top)?;
-        let mut paths = self.subtree_paths(top, max.min(DELETE_TREE_MAX) as usize)?;
+        let mut paths = self.subtree_paths(top, max.min(DELETE_TREE_MAX) as usize, "delete parts of it first")?;
         // A parent's path is a prefix of its children's paths, so descending order puts children first.
         paths.sort_unstable_by(|a, b| b.cmp(a));
         self.ops.reserve_exact(paths.len());
@@ -60,10 +64,10 @@ impl Preparation<'_> {
         Ok(())
     }
 
-    /// The paths of `top` and its descendants. Fails if there are more than `max`.
-    fn subtree_paths(&self, top: &str, max: usize) -> Result<Vec<String>, Error> {
+    /// The paths of `top` and its descendants. Fails with the `remedy` if there are more than `max`.
+    pub(super) fn subtree_paths(&self, top: &str, max: usize, remedy: &str) -> Result<Vec<String>, Error> {
         let too_many = || {
-            let detail = format!("the subtree has more than {max} znodes; delete parts of it first");
+            let detail = format!("the subtree has more than {max} znodes; {remedy}");
             Error::at(Code::TooMany, top, detail)
         };
         let mut bytes = 0;
@@ -91,7 +95,7 @@ impl Preparation<'_> {
                 }
                 // Bounds the memory. The txn would be too large in any case.
                 if bytes > (DELETE_TREE_MAX as usize + self.overlay.len()) * PATH_BYTES_MAX {
-                    let detail = "the paths in the subtree are too long; delete parts of it first";
+                    let detail = format!("the paths in the subtree are too long; {remedy}");
                     return Err(Error::at(Code::TooLarge, top, detail));
                 }
             }

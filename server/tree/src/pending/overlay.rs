@@ -102,6 +102,25 @@ impl Overlay {
         }
     }
 
+    /// Whether an existing znode is in a protected subtree. None of these reaches from above into a tenant.
+    pub(super) fn is_protected(&self, tree: &Tree, path: &str) -> bool {
+        let start = tree.tenants.owner_with_root(path).map_or(1, |(root, _)| root.len());
+        let ends = (start + 1..path.len()).filter(|end| path.as_bytes()[*end] == b'/');
+        let mut applied = tree.lookup(&path[..start]);
+        // From the top down, so that each znode takes one step in the index.
+        core::iter::once(start).chain(ends).chain((path.len() > start).then_some(path.len())).any(|end| {
+            let ancestor = &path[..end];
+            if end > start {
+                let name = quorate_types::path::name(ancestor).as_bytes();
+                applied = applied.and_then(|parent| tree.index.find(&tree.slab, parent, name));
+            }
+            match self.znodes.get(ancestor) {
+                Some(pending) => pending.state.as_ref().is_some_and(|state| state.acl.protects_subtree()),
+                None => applied.is_some_and(|id| tree.acl_of(id).protects_subtree()),
+            }
+        })
+    }
+
     /// Reserves capacity, so that a large request does not rehash repeatedly.
     pub(super) fn reserve(&mut self, count: usize) {
         self.znodes.reserve(count);

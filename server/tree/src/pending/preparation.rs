@@ -69,7 +69,7 @@ impl<'a> Preparation<'a> {
             WriteOp::SetData { path, data, precondition, create } => {
                 self.set_data(path, data.as_ref(), *precondition, create.as_deref(), kind)
             }
-            WriteOp::SetAcl { path, acl, precondition } => self.set_acl(path.as_str(), acl, *precondition),
+            WriteOp::SetAcl { path, acl, precondition } => self.set_acl(path.as_str(), acl, *precondition, kind),
             WriteOp::Check { path, precondition } => self.check(path.as_str(), *precondition),
         }
     }

@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use quorate_types::txn::RequestFingerprint;
 use quorate_types::{
-    AclEntry, Code, CreateMode, Error, Precondition, RequestId, SessionId, Update, WriteOp, Zxid, codec,
+    AclEntry, Code, CreateMode, Error, Precondition, RequestId, SessionId, SubtreeEntry, Update, WriteOp, Zxid, codec,
 };
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
 
@@ -204,7 +204,9 @@ fn put_data(out: &mut Vec<u8>, data: Option<&[u8]>) {
 }
 
 fn put_acl(out: &mut Vec<u8>, acl: &[AclEntry]) {
-    out.put_u32_le(acl.len() as u32);
+    // Servers of earlier releases do not add this entry, and may have got another attempt of the request.
+    let acl = acl.iter().filter(|entry| !SubtreeEntry::Inherit.is(entry));
+    out.put_u32_le(acl.clone().count() as u32);
     for AclEntry { perms, scheme, id } in acl {
         out.put_u32_le(perms.0);
         codec::put_text(out, scheme);

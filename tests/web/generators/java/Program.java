@@ -62,6 +62,7 @@ public final class Program {
     equal(znodes.listChildren("app", null, null, "stat,data", null, null, null, null).getChildren().size(), 2);
     equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null).getZnodes().size(), 3);
     equal(znodes.search("blue", "app", null, null, null, null, null, null, null).getZnodes().size(), 1);
+    equal(znodes.getSize("app/text", null, null, null, null, null).getZnodes(), 1L);
     equal(znodes.listChanges("app/text", null, null, null, null, null, null).getChanges().size(), 2);
     var acl = List.of(new AclEntry().scheme("world").id("anyone").perms("r"));
     znodes.putAcl("app/bytes", new AclSpec().acl(acl), null, null, null, null, null, null, null);

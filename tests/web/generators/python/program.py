@@ -29,6 +29,7 @@ def tree(client: q.ApiClient) -> None:
     assert znodes.list_children("app", var_with="stat,data").children[1].data == "blue"
     assert len(znodes.get_tree("app", var_with="data,acl").znodes) == 3
     assert znodes.search(path="app", text="blue").znodes[0].path == "/app/text"
+    assert znodes.get_size("app/text").znodes == 1
     assert len(znodes.list_changes("app/text").changes) == 2
     znodes.put_acl("app/bytes", q.AclSpec(acl=[q.AclEntry(scheme="world", id="anyone", perms="r")]))
     assert znodes.get_acl("app/bytes").acl[0].perms == "r"

@@ -1,12 +1,18 @@
 //! Parents that have an ACL. The ACL could deny the creation of children, even to the creator of the parent. So these
-//! parents are created without it, and also without data, which would be open to all clients. They get both after all
+//! parents are created with further entries that grant the caller everything. A caller whom no entry can name creates
+//! them without their ACL, and also without data, which could be open to all clients. They get ACL and data after all
 //! descendants. Until then, they are *unfinished*.
 
 use std::collections::HashSet;
 
-use quorate_client::{Acl, Client, Consistency, Error, MultiReply, ReadResult, Reason};
+use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Identity, MultiReply, Perms, ReadResult, Reason};
 
 use crate::commands::export_document::ImportedZnode;
+use crate::commands::protect::{for_descendants, only_for_top};
+use crate::exposure::parent_of;
+
+/// Maximum number of entries that servers accept in an ACL.
+const ACL_ENTRIES_MAX: usize = 128;
 
 /// Returns the paths of the znodes that have an ACL and children. Their ACL and data are set after all creates.
 pub(super) fn parents_with_acl(nodes: &[ImportedZnode]) -> HashSet<String> {
@@ -15,49 +21,84 @@ pub(super) fn parents_with_acl(nodes: &[ImportedZnode]) -> HashSet<String> {
     with_acl.map(|node| node.path.clone()).collect()
 }
 
-/// Creates a znode; if `is_deferred`, without its ACL and data.
-pub(super) async fn create_znode(client: &Client, node: &ImportedZnode, is_deferred: bool) -> Result<(), Error> {
-    let (data, acl) = if is_deferred { (None, None) } else { (node.data.clone(), node.acl.clone()) };
-    let mut create = client.create(&node.path, data).mode(node.mode);
-    if let Some(acl) = acl {
-        create = create.acl(acl);
-    }
-    create.send().await.map(drop)
+/// The caller who imports.
+pub(super) struct Importer<'a> {
+    pub(super) client: &'a Client,
+    /// The entries that grant the caller everything.
+    own_entries: Vec<AclEntry>,
 }
 
-/// Repeats the create of a parent whose first create may have taken effect. Returns whether the znode is an
-/// [unfinished parent](is_unfinished).
-pub(super) async fn repeat_create(client: &Client, node: &ImportedZnode) -> Result<bool, Error> {
-    let is_deferred = true;
-    let Err(error) = create_znode(client, node, is_deferred).await else { return Ok(true) };
-    match error.reason() {
-        // The first create took effect, or the znode existed before and must not be changed.
-        Reason::NodeExists => is_unfinished(client, &node.path).await,
-        // The first create failed for the same reason.
-        Reason::NoParent | Reason::NoAuth => Ok(false),
-        _ => Err(error),
+impl Importer<'_> {
+    pub(super) async fn identify<'a>(client: &'a Client, nodes: &[ImportedZnode]) -> Result<Importer<'a>, Error> {
+        let identities = match nodes.iter().any(|node| node.acl.is_some()) {
+            true => client.who_am_i().await?.identities,
+            false => Vec::new(),
+        };
+        // Other callers can have the same address or role.
+        let own = identities.into_iter().filter(|identity| ["jwt", "x509", "digest"].contains(&&*identity.scheme));
+        let own_entries = own.map(|Identity { scheme, id }| AclEntry { perms: Perms::ALL, scheme, id }).collect();
+        Ok(Importer { client, own_entries })
     }
-}
 
-/// Whether a znode is in the state in which an import creates parents with an ACL: without data, open to all clients,
-/// and not changed since.
-pub(super) async fn is_unfinished(client: &Client, path: &str) -> Result<bool, Error> {
-    let reads = client.multi_read().add(client.get(path)).add(client.acl(path));
-    let results = reads.consistency(Consistency::Linearizable).send().await?.results;
-    Ok(match &results[..] {
-        [Ok(ReadResult::Znode(znode)), Ok(ReadResult::Acl(acl))] => {
-            let is_unchanged = znode.stat.version == 0 && znode.stat.aversion == 0;
-            znode.data.is_none() && is_unchanged && acl.acl == Acl::open()
+    /// The ACL of an unfinished parent; `None` if it is created without one.
+    fn temporary_acl(&self, node: &ImportedZnode) -> Option<Acl> {
+        let mut entries = node.acl.clone()?.0;
+        let missing: Vec<AclEntry> = self.own_entries.iter().filter(|own| !entries.contains(own)).cloned().collect();
+        entries.extend(missing);
+        (!self.own_entries.is_empty() && entries.len() <= ACL_ENTRIES_MAX).then_some(Acl(entries))
+    }
+
+    /// Creates a znode; if `is_deferred`, as an unfinished parent.
+    pub(super) async fn create_znode(&self, node: &ImportedZnode, is_deferred: bool) -> Result<(), Error> {
+        let acl = if is_deferred { self.temporary_acl(node) } else { node.acl.clone() };
+        let data = node.data.clone().filter(|_| !is_deferred || acl.is_some());
+        let mut create = self.client.create(&node.path, data).mode(node.mode);
+        if let Some(acl) = acl {
+            create = create.acl(acl);
         }
-        // The znode was deleted, or its ACL denies the read.
-        _ => false,
-    })
+        create.send().await.map(drop)
+    }
+
+    /// Repeats the create of a parent whose first create may have taken effect. Returns whether the znode is an
+    /// [unfinished parent](Importer::is_unfinished).
+    pub(super) async fn repeat_create(&self, node: &ImportedZnode) -> Result<bool, Error> {
+        let is_deferred = true;
+        let Err(error) = self.create_znode(node, is_deferred).await else { return Ok(true) };
+        match error.reason() {
+            // The first create took effect, or the znode existed before and must not be changed.
+            Reason::NodeExists => self.is_unfinished(node).await,
+            // The first create failed for the same reason.
+            Reason::NoParent | Reason::NoAuth => Ok(false),
+            _ => Err(error),
+        }
+    }
+
+    /// Whether a znode is in the state in which an import creates parents with an ACL, and was not changed since.
+    pub(super) async fn is_unfinished(&self, node: &ImportedZnode) -> Result<bool, Error> {
+        let (client, parent) = (self.client, parent_of(&node.path).unwrap_or("/"));
+        let reads = client.multi_read().add(client.get(&node.path)).add(client.acl(&node.path)).add(client.acl(parent));
+        let results = reads.consistency(Consistency::Linearizable).send().await?.results;
+        let [Ok(ReadResult::Znode(znode)), Ok(ReadResult::Acl(found)), of_parent] = &results[..] else {
+            // The znode was deleted, or its ACL denies the read.
+            return Ok(false);
+        };
+        let is_as_created = match self.temporary_acl(node) {
+            _ if znode.data.is_none() && found.acl == Acl::open() => true,
+            Some(temporary) => znode.data == node.data && found.acl == temporary,
+            None => {
+                let inherits = matches!(of_parent, Ok(ReadResult::Acl(of)) if for_descendants(&of.acl) == found.acl);
+                znode.data.is_none() && inherits
+            }
+        };
+        let is_complete = znode.data == node.data && node.acl.as_ref() == Some(&found.acl);
+        Ok(is_as_created && !is_complete && znode.stat.version == 0 && znode.stat.aversion == 0)
+    }
 }
 
 /// Sets the data and the ACL of an unfinished parent.
 pub(super) async fn set_data_and_acl(client: &Client, parent: &ImportedZnode) -> Result<(), Error> {
     let ImportedZnode { path, data, acl, .. } = parent;
-    let set_acl = client.set_acl(path, acl.clone().unwrap_or_default());
+    let set_acl = client.set_acl(path, only_for_top(acl.clone().unwrap_or_default()));
     let reply = client.multi().add(client.set(path, data.clone())).add(set_acl).send().await;
     match reply.and_then(MultiReply::into_result) {
         // Another client has deleted the znode.

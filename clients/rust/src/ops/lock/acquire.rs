@@ -109,7 +109,7 @@ impl AcquireLock {
         self
     }
 
-    /// Sets the ACL of the lock's znode and its parents, if this call creates them. Default: open to all.
+    /// Sets the ACL of the lock's znode and its parents, if this call creates them. Default: as for a create.
     pub fn acl(mut self, acl: Acl) -> AcquireLock {
         self.message.acl = Some(acl.into_wire());
         self

@@ -52,6 +52,7 @@ func tree(ctx context.Context, znodes *q.ZnodesAPIService) {
 	equal(must(znodes.ListChildren(ctx, "app").With("stat,data").Execute()).Children[1].GetData(), "blue")
 	equal(len(must(znodes.GetTree(ctx, "app").With("data,acl").Execute()).Znodes), 3)
 	equal(must(znodes.Search(ctx, "app").Text("blue").Execute()).Znodes[0].Path, "/app/text")
+	equal(must(znodes.GetSize(ctx, "app/text").Execute()).Znodes, int64(1))
 	equal(len(must(znodes.ListChanges(ctx, "app/text").Execute()).Changes), 2)
 	acl := q.AclSpec{Acl: []q.AclEntry{{Scheme: "world", Id: q.PtrString("anyone"), Perms: "r"}}}
 	must(znodes.PutAcl(ctx, "app/bytes").AclSpec(acl).Execute())

@@ -363,7 +363,8 @@ export type AclEntry = Message<"quorate.v1.AclEntry"> & {
 
   /**
    * `anyone` for `world`; `user:base64(sha1(user:password))` for `digest`; ignored for `auth`, which stands for all
-   * authenticated identities of the caller.
+   * authenticated identities of the caller. The scheme `subtree` names no caller: with the id `protected`, it gives the
+   * ACL also to all descendants, and to those that are created later without an ACL.
    *
    * @generated from field: string id = 3;
    */

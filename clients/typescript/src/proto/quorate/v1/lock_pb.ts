@@ -71,7 +71,7 @@ export type AcquireRequest = Message<"quorate.v1.AcquireRequest"> & {
   timeoutMs: number;
 
   /**
-   * Of the directory and its parents, if this call creates them. Default: open to all.
+   * Of the directory and its parents, if this call creates them. Default: as for a create.
    *
    * @generated from field: optional quorate.v1.Acl acl = 7;
    */

@@ -80,7 +80,10 @@ public final class Options {
     return RequestFields.of("ttl_ms", ttl.toMillis());
   }
 
-  /** Sets the ACL of a new znode. Default: {@link Acl#open()}. */
+  /**
+   * Sets the ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere
+   * {@link Acl#open()}.
+   */
   public static AclOption withAcl(Acl acl) {
     return RequestFields.of("acl", Messages.acl(acl));
   }

@@ -1,0 +1,64 @@
+//! Tells the creator of a znode that it is open to all, although it is below a private one.
+
+use std::collections::HashSet;
+use std::iter::successors;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_client::{Acl, Client, Error, Perms, ReadResult, Reason};
+
+use crate::report::print_message;
+
+/// Maximum number of ancestors that are checked, from the parent up.
+const ANCESTORS_MAX: usize = 64;
+
+/// Maximum number of znodes that are checked for one command.
+const CHECKED_MAX: usize = 256;
+
+/// The znode exists already, so the command does not wait long for a warning.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Prints a warning if all callers may read or change the znode, but not read one of its ancestors.
+pub(crate) async fn warn_if_open(client: &Client, path: &str) {
+    warn_if_any_open(client, [path].into_iter()).await;
+}
+
+/// Prints one warning for many znodes. Siblings are taken to be alike, so only one of them is checked.
+pub(crate) async fn warn_if_any_open(client: &Client, paths: impl Iterator<Item = &str>) {
+    let mut parents = HashSet::new();
+    let paths: Vec<&str> = paths.filter(|path| parents.insert(parent_of(path))).take(CHECKED_MAX).collect();
+    let found = join_all(paths.iter().map(|path| private_ancestor(client, path))).await;
+    if let Some((path, private)) = paths.iter().zip(found).find_map(|(path, found)| Some((path, found.ok()??))) {
+        let remedy = format!("`quorate protect {private}` makes the whole subtree private");
+        print_message(format_args!("warning: {path} is open to all callers, although {private} is private; {remedy}"));
+    }
+}
+
+/// Returns the nearest private ancestor of an open znode.
+async fn private_ancestor<'a>(client: &Client, path: &'a str) -> Result<Option<&'a str>, Error> {
+    let paths: Vec<&str> = successors(Some(path), |path| parent_of(path)).take(1 + ANCESTORS_MAX).collect();
+    let reads = paths.iter().fold(client.multi_read(), |reads, path| reads.add(client.acl(*path)));
+    let results = reads.timeout(TIMEOUT).await?.results;
+    let Some(Ok(ReadResult::Acl(own))) = results.first() else { return Ok(None) };
+    if !grants_all(&own.acl, Perms::READ) && !grants_all(&own.acl, Perms::WRITE) {
+        return Ok(None);
+    }
+    let is_private = |result: &Result<ReadResult, Error>| match result {
+        Ok(ReadResult::Acl(found)) => !grants_all(&found.acl, Perms::READ),
+        Ok(_) => false,
+        Err(error) => error.reason() == Reason::NoAuth,
+    };
+    Ok(paths.into_iter().zip(&results).skip(1).find(|(_, result)| is_private(result)).map(|(path, _)| path))
+}
+
+fn grants_all(acl: &Acl, perms: Perms) -> bool {
+    acl.0.iter().any(|entry| entry.scheme == "world" && entry.perms.contains(perms))
+}
+
+pub(crate) fn parent_of(path: &str) -> Option<&str> {
+    match path.rsplit_once('/')? {
+        (_, "") => None,
+        ("", _) => Some("/"),
+        (parent, _) => Some(parent),
+    }
+}

@@ -1,0 +1,101 @@
+//! `GetSize`: how much space a subtree takes, and which of its parts take the most.
+
+use std::time::Duration;
+
+use quorate_proto::v1;
+
+use super::rpc::{Reply, Rpc, RpcOperation};
+use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::transport::operation::raise_min_zxid;
+use crate::transport::unary::{request, znode_service};
+use crate::{CallOptions, Client};
+
+impl Client {
+    /// Measures a subtree, and lists the children whose subtrees are the biggest. The server visits every descendant.
+    pub fn size(&self, path: impl Into<String>) -> Rpc<GetSize> {
+        let path = self.root.to_server(path.into());
+        Rpc::new(self, GetSize(v1::GetSizeRequest { path, ..Default::default() }))
+    }
+}
+
+/// See [`Client::size`].
+#[derive(Clone, Debug)]
+pub struct GetSize(v1::GetSizeRequest);
+
+impl Rpc<GetSize> {
+    /// Sets the maximum number of listed children: at most 1,000. Default: 20.
+    pub fn limit(mut self, limit: u32) -> Rpc<GetSize> {
+        self.operation.0.limit = limit;
+        self
+    }
+
+    /// Sets all options.
+    pub fn options(mut self, options: CallOptions) -> Rpc<GetSize> {
+        (self.operation.0.options, self.timeout) = (options.to_wire(), options.timeout);
+        self
+    }
+}
+
+/// Result of [`Client::size`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SubtreeSize {
+    /// Zxid of the measured state.
+    pub zxid: u64,
+    /// The size of the whole subtree.
+    pub total: Size,
+    /// Number of znodes that the caller may not read. No size includes them or their descendants.
+    pub unreadable: u64,
+    /// The children whose subtrees take the most memory, in descending order.
+    pub biggest: Vec<ChildSize>,
+}
+
+/// The subtree of a child.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ChildSize {
+    /// The full path of the child.
+    pub path: String,
+    /// The size of its subtree.
+    pub size: Size,
+    /// The deepest descendant whose subtree has more than half of the child's memory.
+    pub mostly_in: Option<String>,
+}
+
+/// Sums over a znode and its descendants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Size {
+    /// Number of znodes.
+    pub znodes: u64,
+    /// Size of their data.
+    pub data_bytes: u64,
+    /// Approximate size in a server's memory: names, data, and about 100 bytes for each znode.
+    pub memory_bytes: u64,
+}
+
+impl Size {
+    fn from_wire(size: Option<v1::Size>) -> Size {
+        let v1::Size { znodes, data_bytes, memory_bytes } = size.unwrap_or_default();
+        Size { znodes, data_bytes, memory_bytes }
+    }
+}
+
+impl RpcOperation for GetSize {
+    type Output = SubtreeSize;
+
+    const WRITES: bool = false;
+
+    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<SubtreeSize> {
+        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        let v1::GetSizeResponse { header, total, unreadable, biggest } =
+            znode_service(channel).get_size(request(self.0, timeout)).await?.into_inner();
+        let child = |v1::ChildSize { path, size, mostly_in }| ChildSize {
+            path: client.root.to_client(path),
+            size: Size::from_wire(size),
+            mostly_in: mostly_in.map(|path| client.root.to_client(path)),
+        };
+        let (zxid, biggest) = (header.map_or(0, |header| header.zxid), biggest.into_iter().map(child).collect());
+        Ok((header, SubtreeSize { zxid, total: Size::from_wire(total), unreadable, biggest }))
+    }
+}

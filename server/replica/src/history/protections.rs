@@ -1,0 +1,85 @@
+//! The subtrees that were protected within the window of the history.
+//!
+//! A change is shown to those who could read its znode at that time. So whoever is locked out of a subtree could still
+//! get its present values from the changes that have set them. For such callers, the history of the subtree begins when
+//! it was protected.
+
+use alloc::string::String;
+
+use quorate_tree::{Tree, acl};
+use quorate_types::{Acl, Caller, Perms, Txn, TxnBody, TxnOp, Zxid, path};
+
+use super::ChangeHistory;
+
+/// Maximum number of protections that are kept, because each watch that resumes is compared with all of them.
+const PROTECTIONS_MAX: usize = 256;
+
+#[derive(Debug)]
+pub(super) struct Protection {
+    zxid: Zxid,
+    top: String,
+    acl: Acl,
+}
+
+impl ChangeHistory {
+    /// Takes note of the subtrees that a txn protects.
+    pub(crate) fn add_protections(&mut self, zxid: Zxid, txn: &Txn) {
+        let TxnBody::Ops { ops, .. } = &txn.body else { return };
+        for op in ops {
+            if let TxnOp::SetAcl { path, acl, .. } = op
+                && acl.protects_subtree()
+            {
+                self.protections.retain(|earlier| earlier.zxid > self.start && earlier.top != *path);
+                if self.protections.len() == PROTECTIONS_MAX {
+                    self.merge_oldest_protections();
+                }
+                self.protections.push_back(Protection { zxid, top: path.clone(), acl: acl.clone() });
+            }
+        }
+    }
+
+    /// Replaces two protections by one that hides at least as much.
+    fn merge_oldest_protections(&mut self) {
+        let (Some(oldest), Some(next)) = (self.protections.pop_front(), self.protections.front_mut()) else { return };
+        let mut ancestors = core::iter::successors(Some(next.top.as_str()), |top| path::parent(top));
+        next.top = ancestors.find(|top| path::is_at_or_below(&oldest.top, top)).unwrap_or("/").into();
+        next.acl = Acl::new(alloc::vec::Vec::new());
+    }
+
+    /// The oldest zxid after which the caller may get the changes at and below `path`.
+    pub(crate) fn start_for(&self, path: &str, caller: &Caller, tree: &Tree) -> Zxid {
+        let hides = |Protection { top, acl, .. }: &&Protection| {
+            let reaches =
+                path::is_at_or_below(path, top) || path::is_at_or_below(top, path) && tree.is_visible(top, caller);
+            reaches && !acl::permits(acl, caller, Perms::READ)
+        };
+        let protected = self.protections.iter().rfind(hides).map_or(Zxid::ZERO, |protection| protection.zxid);
+        self.start.max(tree.visible_since(path, caller)).max(protected)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use quorate_types::txn::RequestKind;
+    use quorate_types::{Route, SessionId, Stat, SubtreeEntry};
+
+    use super::*;
+
+    #[test]
+    fn protections_beyond_the_maximum_still_hide_their_past() {
+        let (mut history, tree) = (ChangeHistory::new(Zxid::ZERO, 1 << 20), Tree::new(1));
+        for number in 1..=2 * PROTECTIONS_MAX as u64 {
+            let acl = Acl::new(alloc::vec![SubtreeEntry::Protected.with(Perms(0))]);
+            let op = TxnOp::SetAcl { path: format!("/teams/{number}"), acl, stat: Stat::default() };
+            let body = TxnBody::Ops { kind: RequestKind::Single, ops: [op].into() };
+            let txn = Txn { time_ms: 0, session: SessionId::NONE, request: None, route: Route::default(), body };
+            history.add_protections(Zxid(number), &txn);
+        }
+        let start = |path| history.start_for(path, &Caller::anonymous(), &tree).0;
+        assert_eq!(history.protections.len(), PROTECTIONS_MAX);
+        assert_eq!(["/teams/1/a", "/teams/500/a", "/", "/other"].map(start), [257, 500, 512, 0]);
+        assert_eq!(history.start_for("/", &Caller::server(), &tree), Zxid::ZERO);
+    }
+}

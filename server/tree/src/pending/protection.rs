@@ -1,0 +1,76 @@
+//! Protected subtrees: their top has [`SubtreeEntry::Protected`] in its ACL.
+//!
+//! The leader copies ACLs: from the top to all descendants when the top gets the entry, and from a parent to a new child
+//! that asks for it. So txns have ordinary ACLs, and reads and watches look only at the znode's own.
+
+use alloc::vec::Vec;
+
+use quorate_types::limits::DELETE_TREE_MAX;
+use quorate_types::txn::RequestKind;
+use quorate_types::{Acl, AclEntry, Code, Error, Perms, SubtreeEntry, path};
+
+use super::overlay::ZnodeState;
+use super::preparation::Preparation;
+use crate::{acl, reserved};
+
+impl Preparation<'_> {
+    /// The ACL that the entries of a request stand for, without the one that is an instruction for this request.
+    pub(super) fn normalize_without(&self, instruction: SubtreeEntry, entries: &[AclEntry]) -> Result<Acl, Error> {
+        let others = entries.iter().filter(|entry| !instruction.is(entry));
+        acl::normalize_within(others, self.caller, self.policy.limits.acl_entries)
+    }
+
+    /// The ACL that a child of `parent` inherits, with at most the permissions `perms`. `None` outside of protected
+    /// subtrees, and below a znode that was opened in one.
+    pub(super) fn inherited(&self, parent: &str, perms: Perms) -> Option<Acl> {
+        let acl = self.znode(parent)?.acl;
+        (!acl.is_open() && self.overlay.is_protected(self.tree, parent)).then(|| for_descendants(&acl, perms))
+    }
+
+    /// Gives the ACL of `top` to its descendants, except for other protected subtrees, tenants, and reserved znodes.
+    pub(super) fn protect_descendants(&mut self, top: &str, acl: &Acl, kind: RequestKind) -> Result<(), Error> {
+        if kind == RequestKind::Multi {
+            let detail = "a multi cannot protect a znode that has children: set this ACL in a request of its own";
+            return Err(Error::at(Code::BadArguments, top, detail));
+        }
+        let (full, read_only) = (for_descendants(acl, Perms::ALL), for_descendants(acl, Perms::READ));
+        let remedy = "use `quorate protect` or the console, which take several txns";
+        let mut paths = self.subtree_paths(top, DELETE_TREE_MAX as usize, remedy)?;
+        // In this order, the descendants of a znode follow it directly.
+        paths.sort_unstable_by(|a, b| path::components(a).cmp(path::components(b)));
+        let mut skipped: Option<&str> = None;
+        for path in paths.iter().skip(1) {
+            if skipped.is_some_and(|skipped| path::is_at_or_below(path, skipped)) {
+                continue;
+            }
+            let state = self.existing(path)?;
+            if state.acl.protects_subtree() || reserved::contains(path) || self.tree.tenants.is_root(path) {
+                skipped = Some(path);
+                continue;
+            }
+            // No ACL grants ADMIN on the contender of a lock. It stays read-only, so the caller gains nothing.
+            let (acl, needed) = if is_contender(&state) { (&read_only, Perms::READ) } else { (&full, Perms::ADMIN) };
+            if state.acl != *acl {
+                self.check_permission(path, &state, needed)?;
+                self.replace_acl(path, state, acl.clone())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether the znode is ephemeral and read-only, like those that `LockService` creates.
+fn is_contender(ZnodeState { kind, acl, .. }: &ZnodeState) -> bool {
+    let only_reads = |entry: &AclEntry| entry.perms.union(Perms::READ) == Perms::READ;
+    kind.owner().is_some() && acl.restricted().is_some_and(|entries| entries.iter().all(only_reads))
+}
+
+fn for_descendants(acl: &Acl, perms: Perms) -> Acl {
+    if perms == Perms::ALL && !acl.protects_subtree() {
+        return acl.clone();
+    }
+    let mut entries: Vec<AclEntry> = acl.entries();
+    entries.retain(|entry| !SubtreeEntry::Protected.is(entry));
+    entries.iter_mut().for_each(|entry| entry.perms = entry.perms.intersection(perms));
+    Acl::new(entries)
+}
