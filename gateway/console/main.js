@@ -2,8 +2,10 @@
 
 import { account, callerName, hasScope, identify, may, start } from "./account/account.js";
 import { showAccount, signInScreen } from "./account/sign-in.js";
+import { followHealth } from "./api/health.js";
 import { connection } from "./api/request.js";
 import { clusterScreen } from "./screens/cluster.js";
+import { healthSign } from "./screens/health-sign.js";
 import { sessionsScreen } from "./screens/sessions.js";
 import { tenantsScreen } from "./screens/tenants.js";
 import { watchScreen } from "./screens/watch.js";
@@ -11,7 +13,8 @@ import { treeScreen } from "./tree/screen.js";
 import { actionsEnded } from "./ui/actions.js";
 import { draw, h } from "./ui/dom.js";
 import { icon } from "./ui/icons.js";
-import { badge, button, empty, failure, iconButton, manual, note, notices } from "./ui/parts.js";
+import { outageBanner } from "./ui/live.js";
+import { badge, button, empty, failure, iconButton, manual, notices } from "./ui/parts.js";
 import { currentRoute, link, linkWith, replaceRoute } from "./ui/route.js";
 import { showShortcuts } from "./ui/shortcuts.js";
 import { switchTheme } from "./ui/theme.js";
@@ -34,7 +37,7 @@ const SCREENS = [
 
 const forever = new AbortController().signal;
 const header = h.header();
-const outage = h.div({ id: "outage", role: "status" });
+const health = healthSign(forever, () => drawHeader());
 const main = h.main({ tabindex: -1 });
 const screens = new Latest(forever);
 /** @type {Map<string, string>} The path at which the user has left each screen. */
@@ -43,6 +46,7 @@ const lastPaths = new Map();
 let shown;
 
 let isEnteringTenant = false;
+let hasStarted = false;
 
 async function onAddress() {
   const tenant = () => currentRoute().parameters.get("tenant");
@@ -58,9 +62,11 @@ async function onAddress() {
   await identify();
 }
 
+const allowedScreens = () => (hasStarted ? SCREENS.filter(({ isAllowed }) => isAllowed()) : []);
+
 function showRoute() {
   const route = currentRoute();
-  const allowed = SCREENS.filter(({ isAllowed }) => isAllowed());
+  const allowed = allowedScreens();
   const named = SCREENS.find(({ name }) => name === route.screen);
   // A visitor who may read without a token returns to the same view.
   const isAsked = route.parameters.has("sign-in");
@@ -68,7 +74,7 @@ function showRoute() {
   if (isAsked && !wantsSignIn) return replaceRoute(linkWith({ "sign-in": null }));
   if (!wantsSignIn && !named && allowed[0]) return replaceRoute(link(allowed[0].name));
   lastPaths.set(route.screen, route.path);
-  drawHeader(allowed, route);
+  drawHeader();
   document.title = named ? `${named.title} · Quorate` : "Quorate";
   const screen = wantsSignIn ? signInScreen : named?.isAllowed() ? named.show : deniedScreen;
   if (shown?.screen !== screen) {
@@ -92,10 +98,10 @@ function deniedScreen(root) {
   return () => {};
 }
 
-/** @param {typeof SCREENS} allowed @param {Route} route */
-function drawHeader(allowed, route) {
+function drawHeader() {
+  const route = currentRoute();
   const { caller, gateway } = account;
-  const links = allowed.map(({ name, title }) => {
+  const links = allowedScreens().map(({ name, title }) => {
     // A narrow screen has room for one word.
     const [first, rest] = title.split(/(?= and )/);
     return h.a(
@@ -117,6 +123,7 @@ function drawHeader(allowed, route) {
     links.length > 0 && h.nav({ "aria-label": "Screens" }, links),
     h.div(
       { class: "tools" },
+      health.view(),
       caller?.tenant && badge(`Tenant ${caller.tenant}`, "accent"),
       gateway.read_only && badge("Read-only", "warn"),
       iconButton("keys", "Keyboard shortcuts", showShortcuts),
@@ -138,17 +145,18 @@ function onKey(event) {
   event.preventDefault();
 }
 
-document.body.append(header, outage, main, notices);
+document.body.append(header, outageBanner(forever), main, notices);
 addEventListener("keydown", onKey);
-connection.onReached = (isReached) => {
-  draw(outage, !isReached && note("bad", "The server does not answer, so this page may be out of date. Trying again…"));
-};
 account.onChange = () => {
   isEnteringTenant = false;
+  hasStarted = true;
+  health.refresh();
   lastPaths.clear();
   shown = undefined;
   showRoute();
 };
+// Without a quorum, the first reads have to ask for the last known state.
+await followHealth(forever);
 for (;;) {
   try {
     if (!(await start())) break;
@@ -157,7 +165,7 @@ for (;;) {
     await identify();
     break;
   } catch (error) {
-    drawHeader([], currentRoute());
+    drawHeader();
     draw(main, h.div({ class: "page" }, h.h1("Waiting for the server"), failure(error)));
     await sleep(2000, forever);
   }

@@ -1,7 +1,12 @@
-// Requests to the HTTP API: credentials, errors, and reads that never go back in time.
+// Requests to the HTTP API: credentials, errors, time limits, and reads that never go back in time.
+
+import { Patience } from "./patience.js";
 
 /** The API is beside the console, so a proxy may serve both below any path. */
 const BASE = new URL("../../", import.meta.url);
+const LINES = "application/x-ndjson";
+/** The reads that a server without a quorum can answer from its own state. */
+const LOCAL_READS = /^v1\/(znodes|children|acls|stats|history|tree|search|multi|access-checks)(\/|$)/;
 
 /**
  * @typedef {object} Options
@@ -10,6 +15,7 @@ const BASE = new URL("../../", import.meta.url);
  * @property {unknown} [json] The body.
  * @property {Record<string, string>} [headers]
  * @property {boolean} [isRead] For a `POST` that changes nothing.
+ * @property {boolean} [isAnonymous] Without the token and the tenant.
  * @property {AbortSignal} [signal]
  */
 
@@ -29,6 +35,10 @@ export class Problem extends Error {
 /** @param {unknown} error @param {string[]} codes @returns {error is Problem & { code: string, isKnown: true }} */
 export const isProblem = (error, ...codes) => error instanceof Problem && codes.includes(error.code);
 
+/** Whether the banner below the header already tells about this failure. @param {unknown} error */
+export const isOutage = (error) =>
+  isProblem(error, "UNREACHABLE") || (connection.unready !== undefined && isProblem(error, "UNAVAILABLE"));
+
 /** For `catch`: makes `undefined` of problems with these codes. @param {string[]} codes */
 export const ignore =
   (...codes) =>
@@ -45,9 +55,27 @@ export const connection = {
   newest: "",
   /** @type {(problem: Problem) => Promise<boolean>} The credentials are refused. Returns whether there are new ones. */
   onRefused: async () => false,
-  /** @type {(isReached: boolean) => void} Tells whether a request has reached the API. */
-  onReached: () => {},
+  /** The last request has reached the API. */
+  isReached: true,
+  /** The number of requests whose answers are late. */
+  lateRequests: 0,
+  /** @type {string | undefined} Why the server accepts no writes. Reads then get its own state, however old. */
+  unready: undefined,
 };
+
+const conditions = new EventTarget();
+
+/** @param {Partial<Pick<typeof connection, "isReached" | "lateRequests" | "unready">>} condition */
+export function setCondition(condition) {
+  if (Object.entries(condition).every(([name, value]) => Reflect.get(connection, name) === value)) return;
+  Object.assign(connection, condition);
+  conditions.dispatchEvent(new Event("change"));
+}
+
+/** Calls `listener` after each change by `setCondition`. @param {() => void} listener @param {AbortSignal} signal */
+export function onCondition(listener, signal) {
+  conditions.addEventListener("change", listener, { signal });
+}
 
 /** Makes later reads show at least this txn. @param {string} zxid */
 export function noteZxid(zxid, cluster = connection.newest.split(":")[0]) {
@@ -57,13 +85,15 @@ export function noteZxid(zxid, cluster = connection.newest.split(":")[0]) {
 
 /** Throws a `Problem` unless the response is a success or 304. @param {string} resource @param {Options} [options] */
 export async function request(resource, options = {}) {
-  const { token } = connection;
+  const { token, unready } = connection;
   try {
     return await send(resource, options);
   } catch (error) {
     if (isProblem(error, "ZXID_UNKNOWN")) {
       // The ensemble's data was replaced.
       connection.newest = "";
+    } else if (isProblem(error, "UNAVAILABLE") && !unready && connection.unready && isLocalRead(resource, options)) {
+      // The quorum was lost while the read was waiting.
     } else if (!isProblem(error, "AUTH_FAILED") || error.maybeApplied) {
       throw error;
     } else if (token === connection.token && !(await connection.onRefused(error))) {
@@ -74,22 +104,29 @@ export async function request(resource, options = {}) {
 }
 
 /** @param {string} resource @param {Options} options */
-async function send(resource, { method = "GET", query = {}, json, headers = {}, isRead = method === "GET", signal }) {
+function isLocalRead(resource, { method = "GET", isRead = method === "GET" }) {
+  return isRead && connection.unready !== undefined && LOCAL_READS.test(resource);
+}
+
+/** @param {string} resource @param {Options} options */
+async function send(resource, options) {
+  const { method = "GET", query = {}, json, headers = {}, isRead = method === "GET", isAnonymous, signal } = options;
   const url = new URL(resource, BASE);
   for (const [name, value] of Object.entries(query)) {
     for (const one of [value ?? []].flat()) url.searchParams.append(name, String(one));
   }
+  if (isLocalRead(resource, options)) url.searchParams.set("consistency", "local");
   const all = new Headers({ Accept: "application/json", ...headers });
   if (json !== undefined) all.set("Content-Type", "application/json");
-  if (connection.token) all.set("Authorization", `Bearer ${connection.token}`);
-  if (connection.tenant) all.set("Quorate-Tenant", encodeURIComponent(connection.tenant));
+  if (connection.token && !isAnonymous) all.set("Authorization", `Bearer ${connection.token}`);
+  if (connection.tenant && !isAnonymous) all.set("Quorate-Tenant", encodeURIComponent(connection.tenant));
   if (connection.newest) all.set("Quorate-Min-Zxid", connection.newest);
-  const init = { method, headers: all, body: JSON.stringify(json), signal };
-  // Values stay out of the browser's cache on disk.
-  const response = await fetch(url, { ...init, cache: "no-store" }).catch(() => signal?.throwIfAborted());
+  const body = json === undefined ? undefined : new TextEncoder().encode(JSON.stringify(json));
+  const init = { method, headers: all, body, signal };
+  const response = await fetchInTime(url, init, headers.Accept === LINES).catch(() => signal?.throwIfAborted());
   const isFromApi = response?.headers.get("Content-Type")?.startsWith("application/problem+json");
   const isSuccess = response?.ok || response?.status === 304;
-  connection.onReached(response !== undefined && (isFromApi || response.status < 502));
+  setCondition({ isReached: response !== undefined && (isFromApi || response.status < 502) });
   if (response && isSuccess) {
     const [cluster, zxid] = response.headers.get("Quorate-Zxid")?.split(":") ?? [];
     if (zxid) noteZxid(zxid, cluster);
@@ -99,6 +136,33 @@ async function send(resource, { method = "GET", query = {}, json, headers = {}, 
   const detail = response ? `a proxy has answered with the status ${response.status}` : "the server does not answer";
   const isUnknown = !isRead && (!response || response.status >= 500);
   throw new Problem({ code: "UNREACHABLE", detail, status: response?.status, maybe_applied: isUnknown });
+}
+
+/**
+ * `fetch` with time limits. The response has arrived completely, unless it is a stream.
+ * @param {URL} url @param {RequestInit & { body?: Uint8Array }} init @param {boolean} wantsStream
+ */
+async function fetchInTime(url, init, wantsStream) {
+  const patience = new Patience((change) => setCondition({ lateRequests: connection.lateRequests + change }));
+  const signal = AbortSignal.any([patience.signal, init.signal ?? []].flat());
+  // Values stay out of the browser's cache on disk.
+  const response = await patience.wait(fetch(url, { ...init, signal, cache: "no-store" }), init.body?.length);
+  const reader = response.body?.getReader();
+  if (!reader) return response;
+  if (wantsStream && response.ok) {
+    const stream = new ReadableStream({
+      async pull(controller) {
+        const { value } = await patience.waitInStream(reader.read());
+        if (value) controller.enqueue(value);
+        else controller.close();
+      },
+      cancel: () => reader.cancel(),
+    });
+    return new Response(stream, response);
+  }
+  const parts = [];
+  for (let part; (part = (await patience.wait(reader.read())).value);) parts.push(part);
+  return new Response(parts.length > 0 ? new Blob(parts) : null, response);
 }
 
 /** @template T @param {string} resource @param {Options} [options] @returns {Promise<T>} */
@@ -111,7 +175,7 @@ export async function requestJson(resource, options) {
  * @template T @param {string} resource @param {Options} options @returns {AsyncGenerator<T[]>}
  */
 export async function* requestLines(resource, options) {
-  const response = await request(resource, { ...options, headers: { Accept: "application/x-ndjson" } });
+  const response = await request(resource, { ...options, headers: { Accept: LINES } });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   try {

@@ -1,15 +1,26 @@
 // `Watch`: one stream of changes for a set of paths. It resumes without a gap after a lost connection, after a change
 // of the set, and when a hidden tab, which closes its stream, is shown again.
+//
+// Without HTTP/2, all windows of a browser share six connections to a server, and a stream keeps one. So a page has
+// one `Watch` at most, and that gives its stream up for short polls as soon as any answer is late.
 
 import { Latest, sleep } from "../ui/timing.js";
-import { isProblem, noteZxid, Problem, requestLines } from "./request.js";
+import { connection, isProblem, noteZxid, onCondition, Problem, requestJson, requestLines } from "./request.js";
 
 /** The limit of a stream. */
 export const WATCHED_PATHS_MAX = 32;
 
 const RETRY_MS = 1000;
-/** Servers send a line at least every 15 s. A connection that is silent for longer is lost. */
-const SILENCE_MS_MAX = 40_000;
+/** Gateways usually send a line every 10 s. A stream that is silent for longer is replaced. */
+const SILENCE_MS_MAX = 12_000;
+/** How long polls replace the stream after a late answer. */
+const POLLING_MS = 300_000;
+/** The position of a poll advances after a second. */
+const POLL_WAIT = "1200ms";
+/** The time between two polls without events, in which the connection is free for others. */
+const POLL_PAUSE_MS = 800;
+
+let pollingUntil = 0;
 
 /**
  * @typedef {object} Listener
@@ -23,6 +34,7 @@ export class Watch {
   #positions = new Map();
   /** The end of event ids, which tells whether the data was replaced. */
   #timeline = "";
+  #isStreaming = false;
   #query;
   #listener;
   #streams;
@@ -36,6 +48,11 @@ export class Watch {
     this.#listener = listener;
     this.#streams = new Latest(signal);
     document.addEventListener("visibilitychange", () => this.#restart(), { signal });
+    onCondition(() => {
+      if (connection.lateRequests === 0) return;
+      pollingUntil = performance.now() + POLLING_MS;
+      if (this.#isStreaming) this.#restart();
+    }, signal);
   }
 
   /** The watched paths, oldest first. */
@@ -60,13 +77,16 @@ export class Watch {
 
   async #restart() {
     const signal = this.#streams.start();
+    this.#isStreaming = false;
     // Several changes of the set cause one request.
     await sleep(0, signal);
     while (!signal.aborted && !document.hidden && this.#positions.size > 0) {
-      /** @type {unknown} */
-      let problem = new Problem({ code: "UNREACHABLE", detail: "the connection to the server was lost" });
-      await this.#read(signal).catch((error) => (problem = error instanceof Problem ? error : problem));
+      this.#isStreaming = performance.now() >= pollingUntil;
+      const problem = await (this.#isStreaming ? this.#stream(signal) : this.#poll(signal)).catch((error) =>
+        error instanceof Problem ? error : lost(),
+      );
       if (signal.aborted) return;
+      if (!problem) continue;
       this.#listener.onState?.(problem);
       // After other failures, the same request would fail again: the history may have passed a position.
       if (!isProblem(problem, "UNREACHABLE", "UNAVAILABLE", "DEADLINE_EXCEEDED", "THROTTLED", "AUTH_FAILED")) {
@@ -82,37 +102,58 @@ export class Watch {
     this.#timeline = "";
   }
 
-  /** Reads one stream to its end. @param {AbortSignal} outer */
-  async #read(outer) {
-    const paths = this.paths;
-    const positions = [...this.#positions.values()];
-    let hasGap = positions.includes(undefined);
-    const query = { ...this.#query, path: paths, from: hasGap ? undefined : positions.join(",") + this.#timeline };
+  /** Reads one stream. Returns a problem unless it was only silent. @param {AbortSignal} outer */
+  async #stream(outer) {
+    const { query, take } = this.#resume(outer);
     const silence = new AbortController();
-    const expectLine = () => setTimeout(() => silence.abort(), SILENCE_MS_MAX);
-    let timer = expectLine();
+    let timer = 0;
     /** @type {AsyncGenerator<Api.Told[]>} */
     const stream = requestLines("v1/watch", { query, signal: AbortSignal.any([outer, silence.signal]) });
     try {
       for await (const lines of stream) {
         clearTimeout(timer);
-        timer = expectLine();
-        for (const line of lines) {
-          if (outer.aborted || line.type === "end") return;
-          this.#listener.onState?.(undefined);
-          if (line.id) this.#advance(paths, line.id);
-          if (line.zxid) noteZxid(line.zxid);
-          hasGap ||= line.type === "reset";
-          if ("path" in line && !line.initial) this.#listener.onEvent(line, line.watch ?? paths[0] ?? "/");
-          if (hasGap && line.id) {
-            hasGap = false;
-            this.#listener.onGap();
-          }
-        }
+        timer = setTimeout(() => silence.abort(), SILENCE_MS_MAX);
+        if (!lines.every(take)) break;
       }
+    } catch (error) {
+      if (!silence.signal.aborted) throw error;
     } finally {
       clearTimeout(timer);
     }
+    return silence.signal.aborted ? undefined : lost();
+  }
+
+  /** @param {AbortSignal} signal */
+  async #poll(signal) {
+    const { query, take } = this.#resume(signal);
+    /** @type {Api.Events} */
+    const { events, next } = await requestJson("v1/watch", { query: { ...query, wait: POLL_WAIT }, signal });
+    if (events.every(take) && next) take({ type: "bookmark", id: next });
+    if (events.length === 0) await sleep(POLL_PAUSE_MS, signal);
+    return undefined;
+  }
+
+  /** The query of the next request, and a function that takes each line of its answer. @param {AbortSignal} signal */
+  #resume(signal) {
+    const paths = this.paths;
+    const positions = [...this.#positions.values()];
+    let hasGap = positions.includes(undefined);
+    const query = { ...this.#query, path: paths, from: hasGap ? undefined : positions.join(",") + this.#timeline };
+    /** Returns whether to go on. @param {Api.Told} line */
+    const take = (line) => {
+      if (signal.aborted || line.type === "end") return false;
+      this.#listener.onState?.(undefined);
+      if (line.id) this.#advance(paths, line.id);
+      if (line.zxid) noteZxid(line.zxid);
+      hasGap ||= line.type === "reset";
+      if ("path" in line && !line.initial) this.#listener.onEvent(line, line.watch ?? paths[0] ?? "/");
+      if (hasGap && line.id) {
+        hasGap = false;
+        this.#listener.onGap();
+      }
+      return true;
+    };
+    return { query, take };
   }
 
   /** @param {string[]} paths @param {string} id A position for each path, then the timeline. */
@@ -123,3 +164,5 @@ export class Watch {
     this.#timeline = timeline ? `-${timeline}` : "";
   }
 }
+
+const lost = () => new Problem({ code: "UNREACHABLE", detail: "the connection to the server was lost" });

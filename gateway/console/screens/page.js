@@ -1,6 +1,6 @@
 // The frame of a screen that reads its content again and again.
 
-import { isProblem } from "../api/request.js";
+import { isOutage } from "../api/request.js";
 import { draw, h } from "../ui/dom.js";
 import { failure, loading } from "../ui/parts.js";
 import { poll } from "../ui/timing.js";
@@ -25,8 +25,8 @@ export function page(root, head, read, signal) {
       hasContent = true;
     } catch (error) {
       if (!hasContent) draw(content);
-      // The console's frame tells about a server that does not answer.
-      draw(status, !isProblem(error, "UNREACHABLE") && failure(error));
+      // The console's frame tells about an outage.
+      draw(status, !isOutage(error) && failure(error));
     }
   }
   return poll(update, INTERVAL_MS, signal);

@@ -1,52 +1,30 @@
 // Shows who holds a lock, leads an election or is in a group, and who waits.
 
 import { may } from "../account/account.js";
+import { readRecipe } from "../api/recipes.js";
 import { ignore } from "../api/request.js";
-import { getChildren, readAll } from "../api/znodes.js";
 import { readable } from "../data/names.js";
 import { childOf } from "../data/paths.js";
-import { recognize } from "../data/recipes.js";
 import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { badge, muted, table } from "../ui/parts.js";
 import { link } from "../ui/route.js";
 import { clientOf, endButton, getSession, lastHeard, troubleOf } from "./session.js";
 
-/** @import { Recipe } from "../data/recipes.js" */
 /** @import { Session } from "./session.js" */
+/** @typedef {NonNullable<Awaited<ReturnType<typeof readRecipe>>>} Recipe */
 
-/** The holder is known only from all children. A znode with more is not examined. */
-const CHILDREN_MAX = 5000;
-/** A znode without an ephemeral one among its first children is not examined. */
-const SAMPLE = 20;
-const MEMBERS_SHOWN = 6;
-
-/** @param {string} path @param {AbortSignal} signal */
-export async function readRecipe(path, signal) {
-  let page = await getChildren(path, { with: "stat", limit: SAMPLE }, signal);
-  const { children } = page;
-  if (page.stat.num_children > CHILDREN_MAX || !children.some(({ stat }) => stat?.ephemeral_owner)) return undefined;
-  // Pages are not of one state, so the list is read again as a whole.
-  if (page.next_page_token) page = await getChildren(path, { with: "stat", limit: CHILDREN_MAX }, signal);
-  const recipe = page.next_page_token ? undefined : recognize(page.children);
-  const shown = recipe?.members.slice(0, MEMBERS_SHOWN) ?? [];
-  const results = await readAll(
-    shown.map(({ name }) => ({ op: "get", path: childOf(path, name) })),
-    signal,
-  );
-  for (const [at, member] of shown.entries()) if (results[at]?.encoding === "utf8") member.data = results[at].data;
-  return recipe;
-}
+export const MEMBERS_SHOWN = 6;
 
 /**
  * @param {string} path @param {Recipe} recipe @param {Map<string, Session | undefined>} sessions
  * @param {(id: string) => void} onEnded
  */
-export function recipeView(path, { kind, members }, sessions, onEnded) {
-  const rows = members.slice(0, MEMBERS_SHOWN).map(({ name, role, isWaiting, data, stat }) => {
+export function recipeView(path, { kind, members, shown }, sessions, onEnded) {
+  const rows = shown.map(({ name, role, isWaiting, data, stat }) => {
     const id = stat.ephemeral_owner ?? "";
     const session = sessions.get(id);
-    const label = format.clip(data || name, 80);
+    const label = data || format.clip(name, 80);
     const cells = [
       badge(role, session && troubleOf(session) ? "warn" : isWaiting ? "plain" : "good"),
       h.a(
@@ -55,7 +33,7 @@ export function recipeView(path, { kind, members }, sessions, onEnded) {
       ),
       h.span({ title: format.time(stat.ctime_ms) }, format.ago(stat.ctime_ms)),
       ...(may.listSessions() ? [clientOf(session), lastHeard(session)] : [h.code(id)]),
-      endButton(id, onEnded),
+      endButton(id, onEnded, kind === "Group" ? undefined : data),
     ];
     return { key: name, cells };
   });
@@ -98,10 +76,10 @@ export class RecipeCard {
     try {
       if (!stat?.num_children || this.#path === "/") this.#known = undefined;
       else if (stat.pzxid !== this.#known?.pzxid) {
-        this.#known = { pzxid: stat.pzxid, recipe: await readRecipe(this.#path, this.#signal) };
+        this.#known = { pzxid: stat.pzxid, recipe: await readRecipe(this.#path, MEMBERS_SHOWN, this.#signal) };
       }
       const recipe = this.#known?.recipe;
-      const shown = (may.listSessions() && recipe?.members.slice(0, MEMBERS_SHOWN)) || [];
+      const shown = (may.listSessions() && recipe?.shown) || [];
       const sessions = await Promise.all(
         shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal).catch(ignore("UNIMPLEMENTED"))),
       );

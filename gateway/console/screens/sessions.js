@@ -1,7 +1,9 @@
 // The screen "Locks and sessions": who holds what, and all open sessions.
 
 import { hasScope } from "../account/account.js";
+import { readNames, readRecipe } from "../api/recipes.js";
 import { ignore, requestJson } from "../api/request.js";
+import { readable } from "../data/names.js";
 import { nameOf, parentOf } from "../data/paths.js";
 import { isContender } from "../data/recipes.js";
 import { h } from "../ui/dom.js";
@@ -9,7 +11,7 @@ import * as format from "../ui/format.js";
 import { badge, empty, filterField, manual, muted, note, table } from "../ui/parts.js";
 import { link, linkWith, replaceRoute } from "../ui/route.js";
 import { page } from "./page.js";
-import { readRecipe, recipeView } from "./recipe-card.js";
+import { MEMBERS_SHOWN, recipeView } from "./recipe-card.js";
 import { ageOf, clientOf, endButton, getSession, lastHeard, troubleOf } from "./session.js";
 
 /** @import { Session } from "./session.js" */
@@ -19,12 +21,27 @@ const READ_MAX = 10_000;
 const SESSIONS_SHOWN = 100;
 const RECIPES_SHOWN = 10;
 const EPHEMERALS_SHOWN = 3;
+/** The filter knows the names of this many holders and waiters. */
+const NAMES_MAX = 10_000;
 
 /** @type {import("../ui/route.js").Screen} */
 export function sessionsScreen(root, signal) {
-  const filter = filterField("Filter by path, address, caller or session", (text) =>
+  const filter = filterField("Filter by path, name, address or session", (text) =>
     replaceRoute(linkWith({ filter: text })),
   );
+
+  /** @type {Map<string, string>} The column "Who", by path. A contender keeps its name, so it is read once. */
+  let names = new Map();
+
+  /** @param {Iterable<Session>} sessions */
+  async function learnNames(sessions) {
+    const paths = [...sessions].flatMap(({ ephemerals }) => ephemerals.filter(isContender)).slice(0, NAMES_MAX);
+    const added = await readNames(
+      paths.filter((path) => !names.has(path)),
+      signal,
+    );
+    names = new Map(paths.map((path) => [path, names.get(path) ?? added.get(path) ?? ""]));
+  }
 
   async function read() {
     const text = filter.input.value.trim().toLowerCase();
@@ -32,12 +49,16 @@ export function sessionsScreen(root, signal) {
     const isIncomplete = sessions.size >= READ_MAX && total > sessions.size;
     const asked = isIncomplete && /^0x[0-9a-f]{1,16}$/.test(text) && (await getSession(text, signal));
     if (asked) sessions.set(asked.session_id, asked);
+    if (text && hasScope("znode:read")) await learnNames(sessions.values());
     const has = (/** @type {(string | null | undefined)[]} */ texts) =>
       texts.some((one) => one?.toLowerCase().includes(text));
     const isNamed = (/** @type {Session} */ { session_id: id, tenant, client }) =>
       has([id, tenant, client?.address, client?.caller]);
-    const matching = [...sessions.values()].filter((session) => isNamed(session) || has(session.ephemerals));
-    const owned = matching.flatMap((session) => session.ephemerals.filter((path) => isNamed(session) || has([path])));
+    const isWanted = (/** @type {string} */ path) => has([path, readable(path), names.get(path)]);
+    const matching = [...sessions.values()].filter((session) => isNamed(session) || session.ephemerals.some(isWanted));
+    const owned = matching.flatMap((session) =>
+      session.ephemerals.filter((path) => isNamed(session) || isWanted(path)),
+    );
     // Dead sessions are the ones that people look for.
     matching.sort((one, other) => Number(!!troubleOf(other)) - Number(!!troubleOf(one)));
     const advice = [
@@ -54,15 +75,15 @@ export function sessionsScreen(root, signal) {
     return [
       isIncomplete &&
         note("plain", `Only the first ${format.number(READ_MAX)} sessions are read. Others are found by their id.`),
-      ...(hasScope("znode:read") ? await recipes(owned, sessions) : []),
+      ...(hasScope("znode:read") ? await recipes(owned, sessions, text ? new Set(owned) : undefined) : []),
       h.h2({ "data-key": "sessions" }, "Sessions ", muted(number)),
       h.div({ class: "card" }, table("Sessions", headings, matching.slice(0, SESSIONS_SHOWN).map(row))),
       more(matching.length - SESSIONS_SHOWN),
     ];
   }
 
-  /** @param {string[]} ephemerals @param {Map<string, Session>} sessions */
-  async function recipes(ephemerals, sessions) {
+  /** @param {string[]} ephemerals @param {Map<string, Session>} sessions @param {Set<string>} [wanted] */
+  async function recipes(ephemerals, sessions, wanted) {
     const parents = (/** @type {string[]} */ paths) => paths.map(parentOf).sort();
     const dead = new Set([...sessions.values()].filter(troubleOf).flatMap((session) => session.ephemerals));
     const troubled = ephemerals.filter((path) => dead.has(path));
@@ -71,7 +92,7 @@ export function sessionsScreen(root, signal) {
     );
     const views = await Promise.all(
       paths.slice(0, RECIPES_SHOWN).map(async (path) => {
-        const recipe = await readRecipe(path, signal).catch(ignore("NO_NODE", "NO_AUTH"));
+        const recipe = await readRecipe(path, MEMBERS_SHOWN, signal, wanted).catch(ignore("NO_NODE", "NO_AUTH"));
         return recipe && recipeView(path, recipe, sessions, onEnded);
       }),
     );

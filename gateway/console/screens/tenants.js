@@ -6,34 +6,22 @@ import { ask } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { icon } from "../ui/icons.js";
-import {
-  badge,
-  button,
-  empty,
-  field,
-  filterField,
-  limitInput,
-  limitOf,
-  manual,
-  nameInput,
-  notify,
-  table,
-  usage,
-} from "../ui/parts.js";
+import { limitInput, limitOf } from "../ui/number-field.js";
+import { badge, button, empty, field, filterField, manual, nameInput, notify, table, usage } from "../ui/parts.js";
 import { link } from "../ui/route.js";
 import { page } from "./page.js";
 
 const SHOWN_MAX = 100;
 
-/** @type {[keyof Api.TenantLimits, string][]} */
+/** @type {[keyof Api.TenantLimits, string, boolean?][]} */
 const LIMITS = [
   ["znodes", "Znodes"],
-  ["bytes", "Bytes of data"],
+  ["bytes", "Bytes of data", true],
   ["sessions", "Sessions"],
   ["watches", "Watches at each server"],
   ["streams", "Streams at each server"],
   ["request_rate", "Requests per second"],
-  ["write_rate", "Written bytes per second"],
+  ["write_rate", "Written bytes per second", true],
 ];
 
 /** @type {import("../ui/route.js").Screen} */
@@ -141,7 +129,7 @@ function change({ name, mzxid }, json) {
 
 /** @param {Api.Tenant} tenant */
 function editLimits(tenant) {
-  const inputs = LIMITS.map(([key, label]) => ({ key, label, input: limitInput(tenant.limits[key]) }));
+  const inputs = LIMITS.map(([key, label, isSize]) => ({ key, label, input: limitInput(tenant.limits[key], isSize) }));
   inputs[0]?.input.toggleAttribute("autofocus");
   async function run() {
     await change(tenant, { limits: Object.fromEntries(inputs.map(({ key, input }) => [key, limitOf(input)])) });

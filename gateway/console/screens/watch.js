@@ -1,6 +1,6 @@
 // The screen "Watch": the changes of a znode or a subtree as they happen.
 
-import { isProblem } from "../api/request.js";
+import { isOutage } from "../api/request.js";
 import { Watch } from "../api/watch.js";
 import { typedPath } from "../data/paths.js";
 import { draw, h } from "../ui/dom.js";
@@ -33,7 +33,7 @@ export function watchScreen(root, signal) {
   const recursive = h.input({ type: "checkbox", onchange: () => form.requestSubmit() });
   const form = h.form({ class: "row toolbar" }, path, checkbox("With all below it", recursive), h.button("Apply"));
   const filter = filterField("Filter by path, value or kind", (text) => replaceRoute(linkWith({ filter: text })));
-  const live = liveBadge();
+  const live = liveBadge(signal);
   const [controls, list] = [h.div({ class: "row" }), h.div({ class: "stack" })];
   const head = h.div(
     { class: "row toolbar" },
@@ -86,7 +86,7 @@ export function watchScreen(root, signal) {
           );
     draw(
       list,
-      problem !== undefined && !isProblem(problem, "UNREACHABLE") && failure(problem),
+      problem !== undefined && !isOutage(problem) && failure(problem),
       gaps > 1 && note("warn", "Some changes are missing: the server no longer had them when the connection was back."),
       paused &&
         note(

@@ -2,8 +2,7 @@
 
 import { account, may } from "../account/account.js";
 import { isProblem } from "../api/request.js";
-import { Watch } from "../api/watch.js";
-import { getPermissions, getZnode } from "../api/znodes.js";
+import { getPermissions, getZnode, readAll } from "../api/znodes.js";
 import { readable } from "../data/names.js";
 import { isPermanent, isReserved, lineageOf, nameOf, parentOf } from "../data/paths.js";
 import { RecipeCard } from "../screens/recipe-card.js";
@@ -42,8 +41,9 @@ import { valueTab } from "./tabs/value.js";
  * @typedef {(root: HTMLElement, subject: Subject, signal: AbortSignal) => () => unknown} Tab
  */
 
-/** No event tells about changes of the ACL, of the children, or of a quota. */
 const INTERVAL_MS = 3000;
+/** The page's one stream follows the tree, and tells nothing of values. So the znode's stat is read this often. */
+const STAT_INTERVAL_MS = 1000;
 
 const TABS = [
   { name: "", title: "Value", show: overviewTab },
@@ -82,7 +82,11 @@ export class ZnodePanel {
     const readSoon = poll(() => this.#read(), INTERVAL_MS, signal);
     this.refresh = () => (readSoon(), onChange());
     this.#recipe = new RecipeCard(path, this.refresh, signal);
-    new Watch({}, { onEvent: readSoon, onGap: readSoon }, signal).add(path);
+    const readIfWritten = async () => {
+      const [result] = this.#isLoaded ? await readAll([{ op: "exists", path }], signal).catch(() => []) : [];
+      if (result && result.stat?.mzxid !== this.znode?.stat.mzxid) readSoon();
+    };
+    poll(readIfWritten, STAT_INTERVAL_MS, signal);
     this.element = h.div(this.#head, this.#status, this.#recipe.element, this.#tabLinks, this.#body);
   }
 

@@ -21,7 +21,7 @@ import { Search } from "./search.js";
 
 /** @type {import("../ui/route.js").Screen} */
 export function treeScreen(root, signal) {
-  const live = liveBadge();
+  const live = liveBadge(signal);
   const tree = new Tree(live.onState, signal);
   const list = new TreeList(tree, {
     onSelect: (path, isByKey) => (isByKey ? replaceRoute : go)(linkWith({}, path)),

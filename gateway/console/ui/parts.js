@@ -129,14 +129,6 @@ export function filterField(label, onText) {
   return { input, element: h.div({ class: "search" }, icon("search"), input) };
 }
 
-/** A field for a limit, which is empty for no limit. @param {number | null | undefined} value */
-export function limitInput(value) {
-  return h.input({ type: "number", min: 0, step: 1, value, placeholder: "no limit" });
-}
-
-/** @param {HTMLInputElement} input */
-export const limitOf = (input) => (input.value === "" ? null : input.valueAsNumber);
-
 /** The place of notices. Screen readers announce them. */
 export const notices = h.div({ id: "notices", role: "status" });
 

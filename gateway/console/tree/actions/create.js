@@ -4,6 +4,7 @@ import { create } from "../../api/znodes.js";
 import { childOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
+import { numberInput, numberOf } from "../../ui/number-field.js";
 import { field, nameInput, notify } from "../../ui/parts.js";
 
 /** @type {[Api.Mode, string][]} */
@@ -19,7 +20,7 @@ export function createZnode(parent, initialName = "") {
   const name = nameInput({ required: true, autofocus: true, value: initialName });
   const value = h.textarea({ class: "mono", rows: 5, spellcheck: "false" });
   const mode = h.select(MODES.map(([kind, label]) => h.option({ value: kind }, label)));
-  const seconds = h.input({ type: "number", min: 1, value: 600, required: true });
+  const seconds = numberInput(600);
   const lifetime = field("Time to live in seconds", seconds);
   lifetime.hidden = true;
   mode.oninput = () => (lifetime.hidden = mode.value !== "ttl");
@@ -29,7 +30,7 @@ export function createZnode(parent, initialName = "") {
       path: childOf(parent, name.value.trim().replace(/^\/+/, "")),
       data: value.value,
       mode: /** @type {Api.Mode} */ (mode.value),
-      ttl_ms: mode.value === "ttl" ? seconds.valueAsNumber * 1000 : undefined,
+      ttl_ms: mode.value === "ttl" ? numberOf(seconds, "write the seconds, such as 600") * 1000 : undefined,
     });
     notify(`Created ${path}.`);
     return path;

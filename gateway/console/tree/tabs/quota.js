@@ -8,7 +8,8 @@ import { ask } from "../../ui/dialog.js";
 import { textDiff } from "../../ui/diff-view.js";
 import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { button, empty, failure, field, limitInput, limitOf, muted, notify, table, usage } from "../../ui/parts.js";
+import { limitInput, limitOf } from "../../ui/number-field.js";
+import { button, empty, failure, field, muted, notify, table, usage } from "../../ui/parts.js";
 import { linkWith } from "../../ui/route.js";
 import { deleteUpwards, quotaPath } from "../actions/quotas.js";
 
@@ -96,7 +97,11 @@ function toText({ count, bytes, countHardLimit, byteHardLimit }) {
 
 /** @param {string} path @param {Quota | undefined} present */
 async function editQuota(path, present) {
-  const inputs = KEYS.map(([key, label]) => ({ key, label, input: limitInput(present?.limits[key]) }));
+  const inputs = KEYS.map(([key, label]) => ({
+    key,
+    label,
+    input: limitInput(present?.limits[key], key.startsWith("byte")),
+  }));
   const edited = () =>
     /** @type {Limits} */ (Object.fromEntries(inputs.map(({ key, input }) => [key, limitOf(input)])));
   const describe = (/** @type {Limits} */ limits) =>
@@ -106,7 +111,14 @@ async function editQuota(path, present) {
     inputs.map(({ label, input }) => field(label, input)),
   );
   const preview = h.div();
-  const drawPreview = () => draw(preview, textDiff(describe(present?.limits ?? parse("")), describe(edited())));
+  function drawPreview() {
+    try {
+      draw(preview, textDiff(describe(present?.limits ?? parse("")), describe(edited())));
+    } catch {
+      // The user may still be typing. Saving says what is wrong.
+      draw(preview);
+    }
+  }
   fields.oninput = drawPreview;
   fields.querySelector("input")?.toggleAttribute("autofocus");
   drawPreview();
