@@ -10,7 +10,8 @@ use bytes::Bytes;
 use quorate_tree::{Pending, PrepareRequest, Prepared, SnapshotDecoder, SnapshotEncoder, Tree};
 use quorate_types::txn::Route;
 use quorate_types::{
-    AclEntry, Caller, CreateMode, Epoch, Path, Perms, Precondition, ReadOp, SessionId, Txn, Update, WriteOp, Zxid,
+    AclEntry, Caller, CreateMode, Epoch, Path, Perms, Precondition, ReadOp, SessionId, SizeQuery, Txn, Update, WriteOp,
+    Zxid,
 };
 
 const MEBIBYTE: f64 = 1024.0 * 1024.0;
@@ -54,6 +55,7 @@ fn main() {
     println!("saved for the view            {:>9.1} MiB", bench.tree.view_bytes(view) as f64 / MEBIBYTE);
     bench.tree.close_view(view);
 
+    bench.measure_size();
     let chunks = bench.measure_snapshot();
     measure_restore(&bench.tree, &chunks);
 }
@@ -140,6 +142,21 @@ impl Bench {
         }
         report(&format!("{name}: prepare"), preparing);
         report(&format!("{name}: apply"), applying);
+    }
+
+    fn measure_size(&mut self) {
+        const SLICE_ZNODES: usize = 4_096;
+        let (query, began) = (SizeQuery { path: Path::root(), limit: 20 }, cpu_time());
+        let mut size = self.tree.begin_measurement(&query, &self.caller.clone().into()).expect("the root is open");
+        let (mut longest, mut is_complete) = (Duration::ZERO, false);
+        while !is_complete {
+            let slice = cpu_time();
+            is_complete = size.advance(&self.tree, SLICE_ZNODES).is_some();
+            longest = longest.max(cpu_time() - slice);
+        }
+        self.tree.end_measurement(size);
+        let (ms, longest_us) = ((cpu_time() - began).as_millis(), longest.as_micros());
+        println!("size of the tree              {ms:>9} ms, longest slice {longest_us} us");
     }
 
     fn measure_snapshot(&mut self) -> Vec<Bytes> {

@@ -46,7 +46,7 @@ const AFTER: &[&str] = &[
     "quorate create -p $AT/a/b hush && quorate export $AT --file part && quorate import part --to $AT/copy",
     "http -X PUT -d hush $URL/v1/znodes$AT",
     "http -X PUT -d hush $URL/v1/znodes$AT/parent/value?parents=true",
-    "http -X POST -d hush $URL/v1/znodes$AT/queue/?parents=true",
+    "http -X POST -d hush $URL/v1/znodes$AT/queue?parents=true",
     r#"http -d "{\"operations\":[{\"op\":\"create\",\"path\":\"$AT\",\"data\":\"hush\"}]}" $URL/v1/multi"#,
     r#"http -X POST "$URL/v1/locks$AT/parent/lock?timeout_ms=300000&data=hush""#,
 ];

@@ -60,8 +60,6 @@ pub(crate) struct Swarm {
     /// Clients have addresses, which learners report; the administrator lists sessions; and sessions are closed as by
     /// an operator.
     pub(crate) has_operators: bool,
-    /// Whether clients protect a subtree in which others create znodes.
-    pub(crate) has_protection: bool,
     /// The servers follow ZooKeeper. Their txns are then checked by `takeover`, not by the models of the clients.
     pub(crate) follows_zookeeper: bool,
 }
@@ -74,6 +72,8 @@ pub(crate) struct ClientSwarm {
     pub(crate) value_bytes: u64,
     /// Maximum size of the data of znodes that are never changed or deleted.
     pub(crate) kept_bytes: u64,
+    /// Whether clients protect a subtree in which others create znodes.
+    pub(crate) has_protection: bool,
     /// Mean interval of `Event::RunClient`, at which a client sends requests.
     pub(crate) think_us: u64,
     /// Maximum delay before a client reads its deliveries.
@@ -218,7 +218,6 @@ impl Swarm {
             restores: RestoreSwarm::draw(latest),
             has_tenants: false,
             has_operators: false,
-            has_protection: false,
             follows_zookeeper: false,
         }
     }
@@ -253,7 +252,7 @@ impl Swarm {
 
     /// Also for a remainder that no regression seed has.
     pub(crate) fn with_protection(self, seed: u64) -> Swarm {
-        Swarm { has_protection: seed % 16 == 7, ..self }
+        Swarm { clients: ClientSwarm { has_protection: seed % 16 == 7, ..self.clients }, ..self }
     }
 
     /// In some seeds, lets the syncs of some servers be slow for minutes. `rng` is a generator of its own.
@@ -372,6 +371,7 @@ impl ClientSwarm {
             outstanding,
             value_bytes,
             kept_bytes: value_bytes,
+            has_protection: false,
             think_us: pick(rng, &[20_000, 100_000, 500_000]),
             read_us: pick(rng, &[500, 20_000]),
             first_client_interval: pick(rng, &[1, 200]),
