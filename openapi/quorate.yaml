@@ -1043,6 +1043,95 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+  /v1/cluster/load:
+    get:
+      tags:
+      - cluster
+      summary: Get the busiest paths and clients, and who watches what.
+      description: |-
+        Covers the last minute on all servers, and names only paths that the caller may read. Needs the scope `cluster:read`.
+        A caller in a tenant needs `tenant:admin`, and gets the load of its tenant.
+      operationId: getLoad
+      parameters:
+      - name: limit
+        in: query
+        description: 'Maximum length of each list. Default: 20.'
+        required: false
+        schema:
+          type: integer
+          format: int32
+          maximum: 100
+          minimum: 1
+        example: 20
+      responses:
+        '200':
+          description: The load
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Load'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
   /v1/cluster/members:
     get:
       tags:
@@ -1253,6 +1342,92 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/ClusterConfiguration'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+  /v1/cluster/servers:
+    get:
+      tags:
+      - cluster
+      summary: Get the figures and the problems of all servers.
+      description: The server that answers asks the other members, also without a leader. Needs the scope `cluster:read`.
+      operationId: getServers
+      parameters:
+      - name: history_ms
+        in: query
+        description: 'Also return each server''s samples of this time before now. Servers keep those of an hour. Default: 0.'
+        required: false
+        schema:
+          type: integer
+          format: int32
+          minimum: 0
+        example: 60000
+      responses:
+        '200':
+          description: The servers
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Servers'
         '401':
           description: The token is missing or not valid
           headers:
@@ -5931,6 +6106,30 @@ paths:
               description: 'Identifies the request in logs: the client''s own id, or a generated one.'
 components:
   schemas:
+    Absence:
+      type: object
+      description: Why a server has not reported.
+      required:
+      - server_id
+      - reason
+      - text
+      properties:
+        reason:
+          type: string
+          description: |-
+            `down`: the server does not run. `cut_off`: there is no connection, but it may run. `older_release`, which is no
+            fault. `no_answer`: it has not answered in time, or is not a member yet.
+          example: older_release
+        server_id:
+          type: integer
+          format: int64
+          description: The server's id.
+          example: 3
+          minimum: 0
+        text:
+          type: string
+          description: The reason, for people.
+          example: it runs an older release
     AccessAnswer:
       type: object
       description: The caller's permissions on a znode.
@@ -6146,6 +6345,22 @@ components:
           description: For ZooKeeper clients.
           example: s4.example:2181
       additionalProperties: false
+    Certificate:
+      type: object
+      description: A certificate that a server presents.
+      required:
+      - api
+      - expires_ms
+      properties:
+        api:
+          type: string
+          description: Where it is presented.
+          example: grpc
+        expires_ms:
+          type: integer
+          format: int64
+          description: The earliest expiry in its chain, in milliseconds since 1970.
+          minimum: 0
     CheckOperation:
       type: object
       description: 'A condition on a znode. Default: the znode exists.'
@@ -6310,6 +6525,77 @@ components:
           example: stat,data
           pattern: ^(stat|data)(,(stat|data))*$
       additionalProperties: false
+    ClientLoad:
+      type: object
+      description: 'The load of a client: of one caller on one connection, or at one address for `http`.'
+      required:
+      - server_id
+      - api
+      - address
+      - caller
+      - session_id
+      - tenant
+      - reads_per_second
+      - writes_per_second
+      - watches
+      - path
+      - below
+      properties:
+        address:
+          type:
+          - string
+          - 'null'
+          description: '`IP:PORT`. For `http`: `IP`, or `IP via IP` with the address of a separate gateway. Null if it is not known.'
+          example: 10.0.0.7:51234
+        api:
+          type: string
+          description: '`grpc`, `zookeeper` or `http`.'
+          example: grpc
+        below:
+          type: boolean
+          description: That load is on znodes below the path.
+        caller:
+          type:
+          - string
+          - 'null'
+          description: An identity that the client has proven; null if there is none.
+          example: jwt:corp/alice
+        path:
+          type: string
+          description: Where most of this load is.
+          example: /jobs
+        reads_per_second:
+          type: number
+          format: double
+          description: Requests that read or watch znodes.
+        server_id:
+          type: integer
+          format: int64
+          description: The server that the client is connected to.
+          example: 2
+          minimum: 0
+        session_id:
+          type:
+          - string
+          - 'null'
+          description: A session of the client; null if none is known.
+          example: '0x1f00000001'
+          pattern: ^0x[0-9a-f]{1,16}$
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: The client's tenant; null if it has none.
+          example: shop
+        watches:
+          type: integer
+          format: int64
+          description: Number of watches.
+          minimum: 0
+        writes_per_second:
+          type: number
+          format: double
+          description: Requests that change znodes.
     Cluster:
       type: object
       description: The status of the ensemble, as one of its servers knows it.
@@ -6452,6 +6738,35 @@ components:
           description: 'Version of the configuration: the zxid of the reconfiguration that created it, `0x0` for the initial one.'
           example: '0x100000002'
           pattern: ^0x[0-9a-f]{1,16}$
+    ClusterProblem:
+      type: object
+      description: Something that is wrong with the ensemble.
+      required:
+      - severity
+      - server_id
+      - text
+      - page
+      properties:
+        page:
+          type: string
+          description: The page of the manual that says more.
+          example: trouble.md#no-quorum
+        server_id:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The server that has the problem; null for the ensemble as a whole.
+          example: 3
+          minimum: 0
+        severity:
+          type: string
+          description: '`critical` if something fails now, else `warning`.'
+          example: warning
+        text:
+          type: string
+          description: What is wrong, and what to do. Commands are in backticks.
+          example: 'server 3 is not connected: start it'
     ClusterState:
       type: object
       description: Size of the replicated state.
@@ -6927,6 +7242,62 @@ components:
           description: Granted time without requests after which the session expires.
           example: 30000
           minimum: 0
+    Load:
+      type: object
+      description: The busiest paths and clients of all servers.
+      required:
+      - window_ms
+      - reads_per_second
+      - writes_per_second
+      - watches
+      - estimated
+      - absent
+      - paths
+      - watched
+      - clients
+      properties:
+        absent:
+          type: array
+          items:
+            $ref: '#/components/schemas/Absence'
+          description: The servers whose load is missing.
+        clients:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClientLoad'
+          description: The clients with the most requests, then those with the most watches.
+        estimated:
+          type: boolean
+          description: Some figures come from samples. Servers count every request and watch only while they have few.
+        paths:
+          type: array
+          items:
+            $ref: '#/components/schemas/PathLoad'
+          description: The paths with the most requests. No request counts twice. These entries have no watches.
+        reads_per_second:
+          type: number
+          format: double
+          description: All requests that read or watch znodes.
+        watched:
+          type: array
+          items:
+            $ref: '#/components/schemas/PathLoad'
+          description: The paths with the most watches. These entries have no requests.
+        watches:
+          type: integer
+          format: int64
+          description: Number of all watches.
+          minimum: 0
+        window_ms:
+          type: integer
+          format: int64
+          description: The time before now that the rates cover. A server that started later has the rates since its start.
+          example: 60000
+          minimum: 0
+        writes_per_second:
+          type: number
+          format: double
+          description: All requests that change znodes.
     LockHolder:
       type: object
       description: A contender that holds a lock.
@@ -7463,6 +7834,48 @@ components:
           description: The txn of the change.
           example: '0x10000000a'
           pattern: ^0x[0-9a-f]{1,16}$
+    PathLoad:
+      type: object
+      description: The load of a path.
+      required:
+      - path
+      - below
+      - reads_per_second
+      - writes_per_second
+      - watches
+      - client_count
+      - clients
+      properties:
+        below:
+          type: boolean
+          description: 'The load is on znodes below the path: on many of them, or on ones that are missing or that the caller may not see.'
+        client_count:
+          type: integer
+          format: int64
+          description: Number of clients that cause the load.
+          minimum: 0
+        clients:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClientLoad'
+          description: Up to 5 of these clients, each with its share of the load, the largest first.
+        path:
+          type: string
+          description: A znode that the caller may read, or the root.
+          example: /jobs
+        reads_per_second:
+          type: number
+          format: double
+          description: Requests that read or watch znodes.
+        watches:
+          type: integer
+          format: int64
+          description: Number of watches.
+          minimum: 0
+        writes_per_second:
+          type: number
+          format: double
+          description: Requests that change znodes. A multi counts once, for the path of its first operation.
     PreviousData:
       type: object
       description: The data before a change.
@@ -7718,6 +8131,294 @@ components:
           description: The zxid of the state that was searched.
           example: '0x10000000a'
           pattern: ^0x[0-9a-f]{1,16}$
+    Server:
+      type: object
+      description: What one server has reported.
+      required:
+      - server_id
+      - role
+      - absence
+      - figures
+      - history
+      properties:
+        absence:
+          oneOf:
+          - $ref: '#/components/schemas/Absence'
+            description: Why the server has not reported; null if it has.
+          - type: 'null'
+        figures:
+          oneOf:
+          - $ref: '#/components/schemas/ServerFigures'
+            description: Null if the server has not reported.
+          - type: 'null'
+        history:
+          type: array
+          items:
+            $ref: '#/components/schemas/ServerSample'
+          description: The requested samples, oldest first. They are 10 s apart, and begin anew when the server starts.
+        role:
+          type: string
+          description: Its role, as in the list of members.
+          example: following
+        server_id:
+          type: integer
+          format: int64
+          description: The server's id.
+          example: 1
+          minimum: 0
+    ServerFigures:
+      type: object
+      description: The present state of a server. Rates and means are those of the last 5 to 15 s.
+      required:
+      - version
+      - serving
+      - uptime_ms
+      - clock_ahead_ms
+      - memory_bytes
+      - memory_limit_bytes
+      - process_memory_bytes
+      - cpu_percent
+      - disk_available_bytes
+      - disk_capacity_bytes
+      - disk_full
+      - sync_ms
+      - reads_per_second
+      - writes_per_second
+      - commit_ms
+      - sessions
+      - streams
+      - watches
+      - znodes
+      - data_bytes
+      - quotas_exceeded
+      - certificates
+      properties:
+        certificates:
+          type: array
+          items:
+            $ref: '#/components/schemas/Certificate'
+          description: The certificates that the server presents.
+        clock_ahead_ms:
+          type: integer
+          format: int64
+          description: By how much its clock is at least ahead of that of the server that answered; negative if it is behind.
+        commit_ms:
+          type:
+          - number
+          - 'null'
+          format: double
+          description: Mean time from logging a txn until its commit; null without commits.
+        cpu_percent:
+          type:
+          - number
+          - 'null'
+          format: double
+          description: CPU time of the process, where 100 is one core; null if it is not known.
+        data_bytes:
+          type: integer
+          format: int64
+          description: Total size of the znodes' data.
+          minimum: 0
+        disk_available_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Free space on the volume of the data directory; null if it is not known.
+          minimum: 0
+        disk_capacity_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Size of that volume; null if it is not known.
+          minimum: 0
+        disk_full:
+          type: boolean
+          description: The server rejects writes because the disk is full or too many files are open.
+        memory_bytes:
+          type: integer
+          format: int64
+          description: Approximate memory of the znodes.
+          minimum: 0
+        memory_limit_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Its `memory_limit`; null if it has none.
+          minimum: 0
+        process_memory_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Resident memory of the process; null if it is not known.
+          minimum: 0
+        quotas_exceeded:
+          type: integer
+          format: int64
+          description: Number of znodes whose soft or hard quota is exceeded.
+          minimum: 0
+        reads_per_second:
+          type: number
+          format: double
+          description: Requests of the server's clients that read or watch znodes.
+        serving:
+          type: boolean
+          description: The server accepts writes now.
+        sessions:
+          type: integer
+          format: int64
+          description: Number of live sessions in the whole ensemble.
+          minimum: 0
+        streams:
+          type: integer
+          format: int64
+          description: Number of open streams of the server's clients.
+          minimum: 0
+        sync_ms:
+          type: integer
+          format: int64
+          description: Duration of the last sync of the log, or of the present one if that already takes longer.
+          minimum: 0
+        uptime_ms:
+          type: integer
+          format: int64
+          description: Time since the start of the server.
+          minimum: 0
+        version:
+          type: string
+          description: The version of the server.
+          example: 0.1.3
+        watches:
+          type: integer
+          format: int64
+          description: Number of watches of the server's clients.
+          minimum: 0
+        writes_per_second:
+          type: number
+          format: double
+          description: Requests of the server's clients that change znodes.
+        znodes:
+          type: integer
+          format: int64
+          description: Number of znodes.
+          minimum: 0
+    ServerSample:
+      type: object
+      description: Figures of a server at one time. Rates and means are those since the previous sample.
+      required:
+      - time_ms
+      - reads_per_second
+      - writes_per_second
+      - commit_ms
+      - cpu_percent
+      - memory_bytes
+      - process_memory_bytes
+      - disk_available_bytes
+      - sessions
+      - streams
+      - watches
+      - znodes
+      properties:
+        commit_ms:
+          type:
+          - number
+          - 'null'
+          format: double
+          description: Mean time of a commit; null without commits.
+        cpu_percent:
+          type:
+          - number
+          - 'null'
+          format: double
+          description: 100 is one core; null if it is not known.
+        disk_available_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Free disk space; null if it is not known.
+          minimum: 0
+        memory_bytes:
+          type: integer
+          format: int64
+          description: Memory of the znodes.
+          minimum: 0
+        process_memory_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Memory of the process; null if it is not known.
+          minimum: 0
+        reads_per_second:
+          type: number
+          format: double
+          description: Requests that read or watch znodes.
+        sessions:
+          type: integer
+          format: int64
+          description: Number of sessions.
+          minimum: 0
+        streams:
+          type: integer
+          format: int64
+          description: Number of streams.
+          minimum: 0
+        time_ms:
+          type: integer
+          format: int64
+          description: The server's clock, in milliseconds since 1970.
+          minimum: 0
+        watches:
+          type: integer
+          format: int64
+          description: Number of watches.
+          minimum: 0
+        writes_per_second:
+          type: number
+          format: double
+          description: Requests that change znodes.
+        znodes:
+          type: integer
+          format: int64
+          description: Number of znodes.
+          minimum: 0
+    Servers:
+      type: object
+      description: All servers of the ensemble, and what is wrong with them.
+      required:
+      - server_id
+      - leader_id
+      - problems
+      - servers
+      properties:
+        leader_id:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The leader that this server knows; null if it knows none.
+          example: 1
+          minimum: 0
+        problems:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClusterProblem'
+          description: What is wrong, the most urgent first. Empty if all is well.
+        server_id:
+          type: integer
+          format: int64
+          description: The server that answered.
+          example: 1
+          minimum: 0
+        servers:
+          type: array
+          items:
+            $ref: '#/components/schemas/Server'
+          description: Ordered by id.
     Session:
       type: object
       description: A live session.

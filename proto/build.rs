@@ -11,6 +11,7 @@ const PUBLIC: &[&str] = &[
     "quorate/v1/session.proto",
     "quorate/v1/lock.proto",
     "quorate/v1/cluster.proto",
+    "quorate/v1/monitor.proto",
     "quorate/v1/tenant.proto",
     "quorate/v1/takeover.proto",
 ];

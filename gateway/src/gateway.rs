@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -193,6 +194,10 @@ impl Deref for Gateway {
     }
 }
 
+/// The other end of a request's connection.
+#[derive(Clone, Copy)]
+pub(crate) struct ClientAddress(pub(crate) IpAddr);
+
 /// Extracts the gateway with the client for the request's caller, which the middleware has chosen. Routes that call the
 /// servers use it instead of `State`, whose client sends no credentials of callers.
 pub(crate) struct ForCaller(pub(crate) Gateway);
@@ -201,7 +206,11 @@ impl FromRequestParts<Gateway> for ForCaller {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, gateway: &Gateway) -> Result<ForCaller, Infallible> {
-        Ok(ForCaller(parts.extensions.remove().unwrap_or_else(|| gateway.clone())))
+        let mut gateway: Gateway = parts.extensions.remove().unwrap_or_else(|| gateway.clone());
+        if let Some(ClientAddress(address)) = parts.extensions.get() {
+            gateway.client = gateway.client.forwarded_for(*address);
+        }
+        Ok(ForCaller(gateway))
     }
 }
 

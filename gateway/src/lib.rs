@@ -41,7 +41,7 @@ use crate::middleware::MiddlewareLayer;
 use crate::problem::{Problem, Rejection};
 use crate::representation::accepts_page;
 use crate::routes::{
-    access_checks, acls, children, cluster, gateway_info, history, holders, locks, members, multi, operations,
+    access_checks, acls, children, cluster, gateway_info, history, holders, locks, members, monitor, multi, operations,
     revocations, search, sessions, sizes, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
 };
 
@@ -122,6 +122,8 @@ fn api_without_metrics() -> OpenApiRouter<Gateway> {
         .routes(routes!(sessions::get, sessions::close))
         .routes(routes!(sessions::keep_alive))
         .routes(routes!(cluster::get))
+        .routes(routes!(monitor::servers))
+        .routes(routes!(monitor::load))
         .routes(routes!(members::get, members::put, members::post))
         .routes(routes!(members::transfer))
         .routes(routes!(snapshot::get, snapshot::put))

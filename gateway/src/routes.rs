@@ -9,6 +9,7 @@ pub(crate) mod history;
 pub(crate) mod holders;
 pub(crate) mod locks;
 pub(crate) mod members;
+pub(crate) mod monitor;
 pub(crate) mod multi;
 pub(crate) mod operations;
 pub(crate) mod revocations;

@@ -30,6 +30,7 @@ use self::handshake::{BareHandshake, Handshake};
 use self::threads::Routers;
 use self::timeout_stream::TimeoutStream;
 use crate::config::Config;
+use crate::gateway::ClientAddress;
 
 /// Pause after a connection could not be accepted, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -124,7 +125,7 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
             let serve = async {
                 let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
                 let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
-                serve_connection(builder, stream, bare, routers.current(), shutdown).await;
+                serve_connection(builder, stream, (client_address.ip(), bare), routers.current(), shutdown).await;
             };
             tokio::select! {
                 () = serve => {}
@@ -194,11 +195,12 @@ async fn perform_handshake(
 async fn serve_connection(
     builder: Builder<Executor>,
     stream: TimeoutStream,
-    bare: Option<BareHandshake>,
+    (client, bare): (IpAddr, Option<BareHandshake>),
     router: Router,
     shutdown: CancellationToken,
 ) {
     let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: http::Request<Incoming>| {
+        request.extensions_mut().insert(ClientAddress(client));
         if let Some(bare) = bare {
             request.extensions_mut().insert(bare);
         }

@@ -78,7 +78,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
     ("Tokens and tenants", &["token", "tenant"]),
     ("Changes", &["watch", "history", "addWatch", "removewatches"]),
     ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),
-    ("Ensemble", &["status", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
+    ("Ensemble", &["status", "top", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
     ("Backups", &["backup", "restore", "recover", "snapshot", "log"]),
     ("From and to ZooKeeper", &["import-zookeeper", "takeover", "export-zookeeper"]),
     ("Command line", &["shell", "completions", "man", "help"]),

@@ -63,6 +63,7 @@ const COMMANDS: &[&str] = &[
     "export",
     "import",
     "status",
+    "top",
     "members",
     "config",
     "reconfig",

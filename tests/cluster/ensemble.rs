@@ -3,6 +3,7 @@
 mod clocks;
 mod disk_faults;
 mod failover;
+mod figures;
 mod gateways;
 mod libraries;
 mod lost_disks;

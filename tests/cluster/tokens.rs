@@ -18,6 +18,7 @@
 //! | `quick_start` | the commands of a new user |
 //! | `tenants` | the commands of operators, and of teams that share servers |
 //! | `protection` | a protected subtree, and another token of the same tenant |
+//! | `load` | who sees which paths and clients in `quorate top` |
 //! | `neighbours` | a tenant that fills its limits, or has many znodes expire, does not harm another |
 //! | `new_member` | a server joins an ensemble that requires tokens and certificates |
 //! | `secrets` | which texts in logs, metrics, traces and errors the harness detects as secrets |
@@ -28,6 +29,7 @@ mod commands;
 mod grpc;
 mod guards;
 mod issuer;
+mod load;
 mod migration;
 mod neighbours;
 mod new_member;

@@ -245,16 +245,22 @@ async fn read_hello(caller: &mut TcpStream) -> Option<(u8, BytesMut)> {
     None
 }
 
-/// Finds the `Hello` at the start of an HTTP/2 connection. Every peer call has a connection of its own. The first
-/// message can be decoded as a `SnapshotRequest`, because the first messages of all calls have the `Hello` in field 1.
+/// Finds the `Hello` at the start of an HTTP/2 connection. Every peer call has a connection of its own.
 fn hello_in(read: &[u8]) -> Option<v1::Hello> {
+    /// What the first messages of all calls have in common.
+    #[derive(prost::Message)]
+    struct FirstMessage {
+        #[prost(message, optional, tag = "1")]
+        hello: Option<v1::Hello>,
+    }
+
     let mut rest = read.get(PREFACE_BYTES..)?;
     loop {
         let (header, after_header) = rest.split_at_checked(FRAME_HEADER_BYTES)?;
         let payload_bytes = u32::from_be_bytes([0, header[0], header[1], header[2]]) as usize;
         let (payload, after_frame) = after_header.split_at_checked(payload_bytes)?;
         if header[3] == DATA_FRAME {
-            return v1::SnapshotRequest::decode(payload.get(MESSAGE_PREFIX_BYTES..)?).ok()?.hello;
+            return FirstMessage::decode(payload.get(MESSAGE_PREFIX_BYTES..)?).ok()?.hello;
         }
         rest = after_frame;
     }

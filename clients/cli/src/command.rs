@@ -6,7 +6,7 @@ use quorate_client::Client;
 use crate::commands::{
     acl, add_watch, bench, config, count, create, delete, du, elect, ephemerals, export, history, import, list, lock,
     members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status, sync, takeover,
-    tenant, tree, version, watch, who_am_i,
+    tenant, top, tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -125,9 +125,12 @@ pub enum Command {
     /// Create the znodes of an export
     #[command(after_help = import::EXAMPLES, after_long_help = with_exit_codes(import::EXAMPLES))]
     Import(import::Import),
-    /// Print the server's role, state and resources
+    /// Print what is wrong, and the state and resources of all servers
     #[command(after_help = status::EXAMPLES, after_long_help = with_exit_codes(status::EXAMPLES))]
     Status(status::Status),
+    /// Print the busiest paths and clients, and who watches what
+    #[command(after_help = top::EXAMPLES, after_long_help = with_exit_codes(top::EXAMPLES))]
+    Top(top::Top),
     /// List the ensemble's servers, their roles and how far they are behind
     #[command(after_help = members::EXAMPLES, after_long_help = with_exit_codes(members::EXAMPLES))]
     Members(members::Members),
@@ -197,6 +200,7 @@ impl Command {
                 | Command::Takeover(takeover::Takeover { show: Some(_), .. })
                 | Command::Export(_)
                 | Command::Status(_)
+                | Command::Top(_)
                 | Command::Members(_)
                 | Command::Config(_)
                 | Command::Version(_)
@@ -240,6 +244,7 @@ impl Command {
             Command::Sessions(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::Export(command) => command.run(client, printer).await,
             Command::Import(command) => command.run(client, printer).await,
+            Command::Top(command) => command.run(client, printer).await,
             Command::Status(command) => command.run(client, printer).await,
             Command::Takeover(command) => command.run(client, printer).await,
             Command::Members(command) => command.run(client, printer).await,

@@ -36,6 +36,7 @@ pub(crate) mod status;
 pub(crate) mod sync;
 pub(crate) mod takeover;
 pub(crate) mod tenant;
+pub(crate) mod top;
 pub(crate) mod tree;
 pub(crate) mod version;
 pub(crate) mod watch;

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use quorate_client::{Event, Stat};
+pub(crate) use quorate_json::words::{count_of, format_duration, format_size};
 
 use crate::document::hex;
 use crate::rfc3339;
@@ -71,27 +72,6 @@ pub(crate) fn name_of(path: &str) -> &str {
 /// Returns the number of segments of a path.
 pub(crate) fn depth_of(path: &str) -> usize {
     if path == "/" { 0 } else { path.matches('/').count() }
-}
-
-/// Formats a time with its two largest units.
-pub(crate) fn format_duration(milliseconds: u128) -> String {
-    let seconds = milliseconds / 1000;
-    match (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60, seconds % 60) {
-        (0, 0, 0, seconds) => format!("{seconds} s"),
-        (0, 0, minutes, seconds) => format!("{minutes} min {seconds} s"),
-        (0, hours, minutes, _) => format!("{hours} h {minutes} min"),
-        (days, hours, _, _) => format!("{days} d {hours} h"),
-    }
-}
-
-/// Formats a count with its noun: "1 watch", "2 watches".
-pub(crate) fn count_of(count: u64, noun: &str) -> String {
-    let ending = match count {
-        1 => "",
-        _ if noun.ends_with("ch") || noun.ends_with("ss") => "es",
-        _ => "s",
-    };
-    format!("{count} {noun}{ending}")
 }
 
 /// Returns the start of a path or a name that may be too long for a message.

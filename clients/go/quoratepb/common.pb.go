@@ -538,7 +538,9 @@ type RequestOptions struct {
 	// The timeline of the zxids in this request (`start_zxid`, an expected `mzxid`), from the header of the response that
 	// had those zxids; 0 if that header had no timeline id. If the ensemble's data has been replaced since, the request
 	// fails with ZXID_UNKNOWN. If absent, the zxids are taken to be from the present timeline.
-	TimelineId    *uint64 `protobuf:"fixed64,6,opt,name=timeline_id,json=timelineId,proto3,oneof" json:"timeline_id,omitempty"`
+	TimelineId *uint64 `protobuf:"fixed64,6,opt,name=timeline_id,json=timelineId,proto3,oneof" json:"timeline_id,omitempty"`
+	// Set by an HTTP gateway: the address of its client. Only MonitorService.GetLoad shows it; it grants nothing.
+	ForwardedFor  *IpAddress `protobuf:"bytes,7,opt,name=forwarded_for,json=forwardedFor,proto3,oneof" json:"forwarded_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -615,6 +617,68 @@ func (x *RequestOptions) GetTimelineId() uint64 {
 	return 0
 }
 
+func (x *RequestOptions) GetForwardedFor() *IpAddress {
+	if x != nil {
+		return x.ForwardedFor
+	}
+	return nil
+}
+
+// An IPv6 address, or an IPv4 address that is mapped to one.
+type IpAddress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The upper 64 bits.
+	High uint64 `protobuf:"varint,1,opt,name=high,proto3" json:"high,omitempty"`
+	// The lower 64 bits.
+	Low           uint64 `protobuf:"varint,2,opt,name=low,proto3" json:"low,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IpAddress) Reset() {
+	*x = IpAddress{}
+	mi := &file_quorate_v1_common_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IpAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IpAddress) ProtoMessage() {}
+
+func (x *IpAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_common_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IpAddress.ProtoReflect.Descriptor instead.
+func (*IpAddress) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *IpAddress) GetHigh() uint64 {
+	if x != nil {
+		return x.High
+	}
+	return 0
+}
+
+func (x *IpAddress) GetLow() uint64 {
+	if x != nil {
+		return x.Low
+	}
+	return 0
+}
+
 // A zxid with the ensemble that it belongs to.
 type ZxidBound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -628,7 +692,7 @@ type ZxidBound struct {
 
 func (x *ZxidBound) Reset() {
 	*x = ZxidBound{}
-	mi := &file_quorate_v1_common_proto_msgTypes[2]
+	mi := &file_quorate_v1_common_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +704,7 @@ func (x *ZxidBound) String() string {
 func (*ZxidBound) ProtoMessage() {}
 
 func (x *ZxidBound) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[2]
+	mi := &file_quorate_v1_common_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +717,7 @@ func (x *ZxidBound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZxidBound.ProtoReflect.Descriptor instead.
 func (*ZxidBound) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ZxidBound) GetClusterId() uint64 {
@@ -695,7 +759,7 @@ type RequestId struct {
 
 func (x *RequestId) Reset() {
 	*x = RequestId{}
-	mi := &file_quorate_v1_common_proto_msgTypes[3]
+	mi := &file_quorate_v1_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +771,7 @@ func (x *RequestId) String() string {
 func (*RequestId) ProtoMessage() {}
 
 func (x *RequestId) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[3]
+	mi := &file_quorate_v1_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +784,7 @@ func (x *RequestId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestId.ProtoReflect.Descriptor instead.
 func (*RequestId) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RequestId) GetClientId() []byte {
@@ -757,7 +821,7 @@ type SessionCredential struct {
 
 func (x *SessionCredential) Reset() {
 	*x = SessionCredential{}
-	mi := &file_quorate_v1_common_proto_msgTypes[4]
+	mi := &file_quorate_v1_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +833,7 @@ func (x *SessionCredential) String() string {
 func (*SessionCredential) ProtoMessage() {}
 
 func (x *SessionCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[4]
+	mi := &file_quorate_v1_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +846,7 @@ func (x *SessionCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionCredential.ProtoReflect.Descriptor instead.
 func (*SessionCredential) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SessionCredential) GetSessionId() uint64 {
@@ -830,7 +894,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_quorate_v1_common_proto_msgTypes[5]
+	mi := &file_quorate_v1_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +906,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[5]
+	mi := &file_quorate_v1_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +919,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Stat) GetCzxid() uint64 {
@@ -952,7 +1016,7 @@ type AclEntry struct {
 
 func (x *AclEntry) Reset() {
 	*x = AclEntry{}
-	mi := &file_quorate_v1_common_proto_msgTypes[6]
+	mi := &file_quorate_v1_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1028,7 @@ func (x *AclEntry) String() string {
 func (*AclEntry) ProtoMessage() {}
 
 func (x *AclEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[6]
+	mi := &file_quorate_v1_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1041,7 @@ func (x *AclEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AclEntry.ProtoReflect.Descriptor instead.
 func (*AclEntry) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AclEntry) GetPerms() uint32 {
@@ -1012,7 +1076,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_quorate_v1_common_proto_msgTypes[7]
+	mi := &file_quorate_v1_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1088,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[7]
+	mi := &file_quorate_v1_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1101,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Acl) GetEntries() []*AclEntry {
@@ -1073,7 +1137,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_quorate_v1_common_proto_msgTypes[8]
+	mi := &file_quorate_v1_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1149,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_common_proto_msgTypes[8]
+	mi := &file_quorate_v1_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1162,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_common_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Error) GetReason() ErrorReason {
@@ -1158,7 +1222,7 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\x04zxid\x18\x05 \x01(\x04R\x04zxid\x12\x1f\n" +
 	"\vtimeline_id\x18\x06 \x01(\x06R\n" +
 	"timelineId\x12!\n" +
-	"\funnamed_zxid\x18\a \x01(\x04R\vunnamedZxid\"\xfb\x02\n" +
+	"\funnamed_zxid\x18\a \x01(\x04R\vunnamedZxid\"\xce\x03\n" +
 	"\x0eRequestOptions\x125\n" +
 	"\bmin_zxid\x18\x01 \x01(\v2\x15.quorate.v1.ZxidBoundH\x00R\aminZxid\x88\x01\x01\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x129\n" +
@@ -1167,12 +1231,17 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\v2\x1d.quorate.v1.SessionCredentialH\x02R\asession\x88\x01\x01\x12 \n" +
 	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12$\n" +
 	"\vtimeline_id\x18\x06 \x01(\x06H\x03R\n" +
-	"timelineId\x88\x01\x01B\v\n" +
+	"timelineId\x88\x01\x01\x12?\n" +
+	"\rforwarded_for\x18\a \x01(\v2\x15.quorate.v1.IpAddressH\x04R\fforwardedFor\x88\x01\x01B\v\n" +
 	"\t_min_zxidB\r\n" +
 	"\v_request_idB\n" +
 	"\n" +
 	"\b_sessionB\x0e\n" +
-	"\f_timeline_id\">\n" +
+	"\f_timeline_idB\x10\n" +
+	"\x0e_forwarded_for\"1\n" +
+	"\tIpAddress\x12\x12\n" +
+	"\x04high\x18\x01 \x01(\x04R\x04high\x12\x10\n" +
+	"\x03low\x18\x02 \x01(\x04R\x03low\">\n" +
 	"\tZxidBound\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x06R\tclusterId\x12\x12\n" +
@@ -1289,7 +1358,7 @@ func file_quorate_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_quorate_v1_common_proto_goTypes = []any{
 	(Role)(0),                 // 0: quorate.v1.Role
 	(Consistency)(0),          // 1: quorate.v1.Consistency
@@ -1297,27 +1366,29 @@ var file_quorate_v1_common_proto_goTypes = []any{
 	(ErrorReason)(0),          // 3: quorate.v1.ErrorReason
 	(*ReplyHeader)(nil),       // 4: quorate.v1.ReplyHeader
 	(*RequestOptions)(nil),    // 5: quorate.v1.RequestOptions
-	(*ZxidBound)(nil),         // 6: quorate.v1.ZxidBound
-	(*RequestId)(nil),         // 7: quorate.v1.RequestId
-	(*SessionCredential)(nil), // 8: quorate.v1.SessionCredential
-	(*Stat)(nil),              // 9: quorate.v1.Stat
-	(*AclEntry)(nil),          // 10: quorate.v1.AclEntry
-	(*Acl)(nil),               // 11: quorate.v1.Acl
-	(*Error)(nil),             // 12: quorate.v1.Error
+	(*IpAddress)(nil),         // 6: quorate.v1.IpAddress
+	(*ZxidBound)(nil),         // 7: quorate.v1.ZxidBound
+	(*RequestId)(nil),         // 8: quorate.v1.RequestId
+	(*SessionCredential)(nil), // 9: quorate.v1.SessionCredential
+	(*Stat)(nil),              // 10: quorate.v1.Stat
+	(*AclEntry)(nil),          // 11: quorate.v1.AclEntry
+	(*Acl)(nil),               // 12: quorate.v1.Acl
+	(*Error)(nil),             // 13: quorate.v1.Error
 }
 var file_quorate_v1_common_proto_depIdxs = []int32{
 	0,  // 0: quorate.v1.ReplyHeader.role:type_name -> quorate.v1.Role
-	6,  // 1: quorate.v1.RequestOptions.min_zxid:type_name -> quorate.v1.ZxidBound
+	7,  // 1: quorate.v1.RequestOptions.min_zxid:type_name -> quorate.v1.ZxidBound
 	1,  // 2: quorate.v1.RequestOptions.consistency:type_name -> quorate.v1.Consistency
-	7,  // 3: quorate.v1.RequestOptions.request_id:type_name -> quorate.v1.RequestId
-	8,  // 4: quorate.v1.RequestOptions.session:type_name -> quorate.v1.SessionCredential
-	10, // 5: quorate.v1.Acl.entries:type_name -> quorate.v1.AclEntry
-	3,  // 6: quorate.v1.Error.reason:type_name -> quorate.v1.ErrorReason
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	8,  // 3: quorate.v1.RequestOptions.request_id:type_name -> quorate.v1.RequestId
+	9,  // 4: quorate.v1.RequestOptions.session:type_name -> quorate.v1.SessionCredential
+	6,  // 5: quorate.v1.RequestOptions.forwarded_for:type_name -> quorate.v1.IpAddress
+	11, // 6: quorate.v1.Acl.entries:type_name -> quorate.v1.AclEntry
+	3,  // 7: quorate.v1.Error.reason:type_name -> quorate.v1.ErrorReason
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_common_proto_init() }
@@ -1326,14 +1397,14 @@ func file_quorate_v1_common_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_msgTypes[1].OneofWrappers = []any{}
-	file_quorate_v1_common_proto_msgTypes[8].OneofWrappers = []any{}
+	file_quorate_v1_common_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_common_proto_rawDesc), len(file_quorate_v1_common_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

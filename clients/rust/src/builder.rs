@@ -265,7 +265,7 @@ impl Builder {
             Access::Unary => CallTransport::Unary,
             Access::Channel => CallTransport::Channels(Arc::default()),
         };
-        Client { core, transport, root: Chroot::default(), timeline_id: None }
+        Client { core, transport, root: Chroot::default(), timeline_id: None, forwarded_for: None }
     }
 }
 

@@ -23,6 +23,8 @@ pub struct Client {
     pub(crate) root: Chroot,
     /// Set by [`Client::of_timeline`]. `None` for the ensemble's present timeline.
     pub(crate) timeline_id: Option<u64>,
+    /// Set by [`Client::forwarded_for`].
+    pub(crate) forwarded_for: Option<quorate_proto::v1::IpAddress>,
 }
 
 impl Client {
@@ -57,6 +59,28 @@ impl Client {
     #[must_use]
     pub fn of_timeline(&self, id: u64) -> Client {
         Client { timeline_id: Some(id), ..self.clone() }
+    }
+
+    /// Makes the servers count the load of this client's calls for another address, as a gateway does for its callers.
+    /// The address grants no rights. Everything else stays as it is.
+    #[must_use]
+    pub fn forwarded_for(mut self, address: std::net::IpAddr) -> Client {
+        let bits = match address {
+            std::net::IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
+            std::net::IpAddr::V6(address) => address.to_bits(),
+        };
+        self.forwarded_for = Some(quorate_proto::v1::IpAddress { high: (bits >> 64) as u64, low: bits as u64 });
+        self
+    }
+
+    /// Returns the options of a call for the server, with this client's own; `None` if all have their defaults.
+    pub(crate) fn wire_options(&self, options: &crate::CallOptions) -> Option<quorate_proto::v1::RequestOptions> {
+        let mut wire = options.to_wire();
+        if self.timeline_id.is_some() || self.forwarded_for.is_some() {
+            let wire = wire.get_or_insert_default();
+            (wire.timeline_id, wire.forwarded_for) = (self.timeline_id, self.forwarded_for);
+        }
+        wire
     }
 
     /// Returns a client for another caller, whom this bearer token authenticates. The new client uses the connections

@@ -5,6 +5,7 @@ mod cluster;
 mod history;
 mod lock;
 mod lost_data;
+mod monitor;
 mod read;
 mod restore;
 mod rpc;

@@ -50,6 +50,7 @@ impl CallOptions {
             session: session.as_ref().map(SessionCredential::to_wire),
             traceparent: trace.as_ref().map(TraceContext::to_string).unwrap_or_default(),
             timeline_id: None,
+            forwarded_for: None,
         })
     }
 }

@@ -144,12 +144,9 @@ impl WatchBuilder {
     }
 
     fn into_state(self) -> WatchState {
+        let options = self.client.wire_options(&self.options);
         let root = self.client.root;
         let path = root.to_server(self.request.path);
-        let mut options = self.options.to_wire();
-        if self.client.timeline_id.is_some() {
-            options.get_or_insert_default().timeline_id = self.client.timeline_id;
-        }
         let request = v1::WatchCreate { path, options, ..self.request };
         WatchState::new(request, root, self.restart_when_compacted)
     }

@@ -28,6 +28,7 @@ use quorate_net::tls::Expiries;
 use quorate_replica::Halted;
 use quorate_runtime::driver::Driver;
 use quorate_runtime::handles::Handles;
+use quorate_runtime::monitor;
 use quorate_zab::Halt;
 use tokio::io::DuplexStream;
 use tokio::sync::Semaphore;
@@ -86,6 +87,8 @@ impl Server {
         auth::start(&authenticator, &handles, &tasks);
         let peers = peer.map(|socket| socket.start(config, &replica, &snapshots, &descriptors, &handles, &tasks));
         let (peers, peer_address) = peers.transpose()?.unzip();
+        peers.iter().for_each(|peers| monitor::connect(&handles, peers));
+        tasks.spawn_until_stop(monitor::record(Arc::clone(&handles)));
         let (grpc, grpc_listeners) = grpc.start(config, snapshots, &handles, &authenticator, &ports)?;
         let (zookeeper, zookeeper_listeners) = zookeeper.start(config, &handles, &authenticator, &ports)?;
 

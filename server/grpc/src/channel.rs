@@ -235,8 +235,8 @@ impl Channel {
 
     fn on_attached(&mut self, zxid: Zxid, response: Response, published: &Published, outgoing: &mut Outgoing) -> Flow {
         match response {
-            Ok(Reply::Session { id: _, timeout_ms }) => {
-                self.call.is_attached = true;
+            Ok(Reply::Session { id, timeout_ms }) => {
+                self.call.attached = id;
                 self.items.push(session_item(v1::SessionState::Alive, timeout_ms));
                 if let AttachState::Attaching(operations) = std::mem::replace(&mut self.attach_state, AttachState::Open)
                 {

@@ -16,7 +16,7 @@ use super::config::Config;
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext, response};
 use super::error;
 use super::options::Call;
-use super::route::{self, IncomingCall};
+use super::route::{self, IncomingCall, Router};
 
 /// Returns `None` for an unknown method.
 pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
@@ -36,26 +36,30 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
 }
 
 async fn status(incoming: IncomingCall<'_>) -> Response<Body> {
-    let handles = Arc::clone(&incoming.router.handles);
-    let (started, config) = (incoming.router.started, Arc::clone(&incoming.router.config));
-    let handler = async move |call: Call, v1::StatusRequest {}: v1::StatusRequest| {
-        let status = route::call_replica(&handles, &call, status_request(v1::StatusRequest {}), status_response);
-        let members =
-            route::call_replica(&handles, &call, convert::members(v1::MembersRequest {}), convert::members_response);
-        let (mut response, members) = tokio::try_join!(status, members)?;
-        response.members = add_missing_addresses(members.members, &config);
-        response.uptime_ms = u64::try_from(Instant::now().duration_since(started).as_millis()).unwrap_or(u64::MAX);
-        response.time_ms = unix_ms(SystemTime::now());
-        let (own, is_serving) = (u32::from(handles.published.header().server.0), response.serving);
-        response.connection_failures = handles.published.connection_failures();
-        response.connection_failures.retain(|failure| failure.server_id != own || !is_serving);
-        if let Some(storage) = &mut response.storage {
-            (storage.capacity_bytes, storage.available_bytes) = handles.metrics.volume.get();
-            storage.damaged_files = handles.metrics.damaged_files.get();
-        }
-        Ok(response)
-    };
+    let router = incoming.router;
+    let handler =
+        async move |call: Call, v1::StatusRequest {}: v1::StatusRequest| Ok(read_status(router, &call).await?.0);
     incoming.unary(handler).await
+}
+
+/// Returns the status, and whether a reconfiguration is in progress.
+pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::StatusResponse, bool), tonic::Status> {
+    let Router { handles, config, started, .. } = router;
+    let status = route::call_replica(handles, call, status_request(v1::StatusRequest {}), status_response);
+    let members =
+        route::call_replica(handles, call, convert::members(v1::MembersRequest {}), convert::members_response);
+    let (mut response, members) = tokio::try_join!(status, members)?;
+    response.members = add_missing_addresses(members.members, config);
+    response.uptime_ms = u64::try_from(Instant::now().duration_since(*started).as_millis()).unwrap_or(u64::MAX);
+    response.time_ms = unix_ms(SystemTime::now());
+    let (own, is_serving) = (u32::from(handles.published.header().server.0), response.serving);
+    response.connection_failures = handles.published.connection_failures();
+    response.connection_failures.retain(|failure| failure.server_id != own || !is_serving);
+    if let Some(storage) = &mut response.storage {
+        (storage.capacity_bytes, storage.available_bytes) = handles.metrics.volume.get();
+        storage.damaged_files = handles.metrics.damaged_files.get();
+    }
+    Ok((response, members.pending_version.is_some()))
 }
 
 async fn members(incoming: IncomingCall<'_>) -> Response<Body> {
@@ -156,7 +160,12 @@ async fn restore(incoming: IncomingCall<'_>) -> Response<Body> {
 
 /// Checks the scope for an operation that needs one of a few permits. The replica checks the scope, too, but only after
 /// the caller has a permit, which other callers may need.
-fn check_caller(op: &Op, action: &'static str, call: &Call, audit: Option<&AuditLog>) -> Result<(), tonic::Status> {
+pub(super) fn check_caller(
+    op: &Op,
+    action: &'static str,
+    call: &Call,
+    audit: Option<&AuditLog>,
+) -> Result<(), tonic::Status> {
     check_scope(op, &call.caller).map_err(|refused| {
         if let Some(audit) = audit {
             audit.record_denied(action, None, &call.caller, call.origin.audited());

@@ -124,6 +124,7 @@ impl<H: StreamHandler> Exchange<H> {
         let open_stream = open_stream.map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
         receiver.bind(&router.connection);
+        receiver.set_origin(&router.origin);
         Ok(Exchange {
             handler,
             published: Arc::clone(published),

@@ -25,6 +25,7 @@ const SERVICES: &[&str] = &[
     "quorate.v1.WatchService",
     "quorate.v1.LockService",
     "quorate.v1.ClusterService",
+    "quorate.v1.MonitorService",
     "quorate.v1.TenantService",
     "quorate.v1.TakeoverService",
 ];

@@ -7,7 +7,7 @@
 //!     web ────── gRPC-Web, for pages in browsers
 //!     request_body ─ timeout and memory limit for incomplete messages; discards what a call has not read
 //!     codec ──── counts the elements of a message, then decodes it
-//!     znode · session · watch · lock · cluster · tenant · health · reflection ── the services
+//!     znode · session · watch · lock · cluster · monitor · tenant · health · reflection ── the services
 //!       options ── headers and `RequestOptions` -> the fields of a `Request` besides its operation
 //!       convert ── protobuf messages <-> `quorate_types`
 //!       tenant_view ─ the paths that the callers of a tenant see
@@ -35,6 +35,7 @@ mod exchange;
 mod health;
 mod keep_alive;
 mod lock;
+mod monitor;
 mod options;
 mod protocol_sniffer;
 mod reflection;

@@ -134,6 +134,7 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
     let path = parse_directory(&request.path)?;
     // The rates of a tenant admit the call as a whole, so that they never keep it from cleaning up.
     let traffic = call.traffic.take();
+    call.forwarded_for = super::options::forwarded_for(request.options.as_ref());
     // Stands for the call: it has its options, and is not sent.
     let whole = WriteOp::Check { path: path.clone(), precondition: Precondition::None };
     let whole = call.build_request(ParsedRequest::new(whole, request.options.clone()))?;

@@ -1,5 +1,6 @@
 //! `Call`: what the requests of a call have in common, and the conversion of `RequestOptions`.
 
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
 use quorate_auth::VerifiedToken;
@@ -41,8 +42,10 @@ pub(super) struct Call {
     pub(super) cluster: ClusterId,
     /// Session of the requests whose options have none.
     pub(super) session: Option<Credential>,
-    /// Whether the outbox is attached to a session, to which requests without a session then belong.
-    pub(super) is_attached: bool,
+    /// The session to which the outbox is attached, and requests without a session belong; else [`SessionId::NONE`].
+    pub(super) attached: SessionId,
+    /// The client of a gateway, for the requests whose options name none.
+    pub(super) forwarded_for: Option<IpAddr>,
     /// Deadline of the call on the replica's clock; `u64::MAX` for none.
     pub(super) deadline_ms: u64,
 }
@@ -81,12 +84,14 @@ impl Call {
             request_id: None,
             deadline_ms: self.deadline_ms,
         };
+        let forwarded_for = forwarded_for(options.as_ref()).or(self.forwarded_for);
         if let Some(options) = options {
             self.apply(&mut request, options).map_err(|refusal| refusal.within("options"))?;
         }
         if let Some(traffic) = &self.traffic {
             traffic.admit(Cost::of(&request.op)).map_err(Refusal::of_request)?;
         }
+        self.origin.count(&request, self.attached, forwarded_for);
         Ok(request)
     }
 
@@ -97,20 +102,29 @@ impl Call {
             caller: Arc::new(Caller::anonymous()),
             token: None,
             traffic: None,
-            origin: ClientOrigin::new("grpc", None, false),
+            origin: ClientOrigin::new("grpc", None, false, Arc::default()),
             cluster: ClusterId(1),
             session: None,
-            is_attached: false,
+            attached: SessionId::NONE,
+            forwarded_for: None,
             deadline_ms: u64::MAX,
         }
     }
 
     fn is_in_session(&self, request: &Request) -> bool {
-        self.is_attached || request.session.is_some()
+        self.attached != SessionId::NONE || request.session.is_some()
     }
 
     fn apply(&self, request: &mut Request, options: v1::RequestOptions) -> Result<(), Refusal> {
-        let v1::RequestOptions { min_zxid, consistency, request_id, session, traceparent, timeline_id } = options;
+        let v1::RequestOptions {
+            min_zxid,
+            consistency,
+            request_id,
+            session,
+            traceparent,
+            timeline_id,
+            forwarded_for: _,
+        } = options;
         if let Some(session) = session {
             request.session = Some(credential(&session).map_err(|refusal| refusal.within("session"))?);
         }
@@ -145,6 +159,11 @@ impl Call {
             .transpose()?;
         Ok(())
     }
+}
+
+pub(super) fn forwarded_for(options: Option<&v1::RequestOptions>) -> Option<IpAddr> {
+    let v1::IpAddress { high, low } = options?.forwarded_for?;
+    Some(Ipv6Addr::from_bits(u128::from(high) << 64 | u128::from(low)).to_canonical())
 }
 
 /// Returns the error for a path that exceeds the maximum length below the root of the tenant.

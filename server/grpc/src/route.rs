@@ -23,7 +23,7 @@ use quorate_runtime::inbox::tenant_traffic::Cost;
 use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Header;
 use quorate_runtime::telemetry::slow::LoggedOp;
-use quorate_types::{Caller, Code, Error};
+use quorate_types::{Caller, Code, Error, SessionId};
 use tonic::body::Body;
 use tonic::codec::EncodeBody;
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -40,7 +40,9 @@ use super::reflection::Reflection;
 use super::request_body::{DrainOnDrop, RequestBody, RequestCount, UndecodedBytes};
 use super::snapshot::SnapshotFiles;
 use super::stream_credentials::StreamCredentials;
-use super::{Config, cluster, deadline, health, lock, session, takeover, tenant, tenant_view, watch, web, znode};
+use super::{
+    Config, cluster, deadline, health, lock, monitor, session, takeover, tenant, tenant_view, watch, web, znode,
+};
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -116,6 +118,7 @@ impl Router {
             "quorate.v1.WatchService" => Box::pin(watch::serve(method, call)).await,
             "quorate.v1.LockService" => Box::pin(lock::serve(method, call)).await,
             "quorate.v1.ClusterService" => Box::pin(cluster::serve(method, call)).await,
+            "quorate.v1.MonitorService" => Box::pin(monitor::serve(method, call)).await,
             "quorate.v1.TenantService" => Box::pin(tenant::serve(method, call)).await,
             "quorate.v1.TakeoverService" => Box::pin(takeover::serve(method, call)).await,
             _ => None,
@@ -353,7 +356,8 @@ impl IncomingCall<'_> {
             origin: self.router.origin.clone(),
             cluster: self.router.handles.published.header().cluster,
             session: None,
-            is_attached: false,
+            attached: SessionId::NONE,
+            forwarded_for: None,
             deadline_ms: self.deadline_ms,
         };
         call.read_session(&MetadataMap::from_headers(self.headers)).map_err(|refusal| error::refused(&refusal))?;

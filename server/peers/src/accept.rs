@@ -19,7 +19,7 @@ use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
-use super::{link, session, snapshot};
+use super::{link, query, session, snapshot};
 
 /// Pause after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -54,6 +54,7 @@ enum IncomingPurpose {
     Link,
     Session,
     Snapshot(v1::SnapshotRequest),
+    Query(Option<v1::query_request::Question>),
 }
 
 /// Accepts connections until `closed`, and serves each in a task.
@@ -115,6 +116,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream) -> Result<(), AcceptErro
             Some(session) => snapshot::send(shared, call, &session, request).await?,
             None => return Err(refuse(shared, call, CallKind::Snapshot, HelloRefusal::Snapshot).await),
         },
+        IncomingPurpose::Query(question) => query::answer(shared, call, from, question).await?,
     }
     Ok(())
 }
@@ -159,6 +161,10 @@ fn read_hello(kind: CallKind, bytes: Bytes) -> Result<(v1::Hello, IncomingPurpos
             let mut request = v1::SnapshotRequest::decode(bytes)?;
             (request.hello.take(), IncomingPurpose::Snapshot(request))
         }
+        CallKind::Query => {
+            let v1::QueryRequest { hello, question } = v1::QueryRequest::decode(bytes)?;
+            (hello, IncomingPurpose::Query(question))
+        }
     };
     Ok((hello.ok_or(DecodeError::Unexpected)?, purpose))
 }
@@ -179,6 +185,10 @@ async fn refuse(shared: &Shared, mut call: Call, kind: CallKind, refusal: HelloR
         CallKind::Snapshot => {
             let body = Some(v1::snapshot_response::Body::HelloReply(reply));
             codec::put(&v1::SnapshotResponse { body }, &mut out);
+        }
+        CallKind::Query => {
+            let body = Some(v1::query_response::Body::HelloReply(reply));
+            codec::put(&v1::QueryResponse { body }, &mut out);
         }
     }
     if let Err(error) = call.send(&mut out) {

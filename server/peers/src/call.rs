@@ -91,7 +91,7 @@ impl Call {
     /// Starts a call on a new connection.
     pub(super) async fn dial(io: Io, kind: CallKind) -> Result<Call, CallError> {
         let window = match kind {
-            CallKind::Link => limits::LINK_WINDOW_BYTES,
+            CallKind::Link | CallKind::Query => limits::LINK_WINDOW_BYTES,
             CallKind::Session => limits::SESSION_WINDOW_BYTES,
             CallKind::Snapshot => limits::SNAPSHOT_WINDOW_BYTES,
         };

@@ -77,7 +77,7 @@ pub(super) struct Dialed {
 
 /// Purpose of an outgoing call.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Purpose {
+pub(super) enum Purpose<'a> {
     Link,
     Session,
     /// Copies the snapshot at `zxid`, which the leader has offered in the session with this token. The other fields
@@ -88,14 +88,16 @@ pub(super) enum Purpose {
         offset: u64,
         checksum: u32,
     },
+    Query(&'a v1::query_request::Question),
 }
 
-impl Purpose {
+impl Purpose<'_> {
     pub(super) fn kind(self) -> CallKind {
         match self {
             Purpose::Link => CallKind::Link,
             Purpose::Session => CallKind::Session,
             Purpose::Snapshot { .. } => CallKind::Snapshot,
+            Purpose::Query(_) => CallKind::Query,
         }
     }
 
@@ -112,6 +114,9 @@ impl Purpose {
             Purpose::Snapshot { session_token, zxid, offset, checksum } => {
                 let (hello, acknowledges) = (Some(hello), true);
                 codec::put(&v1::SnapshotRequest { hello, session_token, zxid, acknowledges, offset, checksum }, out);
+            }
+            Purpose::Query(question) => {
+                codec::put(&v1::QueryRequest { hello: Some(hello), question: Some(question.clone()) }, out);
             }
         }
     }
@@ -130,15 +135,18 @@ impl Purpose {
                 Some(v1::snapshot_response::Body::HelloReply(reply)) => Some(reply),
                 _ => None,
             },
+            Purpose::Query(_) => match v1::QueryResponse::decode(bytes)?.body {
+                Some(v1::query_response::Body::HelloReply(reply)) => Some(reply),
+                _ => None,
+            },
         };
         reply.ok_or(DecodeError::Unexpected)
     }
 }
 
 /// Connects to a server at any of its addresses. Logs a failure, but not repeatedly.
-pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose) -> Result<(Call, Dialed), DialError> {
-    let names = shared.address_book.lock().candidates(to);
-    let dialed = Dial { shared, route: &shared.route(to), to, purpose }.at_names(&names).await;
+pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose<'_>) -> Result<(Call, Dialed), DialError> {
+    let dialed = dial_quietly(shared, to, purpose).await;
     let failure = dialed.as_ref().err().map(|error| quorate_proto::v1::ConnectionFailure {
         server_id: to.0.into(),
         reason: error.to_string(),
@@ -156,6 +164,16 @@ pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose) -> Res
     }
     shared.sink.dialed(to, failure);
     dialed
+}
+
+/// As [`dial`], but neither logs nor reports the outcome.
+pub(super) async fn dial_quietly(
+    shared: &Shared,
+    to: ServerId,
+    purpose: Purpose<'_>,
+) -> Result<(Call, Dialed), DialError> {
+    let names = shared.address_book.lock().candidates(to);
+    Dial { shared, route: &shared.route(to), to, purpose }.at_names(&names).await
 }
 
 /// Connects to `name`. Returns whether the connection reaches this server, for example through a proxy.
@@ -176,7 +194,7 @@ struct Dial<'a> {
     shared: &'a Shared,
     route: &'a Route,
     to: ServerId,
-    purpose: Purpose,
+    purpose: Purpose<'a>,
 }
 
 impl Dial<'_> {

@@ -27,10 +27,11 @@ pub(super) enum CallKind {
     Link,
     Session,
     Snapshot,
+    Query,
 }
 
 impl CallKind {
-    const ALL: [CallKind; 3] = [CallKind::Link, CallKind::Session, CallKind::Snapshot];
+    const ALL: [CallKind; 4] = [CallKind::Link, CallKind::Session, CallKind::Snapshot, CallKind::Query];
 
     /// Path of the gRPC method.
     pub(super) fn path(self) -> &'static str {
@@ -38,6 +39,7 @@ impl CallKind {
             CallKind::Link => "/quorate.peer.v1.PeerService/Link",
             CallKind::Session => "/quorate.peer.v1.PeerService/Session",
             CallKind::Snapshot => "/quorate.peer.v1.PeerService/Snapshot",
+            CallKind::Query => "/quorate.peer.v1.PeerService/Query",
         }
     }
 
@@ -52,6 +54,7 @@ impl fmt::Display for CallKind {
             CallKind::Link => "link",
             CallKind::Session => "session",
             CallKind::Snapshot => "snapshot",
+            CallKind::Query => "query",
         })
     }
 }

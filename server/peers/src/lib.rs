@@ -2,7 +2,8 @@
 //! documents the messages.
 //!
 //! Each server has a *link* to each other server, for the notifications of elections. A *session* connects a learner
-//! with its leader; it has nothing to do with the sessions of clients. A *snapshot* transfer belongs to a session.
+//! with its leader; it has nothing to do with the sessions of clients. A *snapshot* transfer belongs to a session. A
+//! *query* fetches figures for an operator.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -13,7 +14,7 @@
 //! | `call` | one call on its own HTTP/2 connection |
 //! | `socket`, `keepalive` | signs of life: arriving bytes, and the pings of links |
 //! | `codec` | encoding of messages |
-//! | `session`, `link`, [`snapshot`] | the three kinds of calls |
+//! | `session`, `link`, [`snapshot`], `query` | the four kinds of calls |
 //! | `outbound` | queue from the driver to the task of a call |
 //! | `own_address` | addresses at which this server listens for other servers |
 //! | `snapshot_receiver` | writes a received snapshot to the disk; the simulator runs it, too |
@@ -42,6 +43,7 @@ mod link;
 mod names;
 mod outbound;
 mod own_address;
+mod query;
 pub mod relocation;
 mod route;
 pub mod server_lines;
@@ -61,6 +63,7 @@ pub use config::{Config, Timing};
 pub use configured_member::ConfiguredMember;
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};
 pub use names::{LastAddresses, LookUp};
+pub use query::{Answerer, Queries, Unanswered};
 pub use sink::Sink;
 pub use snapshot::{ReceivePermit, Received};
 pub use snapshot_receiver::{ReceivedSnapshot, SnapshotReceiver};

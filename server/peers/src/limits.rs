@@ -21,6 +21,12 @@ pub const HELLO_BYTES_MAX: usize = 1_024;
 /// Maximum size of a notification. 255 members with the longest addresses would not fit, but no ensemble has those.
 pub const NOTIFICATION_BYTES_MAX: usize = 256 * 1024;
 
+/// Maximum size of the answer to a query. An hour of figures has 20 kB, and the load of a server rarely more.
+pub(super) const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Maximum concurrent queries to one server. Further ones wait.
+pub(super) const QUERIES_MAX: usize = 4;
+
 /// Maximum unsent bytes of a session, beyond which the peer is disconnected. [`WINDOW_BYTES`] and the writes that a
 /// learner may forward are far less, so only a peer that does not read exceeds the limit.
 pub const SEND_BYTES_MAX: usize = 48 * 1024 * 1024;
@@ -35,7 +41,7 @@ pub(super) const DATA_BYTES_MAX: u32 = (APPEND_BYTES_MAX + 256 * 1024) as u32;
 /// Flow-control window of a session. More than the bytes in flight, so that HTTP/2 never delays a message.
 pub(super) const SESSION_WINDOW_BYTES: u32 = (2 * WINDOW_BYTES + FRAME_BYTES_MAX) as u32;
 
-/// Flow-control window of a link.
+/// Flow-control window of a link, and of a query.
 pub(super) const LINK_WINDOW_BYTES: u32 = 256 * 1024;
 
 /// Flow-control window of a snapshot transfer. The sender waits while this much is unread.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
-use quorate_types::ServerId;
+use quorate_types::{Features, ServerId};
 use quorate_zab::{Input, Notification};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -24,13 +24,29 @@ use super::shared::Shared;
 use super::{hello, limits};
 
 /// An outgoing link.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Link {
     pub(super) outbound: Outbound<Notification>,
     /// Notified when the other server connects, so that it is dialed at once after a failed attempt.
     pub(super) peer_seen: Notify,
     /// Cancelled when the other server is removed from the ensemble.
     pub(super) removed: CancellationToken,
+    /// What the other server has announced; `None` while the link is down.
+    pub(super) features: watch::Sender<Option<Features>>,
+    /// One permit for each query to the other server.
+    pub(super) queries: Semaphore,
+}
+
+impl Default for Link {
+    fn default() -> Link {
+        Link {
+            outbound: Outbound::default(),
+            peer_seen: Notify::new(),
+            removed: CancellationToken::new(),
+            features: watch::Sender::new(None),
+            queries: Semaphore::new(limits::QUERIES_MAX),
+        }
+    }
 }
 
 /// An incoming link. A new link from the same server replaces it.
@@ -69,7 +85,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
             dialed = dial::dial(shared, peer, Purpose::Link) => dialed,
         };
         let is_short_lived = match dialed {
-            Ok((mut call, Dialed { connect, hello, .. })) => {
+            Ok((mut call, Dialed { reply, connect, hello })) => {
                 let began = Instant::now();
                 route.on_link_up(began);
                 // The hello also waits for the other server's work. Behind a proxy, the first ping corrects this.
@@ -78,6 +94,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                 }
                 // Queued notifications were for the previous connection. The peer may have restarted since.
                 link.outbound.clear();
+                link.features.send_replace(Some(Features(reply.features)));
                 shared.sink.push(Input::LinkUp(peer));
                 call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
                 let direction = Direction::Outgoing;
@@ -89,6 +106,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                     end = poll_fn(|cx| active.poll(cx)) => end,
                 };
                 is_down_reported = true;
+                link.features.send_replace(None);
                 shared.sink.push(Input::LinkDown(peer));
                 match end {
                     Ok(()) => active.call.finish(route.close_limit()).await,
@@ -136,7 +154,9 @@ fn randomize(backoff: Duration) -> Duration {
 
 /// Serves an authenticated incoming link until it ends.
 pub(super) async fn accept(shared: &Shared, mut call: Call, from: ServerId) -> Result<(), CallError> {
-    let body = Some(v1::link_response::Body::HelloReply(hello::reply(shared.identity, hello::NO_SESSION, None)));
+    let reply =
+        v1::HelloReply { features: shared.features.0, ..hello::reply(shared.identity, hello::NO_SESSION, None) };
+    let body = Some(v1::link_response::Body::HelloReply(reply));
     let mut out = PiecesMut::default();
     codec::put(&v1::LinkResponse { body }, &mut out);
     call.send(&mut out)?;

@@ -112,6 +112,11 @@ impl Route {
         measured.patience = None;
     }
 
+    /// The time for a whole query: TCP, TLS, the hello, and an answer that TCP's slow start spreads over round trips.
+    pub(super) fn query_limit(&self) -> Duration {
+        6 * self.timing.dial + 3 * ROUND_TRIPS * self.measured.lock().round_trip
+    }
+
     /// The time for sending the last messages of a connection.
     pub(super) fn close_limit(&self) -> Duration {
         self.timing.close + ROUND_TRIPS * self.measured.lock().round_trip

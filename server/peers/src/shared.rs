@@ -1,8 +1,8 @@
 //! `Shared`: state shared by the tasks of the transport.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use quorate_net::log_rate_limiter::LogRateLimiter;
@@ -19,6 +19,7 @@ use super::config::Timing;
 use super::hello::Identity;
 use super::link::{IncomingLink, Link};
 use super::names::Names;
+use super::query::Answerer;
 use super::route::Route;
 use super::session::PeerSession;
 use super::sink::Sink;
@@ -36,6 +37,7 @@ pub(super) struct Shared {
     pub(super) address_book: Mutex<AddressBook>,
     pub(super) names: Arc<Names>,
     pub(super) sink: Arc<dyn Sink>,
+    pub(super) answerer: OnceLock<Answerer>,
     pub(super) snapshots: SnapshotDir<RealDisk>,
     pub(super) incoming_snapshot: IncomingSnapshot,
     pub(super) snapshot_bytes_per_second: u64,
@@ -75,6 +77,7 @@ impl Shared {
             address_book: Mutex::new(AddressBook::new(identity.server, config.addresses, config.recorded_addresses)),
             names: Arc::new(Names::new(config.look_up, config.last_addresses)),
             sink,
+            answerer: OnceLock::new(),
             snapshots,
             incoming_snapshot: IncomingSnapshot::default(),
             snapshot_bytes_per_second: config.snapshot_bytes_per_second,

@@ -3,6 +3,7 @@
 mod distance;
 mod links;
 mod names;
+mod queries;
 mod refusals;
 mod sessions;
 mod snapshots;
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 use prost::Message as _;
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_storage::{Options, RealDisk, Salt, Snapshots, Storage};
-use quorate_types::{ClusterId, Epoch, Role, ServerId, Zxid};
+use quorate_types::{ClusterId, Epoch, Features, Role, ServerId, Zxid};
 use quorate_zab::{
     ConnectionId, Digest, Input, Member, MemberRole, Members, Message, Notification, Origin, PeerOutput,
 };
@@ -125,12 +126,13 @@ struct Setup {
     timing: Timing,
     look_up: LookUp,
     last_addresses: LastAddresses,
+    features: Features,
 }
 
 impl Default for Setup {
     fn default() -> Setup {
-        let Config { look_up, last_addresses, .. } = Config::new(BTreeMap::new());
-        Setup { cluster: CLUSTER, tls: None, timing: LONG_TIMEOUTS, look_up, last_addresses }
+        let Config { look_up, last_addresses, features, .. } = Config::new(BTreeMap::new());
+        Setup { cluster: CLUSTER, tls: None, timing: LONG_TIMEOUTS, look_up, last_addresses, features }
     }
 }
 
@@ -153,13 +155,13 @@ impl TestServer {
     }
 
     fn start_on(listener: TcpListener, id: u8, setup: Setup) -> TestServer {
-        let Setup { cluster, tls, timing, look_up, last_addresses } = setup;
+        let Setup { cluster, tls, timing, look_up, last_addresses, features } = setup;
         let (id, dir) = (ServerId(id), tempfile::tempdir().unwrap());
         let disk = RealDisk::open(dir.path()).unwrap();
         Storage::initialize(disk.clone(), cluster, id, quorate_storage::Completeness::Complete, Salt(1)).unwrap();
         let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).unwrap();
         let (address, sink) = (listener.local_addr().unwrap(), Arc::new(Recorder::default()));
-        let config = Config { tls, timing, look_up, last_addresses, ..Config::new(BTreeMap::new()) };
+        let config = Config { tls, timing, look_up, last_addresses, features, ..Config::new(BTreeMap::new()) };
         let identity = Identity { cluster, server: id };
         let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), sink.clone()).unwrap();
         TestServer { id, address, sink, peers, snapshots, dir }

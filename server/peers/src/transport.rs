@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 
 use super::hello::Identity;
 use super::link::{self, Link};
+use super::query::{Answerer, Queries};
 use super::shared::Shared;
 use super::sink::Sink;
 use super::tls::Tls;
@@ -61,6 +62,15 @@ impl Peers {
     /// Returns the expiry of the certificate for connections between servers.
     pub fn expiry(&self) -> Option<Expiry> {
         self.shared.tls.as_ref().map(Tls::expiry)
+    }
+
+    /// Sets what answers the queries of other servers, and returns the means to ask them.
+    ///
+    /// # Panics
+    /// At the second call.
+    pub fn queries(&self, answerer: Answerer) -> Queries {
+        assert!(self.shared.answerer.set(answerer).is_ok(), "a server has one answerer");
+        Queries(Arc::downgrade(&self.shared))
     }
 
     /// Executes the outputs of agreement in order, and leaves `outputs` empty. Never blocks. Messages for the same

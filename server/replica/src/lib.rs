@@ -96,6 +96,7 @@ pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
 pub use replica::Replica;
 pub use watch::ids::WatchIds;
+pub use watch::sample::SampledWatch;
 pub use writes::UnknownTxn;
 
 /// A hash map with the seed [`Config::hash_seed`]. Its iteration order must not affect any result. It

@@ -1,7 +1,10 @@
 //! The status of a replica, for operators and health checks.
 
-use quorate_types::{Features, Status};
+use alloc::vec::Vec;
 
+use quorate_types::{Features, OutboxId, SessionId, Status, TenantName};
+
+use crate::SampledWatch;
 use crate::agreement::Serving;
 use crate::replica::Replica;
 
@@ -40,6 +43,18 @@ impl Replica {
             outboxes: self.cx.pipeline.len() as u64,
             digest: self.cx.tree.digest(),
         }
+    }
+
+    /// Returns the watches of a tenant or of all callers, and whether there are so many that these are only a sample.
+    #[must_use]
+    pub fn sample_watches(&self, tenant: Option<&TenantName>) -> (Vec<SampledWatch>, bool) {
+        self.watches.sample(tenant)
+    }
+
+    /// The session to which an outbox is attached, or [`SessionId::NONE`].
+    #[must_use]
+    pub fn session_of(&self, outbox: OutboxId) -> SessionId {
+        self.cx.pipeline.session(outbox)
     }
 
     /// Whether the leader rejects writes that exceed hard limits of quotas. `None` without a leader, and if the leader

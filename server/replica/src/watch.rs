@@ -20,6 +20,7 @@
 //! | `work`, `slice`, `streams` | the work that is done in slices, as fast as the clients read |
 //! | `replaced` | ends all streams when the state is replaced |
 //! | `zookeeper`, `tables` | ZooKeeper watches |
+//! | `sample` | who watches what, for operators |
 //!
 //! Invariants:
 //! - A streaming watch gets every matching change after its start once and in order, all changes of one txn in one
@@ -52,6 +53,7 @@ mod live;
 mod recent;
 mod registry;
 mod replaced;
+pub(crate) mod sample;
 mod slice;
 mod streaming;
 mod streams;

@@ -24,6 +24,8 @@ pub struct DeliveryQueue {
     id: OutboxId,
     /// The tenant of the client.
     tenant: OnceLock<TenantName>,
+    /// Where the client is, for the list of who watches what.
+    pub(crate) origin: OnceLock<Arc<quorate_types::Origin>>,
     /// Of the client's thread. Without it, the driver wakes the client's tasks itself.
     handover: Option<Arc<Handover>>,
     state: Mutex<State>,
@@ -74,6 +76,7 @@ impl DeliveryQueue {
         DeliveryQueue {
             id,
             tenant: OnceLock::new(),
+            origin: OnceLock::new(),
             handover: None,
             state: Mutex::new(state),
             closed: AtomicBool::new(false),

@@ -203,6 +203,7 @@ impl Driver {
         let refusal = Err(Error::new(Code::DeadlineExceeded, "expired before it was begun"));
         expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
         inbox.set_queued(self.scheduler.queues().operations());
+        self.handles.monitor.on_tick(&self.replica, &self.scheduler);
         if let Some(jump) = self.jumps.check(now) {
             jump.log();
         }

@@ -11,6 +11,7 @@ use crate::audit::AuditLog;
 use crate::clock::Clock;
 use crate::inbox::Inbox;
 use crate::inbox::tenant_traffic::Traffic;
+use crate::monitor::Monitor;
 use crate::published::Published;
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::stage_times::StageTimes;
@@ -24,6 +25,7 @@ pub struct Handles {
     /// Limits the streams and rates of tenants.
     pub traffic: Traffic,
     pub metrics: Arc<Metrics>,
+    pub monitor: Monitor,
     pub stage_times: Arc<StageTimes>,
     pub audit: Option<AuditLog>,
     /// Requests that take this long are logged.
@@ -51,6 +53,16 @@ impl Handles {
         let inbox = Inbox::new(&options, Arc::clone(&published));
         let Options { clock, metrics, audit, slow_ms, .. } = options;
         let (traffic, stage_times) = (Traffic::new(published.registry()), Arc::default());
-        Arc::new(Handles { inbox, published, clock, traffic, metrics, stage_times, audit, slow_ms })
+        Arc::new(Handles {
+            inbox,
+            published,
+            clock,
+            traffic,
+            metrics,
+            monitor: Monitor::default(),
+            stage_times,
+            audit,
+            slow_ms,
+        })
     }
 }

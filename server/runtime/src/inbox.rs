@@ -38,6 +38,7 @@ use crate::client_origin::ClientOrigin;
 use crate::clock::Clock;
 use crate::delivery_queue::DeliveryQueue;
 use crate::handles::Options;
+use crate::monitor::sampler::Sampler;
 pub use crate::pending_calls::Answer;
 use crate::pending_calls::thread_of;
 use crate::published::Published;
@@ -71,6 +72,7 @@ pub(crate) struct Shared {
     /// Threshold for logging slow requests, in milliseconds.
     slow_ms: u64,
     audit: Option<AuditLog>,
+    sampler: Arc<Sampler>,
 }
 
 #[derive(Default)]
@@ -162,6 +164,7 @@ impl Inbox {
             queued: AtomicUsize::new(0),
             slow_ms: options.slow_ms,
             audit: options.audit.clone(),
+            sampler: Arc::default(),
         };
         Inbox { shared: Arc::new(shared) }
     }
@@ -243,7 +246,11 @@ impl Inbox {
 
     /// Returns what sets the [`Request::origin`] of a client's requests.
     pub fn origin(&self, api: &'static str, address: Option<SocketAddr>) -> ClientOrigin {
-        ClientOrigin::new(api, address, self.shared.audit.is_some())
+        ClientOrigin::new(api, address, self.shared.audit.is_some(), Arc::clone(&self.shared.sampler))
+    }
+
+    pub(crate) fn sampler(&self) -> &Sampler {
+        &self.shared.sampler
     }
 
     /// Returns a [`Request::deadline_ms`] after `timeout`.

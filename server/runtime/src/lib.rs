@@ -11,7 +11,7 @@
 //! [`driver`] is the loop: drain, step, flush, dispatch. [`scheduler`] decides what each of its turns does. [`disk`] has
 //! the log thread and the snapshot thread, which run the code in [`durable`]. The other parts of a server use the
 //! runtime through its [`handles`]. They read [`published`] without a request to the replica, and report to
-//! [`telemetry`] and to the [`audit`] log.
+//! [`telemetry`] and to the [`audit`] log. [`monitor`] collects the figures and the load of all servers.
 //!
 //! Tenants are served fairly, and have limits:
 //!
@@ -37,6 +37,7 @@ pub mod handles;
 pub mod inbox;
 #[cfg(any(test, feature = "mock-driver"))]
 pub mod mock_driver;
+pub mod monitor;
 mod pending_calls;
 pub mod poll_sender;
 pub mod published;

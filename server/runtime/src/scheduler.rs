@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use quorate_replica::{ClientInput, Delivery, Input, Order, Replica, limits};
-use quorate_types::{Code, Error, Now, OutboxId, Request, Tag, TenantName, WatchId};
+use quorate_types::{Code, Error, Now, Origin, OutboxId, Request, Tag, TenantName, WatchId};
 
 use super::delivery_queue::DeliveryQueue;
 pub use super::inbox::tenant_traffic::Cost;
@@ -337,6 +337,10 @@ impl Scheduler {
     /// The numbers of watches and of outboxes that the last turn has given up, because their clients read too slowly.
     pub(crate) fn lagged_and_lost(&self) -> (usize, usize) {
         (self.lagged.len(), self.lost.len())
+    }
+
+    pub(crate) fn origin_of(&self, outbox: OutboxId) -> Option<Arc<Origin>> {
+        self.delivery_queues.get(&outbox)?.origin.get().cloned()
     }
 
     pub(crate) fn queues(&self) -> &TenantQueues {

@@ -55,6 +55,9 @@ impl Features {
     /// A leader knows the ACL entries of [`crate::SubtreeEntry`], and a learner tells it which creates have no ACL.
     pub const PROTECTED_SUBTREES: Features = Features(1 << 13);
 
+    /// A server answers the queries of other members for its figures and its load.
+    pub const QUERIES: Features = Features(1 << 14);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -67,6 +70,7 @@ impl Features {
             | Features::SESSION_LISTS.0
             | Features::TAKEOVER.0
             | Features::LOW_DISKS.0
+            | Features::QUERIES.0
             | Features::EXPIRY_NOTICES.0
             | Features::LOG_LOANS.0,
     );

@@ -81,6 +81,7 @@ pub(super) struct ClientConnection<I> {
     has_watches: bool,
     /// `None` without an audit log.
     origin: ClientOrigin,
+    session: quorate_types::SessionId,
     sender: PollSender,
     receiver: DeliveryReceiver,
     outgoing: Outgoing,
@@ -161,7 +162,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         zxid: Zxid,
         read_only_timeout: Option<Duration>,
     ) -> ClientConnection<I> {
+        let session = registration.session();
         let origin = api.handles.inbox.origin(API, Some(registration.peer()));
+        receiver.set_origin(&origin);
         let received = ReceiveBuffer::new(partial, Arc::clone(&api.budget));
         ClientConnection {
             skips_acls: skipped_acls::applies(&api),
@@ -175,6 +178,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             open_stream: None,
             has_watches: false,
             origin,
+            session,
             sender,
             receiver,
             outgoing: Outgoing::new(),
@@ -492,6 +496,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         let consistency = if self.is_read_only { Consistency::Local } else { Consistency::Session };
         let origin = self.origin.of(&op);
         let request = quorate_types::Request { consistency, origin, ..quorate_types::Request::new(op, caller) };
+        self.origin.count(&request, self.session, None);
         self.outgoing.push((tag, request));
     }
 

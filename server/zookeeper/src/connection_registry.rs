@@ -155,6 +155,10 @@ impl Registration {
         self.record.peer
     }
 
+    pub(super) fn session(&self) -> SessionId {
+        self.record.state().session
+    }
+
     /// Records the session, and the reply to the handshake.
     pub(super) fn set_session(&self, session: SessionId, timeout_ms: u32, last: LastReply) {
         self.registry.state.lock().counts.attached += 1;

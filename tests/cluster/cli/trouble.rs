@@ -67,11 +67,12 @@ async fn running_servers_that_cannot_reach_each_other_need_no_start_and_no_recov
 #[tokio::test]
 async fn lagging_follower_leads_to_its_disk() {
     let (ensemble, leader, [slow, _]) = start(EnsembleOptions::default()).await;
-    let (cli, there) = (Cli::of(ensemble.server(leader)), Cli::of(ensemble.server(slow)));
+    let cli = Cli::of(ensemble.server(leader));
     ensemble.server(slow).faults().hang(FileKinds::LOG);
     cli.run_ok(&["create", "/a"]);
-    cli.wait_for_first_line(&[&format!("server {slow} lags by 1 txn"), "run `quorate status` there"]);
-    there.wait_for_first_line(&[&format!("the disk of server {slow} takes"), "iostat"]);
+    cli.wait_for_first_line(&[&format!("the disk of server {slow} takes"), "iostat"]);
+    let lag = format!("server {slow} lags by 1 txn");
+    ensemble.wait_for("the lag to be named", async || cli.run(&["status"]).stdout.contains(&lag).then_some(())).await;
     ensemble.server(slow).faults().repair_disk();
     cli.wait_until_well();
 }
@@ -109,7 +110,7 @@ async fn full_disk_of_a_follower_is_shown_by_all_servers() {
 
     // The log has reserved its next segment, so the server still follows.
     other.run_ok(&["create", "/a"]);
-    other.wait_for_first_line(&["server 1 is low on disk space: run `quorate status` there"]);
+    other.wait_for_first_line(&["server 1 is low on disk space (", " of 67 MB free)", "remove other files"]);
     assert!(other.run_ok(&["members"]).contains("following, disk low"));
     std::fs::remove_file(ballast).unwrap();
     full.wait_until_well();

@@ -148,6 +148,8 @@ fn rows(path: &str) -> Vec<Row> {
         ("ClusterService/Snapshot", CLUSTER_ADMIN, vec![]),
         ("ClusterService/ReportBackup", CLUSTER_ADMIN, vec![]),
         ("ClusterService/Restore", CLUSTER_ADMIN, vec![]),
+        ("MonitorService/ListServers", CLUSTER_READ, vec![]),
+        ("MonitorService/GetLoad", CLUSTER_READ, vec![]),
         ("TakeoverService/GetTakeover", CLUSTER_READ, vec![]),
         ("TakeoverService/TakeOver", CLUSTER_ADMIN, vec![]),
         ("TakeoverService/ReturnToZooKeeper", CLUSTER_ADMIN, vec![]),

@@ -54,6 +54,8 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("DELETE /v1/sessions/{id}", CLUSTER_ADMIN, "/v1/sessions/0x2", ""),
     ("GET /v1/whoami", Access::Token, "/v1/whoami", ""),
     ("GET /v1/cluster", CLUSTER_READ, "/v1/cluster", ""),
+    ("GET /v1/cluster/servers", CLUSTER_READ, "/v1/cluster/servers", ""),
+    ("GET /v1/cluster/load", CLUSTER_READ, "/v1/cluster/load", ""),
     ("GET /v1/cluster/members", CLUSTER_READ, "/v1/cluster/members", ""),
     ("PUT /v1/cluster/members", CLUSTER_ADMIN, "/v1/cluster/members", r#"{"members":[]}"#),
     ("POST /v1/cluster/members", CLUSTER_ADMIN, "/v1/cluster/members", r#"{"remove":[200]}"#),

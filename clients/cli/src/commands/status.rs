@@ -1,32 +1,27 @@
 //! The command `status`.
 
-mod problems;
-
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use comfy_table::{Table, presets};
-use quorate_client::ops::StatusDetails;
-use quorate_client::{Client, Status as ServerStatus};
-use quorate_json::{CutLinkDocument, MemberDocument};
+use quorate_client::Client;
+use quorate_json::{CutLinkDocument, Ensemble, FiguresDocument, MemberDocument, SLOW_SYNC_MS, ServerDocument};
 use serde::Serialize;
 
 use super::members;
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::printer::Printer;
-use crate::text::{count_of, format_duration};
+use crate::text::{count_of, format_duration, format_size};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorate status
-  quorate --server b.example:7181 status    of this server
+  quorate --server b.example:7181 status    as this server sees it
   quorate --output json status
 
-If something is wrong, the first lines say what, and what to do.";
-
-/// Duration of a sync from which a disk is shown as slow: hundreds of times what a good disk takes.
-const SLOW_SYNC_MS: u64 = 500;
+If something is wrong with any server, the first lines say what, and what to do.
+The details of the server that answers follow, then all servers side by side.";
 
 #[derive(Args, Debug)]
 pub struct Status {}
@@ -69,10 +64,12 @@ struct StatusDocument<'a> {
     members: Vec<MemberDocument<'a>>,
     /// What is wrong and what to do, the most urgent first.
     problems: Vec<String>,
+    servers: Vec<ServerDocument<'a>>,
 }
 
 impl<'a> StatusDocument<'a> {
-    fn new(status: &'a ServerStatus, details: &StatusDetails, clock_ahead_ms: i64) -> StatusDocument<'a> {
+    fn new(ensemble: &'a Ensemble, clock_ahead_ms: i64) -> StatusDocument<'a> {
+        let Ensemble { status, details, .. } = ensemble;
         let (available, capacity) = Some(details.volume_bytes).filter(|(_, capacity)| *capacity > 0).unzip();
         StatusDocument {
             server_id: status.header.server_id,
@@ -97,7 +94,7 @@ impl<'a> StatusDocument<'a> {
             snapshot_zxid: (status.snapshot_zxid != 0).then(|| hex(status.snapshot_zxid)),
             history_zxid: hex(status.history_zxid),
             disk_full: status.disk_full,
-            disk_low: problems::is_low(status, details),
+            disk_low: ensemble.is_low_on_disk(status.header.server_id),
             disk_sync_ms: details.sync_ms,
             disk_damaged_files: details.damaged_files,
             disk_available_bytes: available,
@@ -106,7 +103,8 @@ impl<'a> StatusDocument<'a> {
             cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
             missing: status.missing_servers_with(details).filter(|_| !status.serving),
             members: members::describe(&status.members),
-            problems: problems::find(status, details, clock_ahead_ms),
+            problems: ensemble.problems(clock_ahead_ms).into_iter().map(|problem| problem.text).collect(),
+            servers: ServerDocument::of_all(ensemble),
         }
     }
 }
@@ -114,16 +112,20 @@ impl<'a> StatusDocument<'a> {
 impl Status {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let began = Instant::now();
-        let (status, details) = client.status().send_with_details().await?;
-        let document = StatusDocument::new(&status, &details, clock_ahead_ms(details.time_ms, began));
+        let ensemble = Ensemble::from(client.servers(Duration::ZERO).await?);
+        let document = StatusDocument::new(&ensemble, clock_ahead_ms(ensemble.details.time_ms, began));
         if printer.is_json() {
             return printer.json(&document);
         }
         // The table pads its last column.
         table(&document).lines().try_for_each(|line| printer.line(line.trim_end()))?;
+        if document.servers.iter().any(|server| server.figures.is_some()) {
+            printer.line("")?;
+            side_by_side(&document.servers).lines().try_for_each(|line| printer.line(line.trim_end()))?;
+        }
         if document.members.len() > 1 {
             printer.line("")?;
-            members::print_table(&document.members, &details.low_disks, printer)?;
+            members::print_table(&document.members, &ensemble.details.low_disks, printer)?;
         }
         Ok(())
     }
@@ -183,17 +185,44 @@ fn table(status: &StatusDocument<'_>) -> Table {
     table
 }
 
-/// Formats a size with its unit.
-fn format_size(size: u64) -> String {
-    match size {
-        0..10_000 => format!("{size} bytes"),
-        10_000..10_000_000 => format!("{} kB", size / 1000),
-        _ => format!("{} MB", size / 1_000_000),
+/// Returns a table with a column for each server.
+fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
+    type Cell = fn(&FiguresDocument<'_>) -> Option<String>;
+    let rows: [(&str, Cell); 13] = [
+        ("version", |server| Some(server.version.to_owned())),
+        ("uptime", |server| Some(format_duration(server.uptime_ms.into()))),
+        ("reads/s", |server| Some(format!("{:.1}", server.reads_per_second))),
+        ("writes/s", |server| Some(format!("{:.1}", server.writes_per_second))),
+        ("commit time", |server| server.commit_ms.map(|ms| format!("{ms:.1} ms"))),
+        ("sync time", |server| Some(format!("{} ms", server.sync_ms))),
+        ("free disk space", |server| server.disk_available_bytes.map(format_size)),
+        ("memory of znodes", |server| {
+            let share = |limit| format!(" ({} % of limit)", server.memory_bytes.saturating_mul(100) / limit);
+            Some(format_size(server.memory_bytes) + &server.memory_limit_bytes.map(share).unwrap_or_default())
+        }),
+        ("memory of process", |server| server.process_memory_bytes.map(format_size)),
+        ("CPU", |server| server.cpu_percent.map(|percent| format!("{percent:.0} %"))),
+        ("number of znodes", |server| Some(server.znodes.to_string())),
+        ("streams", |server| Some(server.streams.to_string())),
+        ("watches", |server| Some(server.watches.to_string())),
+    ];
+    let mut table = Table::new();
+    table.load_preset(presets::NOTHING);
+    let mut add = |name: &str, cell: &dyn Fn(&ServerDocument<'_>) -> String| {
+        table.add_row(std::iter::once(name.to_owned()).chain(servers.iter().map(cell)));
+    };
+    add("", &|server| format!("server {}", server.server_id));
+    add("state", &|server| server.absence.as_ref().map_or(server.role, |absence| absence.reason).replace('_', " "));
+    for (name, cell) in rows {
+        add(name, &|server| server.figures.as_ref().and_then(cell).unwrap_or_else(|| "-".to_owned()));
     }
+    table
 }
 
 #[cfg(test)]
 mod tests {
+    use quorate_client::proto;
+
     use super::*;
 
     #[test]
@@ -209,20 +238,24 @@ mod tests {
 
     #[test]
     fn status_table_explains_problems() {
-        let mut status = ServerStatus { znodes: 5, ..ServerStatus::default() };
-        let mut details = StatusDetails::default();
-        status.header.server_id = 1;
-        let shown = table(&StatusDocument::new(&status, &details, 0)).to_string();
+        let header = Some(proto::ReplyHeader { server_id: 1, ..Default::default() });
+        let state = Some(proto::StateSummary { znodes: 5, ..Default::default() });
+        let mut status = proto::StatusResponse { header, state, ..Default::default() };
+        let show = |status: &proto::StatusResponse| {
+            let response = proto::ListServersResponse { status: Some(status.clone()), ..Default::default() };
+            table(&StatusDocument::new(&response.into(), 0)).to_string()
+        };
+        let shown = show(&status);
         assert!(shown.contains("no: the server cannot accept writes now") && shown.contains("none known"), "{shown}");
-        status.serving = true;
-        status.leader_id = 1;
-        let shown = table(&StatusDocument::new(&status, &details, 0)).to_string();
+        (status.serving, status.leader_id) = (true, 1);
+        let shown = show(&status);
         assert!(shown.contains("this server") && shown.contains("5 (0 ephemeral)"), "{shown}");
-        (details.volume_bytes, details.low_disks) = ((60_000_000, 67_000_000), vec![1]);
-        let shown = table(&StatusDocument::new(&status, &details, 0)).to_string();
+        let disk = status.storage.get_or_insert_default();
+        (disk.available_bytes, disk.capacity_bytes) = (60_000_000, 67_000_000);
+        status.members = vec![proto::Member { server_id: 1, disk_low: true, ..Default::default() }];
+        let shown = show(&status);
         assert!(shown.contains("is low on disk space") && shown.contains("low: 60 MB free"), "{shown}");
-        details.sync_ms = 1_540;
-        let shown = table(&StatusDocument::new(&status, &details, 0)).to_string();
-        assert!(shown.contains("slow: a sync takes 1.5 s"), "{shown}");
+        status.storage.get_or_insert_default().sync_ms = 1_540;
+        assert!(show(&status).contains("slow: a sync takes 1.5 s"));
     }
 }

@@ -9,26 +9,33 @@ mod change;
 mod data;
 mod hex;
 mod holders;
+mod load;
 mod members;
 mod mode;
+mod problems;
 mod search;
+mod servers;
 mod session;
 mod size;
 mod stat;
 mod tenant;
 mod time;
 mod who_am_i;
+pub mod words;
 
 pub use self::change::ChangeDocument;
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;
 pub use self::holders::{HoldersDocument, LockMode};
+pub use self::load::{ClientLoadDocument, LoadDocument, PathLoadDocument};
 pub use self::members::{
     AddressesDocument, ConfigurationDocument, ConfiguredMemberDocument, CutLinkDocument, LeaderDocument,
     MemberDocument, MembersDocument,
 };
 pub use self::mode::Mode;
+pub use self::problems::{ClusterProblem, Ensemble, SLOW_SYNC_MS};
 pub use self::search::MatchDocument;
+pub use self::servers::{AbsenceDocument, FiguresDocument, ServerDocument};
 pub use self::session::SessionDocument;
 pub use self::size::SizeDocument;
 pub use self::stat::StatDocument;

@@ -86,10 +86,7 @@ impl Client {
         let deadline = self.core.deadline(options.timeout);
         let has_own_request_id = options.request_id.is_some();
         self.root.add_to_request(&mut operation);
-        let mut wire_options = options.to_wire();
-        if self.timeline_id.is_some() {
-            wire_options.get_or_insert_default().timeline_id = self.timeline_id;
-        }
+        let wire_options = self.wire_options(&options);
         let needs_request_id = is_write && !has_own_request_id && options.session.is_none();
         let (request_id, is_repeatable) = match operation::options_mut(&mut operation) {
             Some(slot) => {

@@ -107,19 +107,7 @@ impl ClusterCall<GetStatus> {
     #[doc(hidden)]
     pub async fn send_with_details(self) -> Result<(Status, StatusDetails), Error> {
         let response = call(&self.client.core, self.operation, self.timeout).await?;
-        let (storage, state) = (response.storage.unwrap_or_default(), response.state.clone().unwrap_or_default());
-        let details = StatusDetails {
-            enforces_quotas: response.enforces_quotas,
-            sync_ms: storage.sync_ms,
-            damaged_files: storage.damaged_files,
-            volume_bytes: (storage.available_bytes, storage.capacity_bytes),
-            memory_bytes: (state.memory_bytes, state.memory_limit_bytes),
-            time_ms: response.time_ms,
-            commit: response.commit.clone(),
-            low_disks: low_disks(&response.members),
-            connection_failures: response.connection_failures.clone(),
-            cut_links: response.cut_links.iter().map(|link| (link.from_id, link.to_id)).collect(),
-        };
+        let details = StatusDetails::from(&response);
         Ok((response.into(), details))
     }
 }
@@ -166,6 +154,24 @@ pub struct StatusDetails {
     pub connection_failures: Vec<v1::ConnectionFailure>,
     /// The id of each server with the id of a server that it cannot reach.
     pub cut_links: Vec<(u32, u32)>,
+}
+
+impl From<&v1::StatusResponse> for StatusDetails {
+    fn from(response: &v1::StatusResponse) -> StatusDetails {
+        let (storage, state) = (response.storage.unwrap_or_default(), response.state.clone().unwrap_or_default());
+        StatusDetails {
+            enforces_quotas: response.enforces_quotas,
+            sync_ms: storage.sync_ms,
+            damaged_files: storage.damaged_files,
+            volume_bytes: (storage.available_bytes, storage.capacity_bytes),
+            memory_bytes: (state.memory_bytes, state.memory_limit_bytes),
+            time_ms: response.time_ms,
+            commit: response.commit.clone(),
+            low_disks: low_disks(&response.members),
+            connection_failures: response.connection_failures.clone(),
+            cut_links: response.cut_links.iter().map(|link| (link.from_id, link.to_id)).collect(),
+        }
+    }
 }
 
 impl StatusDetails {

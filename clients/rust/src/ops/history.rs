@@ -46,7 +46,7 @@ impl Rpc<ListChanges> {
 
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Rpc<ListChanges> {
-        (self.operation.0.options, self.timeout) = (options.to_wire(), options.timeout);
+        (self.operation.0.options, self.timeout) = (self.client.wire_options(&options), options.timeout);
         self
     }
 }

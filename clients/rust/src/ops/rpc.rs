@@ -22,7 +22,7 @@ pub(super) type Reply<T> = Result<(Option<v1::ReplyHeader>, T), Status>;
 #[must_use = "the request is sent when this is awaited"]
 #[derive(Clone, Debug)]
 pub struct Rpc<O> {
-    client: Client,
+    pub(super) client: Client,
     pub(super) operation: O,
     pub(super) timeout: Option<Duration>,
 }

@@ -31,7 +31,7 @@ impl Rpc<GetSize> {
 
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Rpc<GetSize> {
-        (self.operation.0.options, self.timeout) = (options.to_wire(), options.timeout);
+        (self.operation.0.options, self.timeout) = (self.client.wire_options(&options), options.timeout);
         self
     }
 }

@@ -45,7 +45,7 @@ impl<B: Batch> Streamed<B> {
         let core = &client.core;
         let deadline = core.deadline(options.timeout);
         let connection = core.connection(deadline).await?;
-        let mut wire_options = options.to_wire();
+        let mut wire_options = client.wire_options(options);
         raise_min_zxid(&mut wire_options, core.observed.min_zxid());
         let start = |channel| {
             let call = call(channel, wire_options.clone());

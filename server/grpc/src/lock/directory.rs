@@ -38,6 +38,7 @@ impl Directory {
     /// Its requests do not count towards the rates of a tenant.
     pub(super) fn open(router: &Router, call: Call, path: Path) -> Directory {
         let (sender, receiver) = router.handles.inbox.open_in(call.caller.tenant.as_ref(), Order::Fifo);
+        receiver.set_origin(&call.origin);
         let call = Call { traffic: None, ..call };
         Directory { path, call, sender, receiver, next_tag: 1, answers: VecDeque::new(), watches: 1..1, watched: None }
     }

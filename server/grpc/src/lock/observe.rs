@@ -49,6 +49,7 @@ pub(super) fn begin(
     let path = convert::parse_path(path)?;
     let has_consistency = options.as_ref().is_some_and(|options| options.consistency() != v1::Consistency::Unspecified);
     let list = LocalOp::Read { op: ReadOp::ChildNames { path: path.clone() }, watch: false };
+    call.forwarded_for = crate::options::forwarded_for(options.as_ref());
     let mut list = call.build_request(ParsedRequest::new(list, options))?;
     if !has_consistency {
         list.consistency = Consistency::Linearizable;

@@ -362,6 +362,7 @@ async fn reflection_lists_all_services() {
         "grpc.reflection.v1alpha.ServerReflection",
         "quorate.v1.ClusterService",
         "quorate.v1.LockService",
+        "quorate.v1.MonitorService",
         "quorate.v1.SessionService",
         "quorate.v1.TakeoverService",
         "quorate.v1.TenantService",

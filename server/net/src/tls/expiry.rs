@@ -37,6 +37,12 @@ impl Expiries {
     pub fn add(&self, api: &'static str, expiry: Expiry) {
         self.0.lock().push((api, expiry));
     }
+
+    /// The listeners whose expiry is known, with that expiry in seconds since the Unix epoch.
+    pub fn known(&self) -> Vec<(&'static str, u64)> {
+        let seconds = |expiry: &Expiry| expiry.0.load(Ordering::Relaxed).unsigned_abs();
+        self.0.lock().iter().map(|(api, expiry)| (*api, seconds(expiry))).filter(|(_, seconds)| *seconds > 0).collect()
+    }
 }
 
 impl Collector for Expiries {

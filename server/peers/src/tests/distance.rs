@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::*;
 
 /// Starts a proxy that holds each piece of 8 KiB for a delay. Nothing passes while the delay is `None`.
-async fn proxy(to: SocketAddr, delay_ms: u64) -> (String, watch::Sender<Option<u64>>) {
+pub(super) async fn proxy(to: SocketAddr, delay_ms: u64) -> (String, watch::Sender<Option<u64>>) {
     async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut delay: watch::Receiver<Option<u64>>) {
         let mut piece = [0; 8 * 1024];
         while let Ok(bytes @ 1..) = from.read(&mut piece).await

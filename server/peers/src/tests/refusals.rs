@@ -73,6 +73,7 @@ async fn reply_to(server: &TestServer, kind: CallKind, change: impl FnOnce(&mut 
             let request = v1::SnapshotRequest { hello: Some(hello), session_token: 77, zxid: 1, ..Default::default() };
             codec::put(&request, &mut out);
         }
+        CallKind::Query => codec::put(&v1::QueryRequest { hello: Some(hello), question: None }, &mut out),
     }
     call.send(&mut out).unwrap();
     let bytes = call.next().await.unwrap().expect("a reply");
@@ -89,6 +90,10 @@ async fn reply_to(server: &TestServer, kind: CallKind, change: impl FnOnce(&mut 
             Some(v1::snapshot_response::Body::HelloReply(reply)) => Some(reply),
             _ => None,
         },
+        CallKind::Query => match v1::QueryResponse::decode(bytes).unwrap().body {
+            Some(v1::query_response::Body::HelloReply(reply)) => Some(reply),
+            _ => None,
+        },
     };
     let reply = reply.expect("a reply to the hello");
     if reply.refusal != 0 {
@@ -101,7 +106,7 @@ async fn reply_to(server: &TestServer, kind: CallKind, change: impl FnOnce(&mut 
 async fn rejections_have_a_reason_for_every_kind_of_call() {
     use v1::HelloRefusal as Wire;
     let server = TestServer::start(2).await;
-    for kind in [CallKind::Link, CallKind::Session, CallKind::Snapshot] {
+    for kind in [CallKind::Link, CallKind::Session, CallKind::Snapshot, CallKind::Query] {
         let check = async |change: fn(&mut v1::Hello), expected: Wire| {
             let reply = reply_to(&server, kind, change).await;
             assert_eq!(Wire::try_from(reply.refusal), Ok(expected), "{kind}");

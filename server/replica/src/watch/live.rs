@@ -56,6 +56,10 @@ impl LiveWatches {
         fanout.emit(tenants, &mut self.registry, changes, self.now_ms, out);
     }
 
+    pub(super) fn key(&self, group: GroupId) -> &GroupKey {
+        self.registry.key(group)
+    }
+
     pub(super) fn set_time(&mut self, now_ms: u64) {
         self.now_ms = self.now_ms.max(now_ms);
     }

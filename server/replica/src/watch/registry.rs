@@ -184,6 +184,10 @@ impl Registry {
         &mut self.groups[group]
     }
 
+    pub(super) fn key(&self, group: GroupId) -> &GroupKey {
+        &self.groups[group].key
+    }
+
     pub(super) fn into_groups(self) -> impl Iterator<Item = Group> {
         self.groups.into_values()
     }

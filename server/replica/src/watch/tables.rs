@@ -143,6 +143,12 @@ impl Tables {
         self.by_outbox.iter().map(|(outbox, watched)| (*outbox, &watched.paths))
     }
 
+    /// The number of watches of a connection at a path.
+    pub(super) fn count_at(&self, outbox: OutboxId, path: &str) -> usize {
+        let tables = self.by_path.get(path).into_iter().flat_map(|at| [&at.data, &at.child, &at.recursive]);
+        tables.filter_map(|watching| watching.get(&outbox)).map(|modes| modes.len()).sum()
+    }
+
     pub(super) fn path_count(&self, outbox: OutboxId) -> usize {
         self.by_outbox.get(&outbox).map_or(0, |watched| watched.paths.len())
     }

@@ -57,6 +57,10 @@ impl ZooKeeperWatches {
         &self.tables
     }
 
+    pub(super) fn caller(&self, outbox: OutboxId) -> Option<&Arc<Caller>> {
+        self.callers.get(&outbox)
+    }
+
     /// Emits the events of one txn, in the order of its changes, and removes triggered one-shot watches.
     pub(super) fn on_applied(&mut self, tenants: &Tenants, changes: &[Change], out: &mut Effects) {
         if self.tables.count() > 0 {

@@ -8,6 +8,7 @@ use quorate_replica::Delivery;
 use quorate_types::{Op, Request, Tag, TenantName};
 
 use super::{ClientItem, Closed, Handover, Shared};
+use crate::client_origin::ClientOrigin;
 use crate::delivery_queue::DeliveryQueue;
 
 /// Sends the requests of one outbox.
@@ -63,6 +64,11 @@ pub struct DeliveryReceiver {
 }
 
 impl DeliveryReceiver {
+    /// Says where the client is, so that operators see its watches.
+    pub fn set_origin(&self, origin: &ClientOrigin) {
+        self.delivery_queue.origin.get_or_init(|| origin.get());
+    }
+
     /// Appends the next deliveries to `into`, in order: at least one, and about `bytes_max` bytes at most. Returns
     /// `None` after [`Delivery::Close`], or when the server has stopped.
     pub async fn next(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Option<()> {

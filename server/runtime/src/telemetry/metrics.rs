@@ -31,7 +31,7 @@ pub use self::state::Queues;
 use self::state::StateGauges;
 use self::tenants::TenantMetrics;
 use self::volume::VolumeMetrics;
-use crate::telemetry::operations::{OPS, op_index};
+use crate::telemetry::operations::{Access, OPS, access_of, op_index};
 use crate::telemetry::process::{self, TextFormat};
 use crate::telemetry::summary::{Summaries, Summary};
 
@@ -43,6 +43,16 @@ struct OpLabel {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ResultLabel {
     result: &'static str,
+}
+
+/// Counts since the start of the server.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Totals {
+    pub(crate) reads: u64,
+    pub(crate) writes: u64,
+    /// Measured commits, and their total duration.
+    pub(crate) commits: u64,
+    pub(crate) commit_micros: u64,
 }
 
 pub struct Metrics {
@@ -69,6 +79,9 @@ pub struct Metrics {
     pub connections: ConnectionCounts,
     quotas_exceeded: Gauge,
     pub agreement: AgreementMetrics,
+    /// The count and the sum of the histogram of commits, which does not reveal them.
+    commits: Counter,
+    commit_micros: Counter,
     /// Registered on first use, because servers without an auth file do not have these metrics.
     callers: OnceLock<CallerMetrics>,
     /// For ZooKeeper's monitoring commands, which can reset them.
@@ -165,6 +178,8 @@ impl Metrics {
             },
             quotas_exceeded,
             agreement: AgreementMetrics::register(&mut registry),
+            commits: Counter::default(),
+            commit_micros: Counter::default(),
             callers: OnceLock::new(),
             summaries: Mutex::default(),
             state: StateGauges::register(&mut registry),
@@ -240,6 +255,17 @@ impl Metrics {
         self.quotas_exceeded.set(count as i64);
     }
 
+    pub(crate) fn quotas_exceeded(&self) -> u64 {
+        self.quotas_exceeded.get().unsigned_abs()
+    }
+
+    pub(crate) fn totals(&self) -> Totals {
+        let of = |access| (0..OPS.len()).filter(move |index| access_of(*index) == Some(access));
+        let [reads, writes] =
+            [Access::Read, Access::Write].map(|access| of(access).map(|op| self.requests[op].get()).sum());
+        Totals { reads, writes, commits: self.commits.get(), commit_micros: self.commit_micros.get() }
+    }
+
     /// Observes an election that has ended, and lasted `took`.
     pub(crate) fn election_ended(&self, took: Duration, is_won: bool) {
         self.agreement.election_ended(took);
@@ -253,6 +279,8 @@ impl Metrics {
     /// Observes the time from logging a txn until its commit.
     pub(crate) fn observe_commit(&self, took: Duration) {
         self.agreement.observe_commit(took);
+        add_unshared(&self.commits, 1);
+        add_unshared(&self.commit_micros, took.as_micros() as u64);
         self.summaries.lock().commit_ms.add(took.as_millis() as u64);
     }
 

@@ -44,6 +44,23 @@ pub(crate) fn op_name(index: usize) -> &'static str {
     OPS[index]
 }
 
+/// What an operation does with znodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    Read,
+    Write,
+}
+
+/// `None` for operations on sessions and on the ensemble, and for those that name no znode.
+pub(crate) fn access_of(index: usize) -> Option<Access> {
+    match op_name(index) {
+        "create" | "delete" | "set_data" | "set_acl" | "check" | "multi" | "delete_tree" => Some(Access::Write),
+        "get" | "exists" | "children" | "get_acl" | "count_descendants" | "multi_read" | "watch" | "stream_tree"
+        | "check_access" | "search" | "history" | "size" => Some(Access::Read),
+        _ => None,
+    }
+}
+
 pub(crate) fn op_index(op: &Op) -> usize {
     match op {
         Op::Update(op) => match op {

@@ -34,6 +34,12 @@ pub fn usage() -> Option<Usage> {
     })
 }
 
+/// Returns the CPU time in seconds and the resident bytes. Unlike [`usage`], it takes no time for each open file.
+pub(crate) fn cpu_and_memory() -> Option<(f64, u64)> {
+    let [stat, status] = ["/proc/self/stat", "/proc/self/status"].map(|file| std::fs::read_to_string(file).ok());
+    cpu_seconds(&stat?).zip(bytes_of(&status?, "VmRSS:"))
+}
+
 /// Returns the limit of open file descriptors; `None` if there is none.
 pub fn open_files_max() -> Option<u64> {
     rustix::process::getrlimit(rustix::process::Resource::Nofile).current

@@ -83,7 +83,7 @@ async fn updated_server_goes_back_to_its_release_with_the_same_data() {
 }
 
 #[tokio::test]
-async fn locks_of_an_updated_server_work_with_a_released_leader() {
+async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
     for release in RELEASES.into_iter().rev() {
         let program = Some(released_program(release).await);
         let mut ensemble = Ensemble::start_with(EnsembleOptions { program, ..EnsembleOptions::default() });
@@ -99,6 +99,18 @@ async fn locks_of_an_updated_server_work_with_a_released_leader() {
         new.release(&held.hold.unwrap()).await.unwrap();
         assert_eq!(failure(new.acquire(attempt(&hold)).await), "LOCK_LOST", "{release}");
         assert!(new.acquire(one_call()).await.unwrap().token > held.token, "{release}");
+
+        // A released member reports no figures, which is no fault, whichever server is asked.
+        for asked in [leader, follower] {
+            let arguments = ["--server", ensemble.server(asked).address("grpc"), "--output", "json", "status"];
+            let is_well = async || {
+                let output = quorate_tests::harness::quorate_command().args(arguments).output().unwrap();
+                let status: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+                let reason = &status["servers"][usize::from(leader) - 1]["absence"]["reason"];
+                (reason == "older_release" && status["problems"][0].is_null()).then_some(())
+            };
+            ensemble.wait_for("the released leader to be reported as such", is_well).await;
+        }
     }
 }
 

@@ -125,6 +125,8 @@ public final class Program {
     var members = present.stream().map(member -> new MemberSpec().serverId(member.getServerId())).toList();
     equal(cluster.setMembers(new MembersSpec().members(members), null).getMembers().size(), 3);
     equal(cluster.changeMembers(new MembersChange().add(members), null).getMembers().size(), 3);
+    equal(cluster.getServers(60_000).getServers().size(), 3);
+    equal(cluster.getLoad(1).getClients().size(), 1);
     var backup = cluster.getSnapshot(null, null);
     backup.deleteOnExit();
     cluster.restoreSnapshot(backup, null, null, null);

@@ -90,6 +90,8 @@ def ensemble(client: q.ApiClient) -> None:
     members = [q.MemberSpec(server_id=member.server_id) for member in cluster.get_members().members]
     assert len(cluster.set_members(q.MembersSpec(members=members)).members) == 3
     assert len(cluster.change_members(q.MembersChange(add=members)).members) == 3
+    assert len(cluster.get_servers(history_ms=60_000).servers) == 3
+    assert len(cluster.get_load(limit=1).clients) == 1
     cluster.restore_snapshot(cluster.get_snapshot())
     successor = cluster.get_cluster().leader_id % 3 + 1
     assert cluster.transfer_leadership(q.LeaderWish(server_id=successor)).leader_id == successor

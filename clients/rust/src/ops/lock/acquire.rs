@@ -187,7 +187,8 @@ impl AcquireLock {
             // A wait above the limit is refused however long the connection has taken.
             let wait_ms = millis(if wait > WAIT_MAX { wait } else { wait_until - Instant::now() });
             let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());
-            let message = v1::AcquireRequest { path, wait_ms, options: options.to_wire(), ..message.clone() };
+            let message =
+                v1::AcquireRequest { path, wait_ms, options: client.wire_options(options), ..message.clone() };
             let response = service.acquire(request(message, remaining)).await?.into_inner();
             Ok((response.header, (response, delay)))
         });

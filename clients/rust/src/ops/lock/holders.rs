@@ -104,12 +104,9 @@ impl ObserveLock {
     }
 
     async fn open(&self, lease: &ConnectionManager) -> Result<Opened, Error> {
-        let mut options = self.options.to_wire();
+        let mut options = self.client.wire_options(&self.options);
         if self.options.consistency == Some(Consistency::Session) {
             raise_min_zxid(&mut options, self.client.core.observed.min_zxid());
-        }
-        if self.client.timeline_id.is_some() {
-            options.get_or_insert_default().timeline_id = self.client.timeline_id;
         }
         let message = &v1::ObserveRequest { path: self.path.clone(), options };
         let attempts = Attempts::new(&self.client, Effect::None, self.options.timeout).lasting(lease, Duration::ZERO);

@@ -118,6 +118,8 @@ func ensemble(ctx context.Context, cluster *q.ClusterAPIService) {
 	}
 	equal(len(must(cluster.SetMembers(ctx).MembersSpec(q.MembersSpec{Members: members}).Execute()).Members), 3)
 	equal(len(must(cluster.ChangeMembers(ctx).MembersChange(q.MembersChange{Add: members}).Execute()).Members), 3)
+	equal(len(must(cluster.GetServers(ctx).HistoryMs(60000).Execute()).Servers), 3)
+	equal(len(must(cluster.GetLoad(ctx).Limit(1).Execute()).Clients), 1)
 	backup := must(cluster.GetSnapshot(ctx).Execute())
 	defer os.Remove(backup.Name())
 	must(cluster.RestoreSnapshot(ctx).Body(backup).Execute())

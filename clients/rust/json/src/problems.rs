@@ -1,0 +1,372 @@
+//! Finds what is wrong with an ensemble, for the command line and the web console alike. Each text says what to do.
+
+use std::time::Duration;
+
+use quorate_client::ops::StatusDetails;
+use quorate_client::proto::{self, AbsenceReason, ConnectionFailure, ServerFigures, StorageSummary};
+use quorate_client::{Member, MemberState, Membership, Status};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use self::Severity::{Critical, Warning};
+use crate::words::{count_of, format_duration, format_size};
+
+/// Duration of a sync from which a disk is slow: hundreds of times what a good disk takes.
+pub const SLOW_SYNC_MS: u64 = 500;
+
+/// Lag from which a follower is reported: a hundred times the usual one under load.
+const LAG_MIN: Duration = Duration::from_secs(1);
+
+/// Difference from which clocks are reported. Synchronized clocks differ by milliseconds.
+const CLOCK_DIFFERENCE_MS_MIN: u64 = 5_000;
+
+/// Free space that suffices on a volume of any size: for the log between three snapshots, and a large state.
+const AMPLE_BYTES: u64 = 10_000_000_000;
+
+/// Time before its expiry from which a certificate is reported: two weeks.
+const CERTIFICATE_MS_MIN: u64 = 14 * 86_400_000;
+
+/// Something that is wrong with the ensemble.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ClusterProblem)]
+pub struct ClusterProblem {
+    /// `critical` if something fails now, else `warning`.
+    #[schema(value_type = String, example = "warning")]
+    severity: Severity,
+    /// The server that has the problem; null for the ensemble as a whole.
+    #[schema(required, example = 3)]
+    server_id: Option<u32>,
+    /// What is wrong, and what to do. Commands are in backticks.
+    #[schema(example = "server 3 is not connected: start it")]
+    pub text: String,
+    /// The page of the manual that says more.
+    #[schema(example = "trouble.md#no-quorum")]
+    page: &'static str,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Severity {
+    Critical,
+    Warning,
+}
+
+fn problem(severity: Severity, server: impl Into<Option<u32>>, page: &'static str, text: String) -> ClusterProblem {
+    ClusterProblem { severity, server_id: server.into(), text, page }
+}
+
+/// An ensemble, as one of its servers has described it.
+pub struct Ensemble {
+    /// Of the server that answered.
+    pub status: Status,
+    pub details: StatusDetails,
+    pub servers: Vec<proto::Server>,
+    is_reconfiguring: bool,
+    /// What the status has of the figures of the server that answered. An older release reports no others.
+    own_figures: ServerFigures,
+}
+
+impl From<proto::ListServersResponse> for Ensemble {
+    fn from(response: proto::ListServersResponse) -> Ensemble {
+        let status = response.status.unwrap_or_default();
+        let details = StatusDetails::from(&status);
+        let (memory_bytes, memory_limit_bytes) = details.memory_bytes;
+        let now = Some(proto::ServerSample { memory_bytes, ..Default::default() });
+        let own_figures = ServerFigures { now, memory_limit_bytes, storage: status.storage, ..Default::default() };
+        let (servers, is_reconfiguring) = (response.servers, response.reconfiguring);
+        Ensemble { status: status.into(), details, servers, is_reconfiguring, own_figures }
+    }
+}
+
+impl Ensemble {
+    /// The most urgent problem comes first, and a cause before its effects. `clock_ahead_ms` compares the clock of the
+    /// server that answered with that of the reader's host; it is 0 if they were not compared.
+    #[must_use]
+    pub fn problems(&self, clock_ahead_ms: i64) -> Vec<ClusterProblem> {
+        let Ensemble { status, details, .. } = self;
+        let mut problems = self.of_settings();
+        // With wrong settings, starting or initializing servers does not help.
+        let lacks_servers = problems.is_empty() && !status.serving && !status.disk_full;
+        problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
+        problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, &figures.storage?)));
+        if lacks_servers {
+            let page = if status.awaited_ids.is_empty() { "trouble.md#no-quorum" } else { "starting.md#three-servers" };
+            problems.push(match status.missing_servers_with(details) {
+                Some(text) => problem(Critical, None, page, text),
+                None => why_not_serving(status),
+            });
+        }
+        problems.extend(status.members.iter().filter_map(|member| self.of_member(member)));
+        problems.extend(status.members.iter().filter_map(|member| self.of_cut_links(member)));
+        problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
+        problems.extend(self.of_clocks(clock_ahead_ms));
+        problems.extend(self.figures().flat_map(|(id, figures)| of_certificates(id, figures)));
+        if let Some(count @ 1..) = self.figures().map(|(_, figures)| figures.quotas_exceeded).max() {
+            let text = format!(
+                "{} exceeded: the leader's log names the paths, and `quorate listquota PATH` shows the usage",
+                if count == 1 { "1 quota is".to_owned() } else { format!("{count} quotas are") }
+            );
+            problems.push(problem(Warning, None, "znodes.md#quotas", text));
+        }
+        if self.is_reconfiguring {
+            let text = "a change of the members is not complete yet: stop no server until `quorate members` shows it";
+            problems.push(problem(Warning, None, "membership.md", text.to_owned()));
+        }
+        problems.sort_by_key(|problem| problem.severity);
+        problems
+    }
+
+    /// The log of a server may notice a shortage before the next measurement of its volume.
+    #[must_use]
+    pub fn is_low_on_disk(&self, id: u32) -> bool {
+        let is_low = |disk: StorageSummary| disk.available_bytes < AMPLE_BYTES.min(disk.capacity_bytes / 10);
+        self.details.low_disks.contains(&id)
+            || self.figures_of(id).and_then(|figures| figures.storage).is_some_and(is_low)
+    }
+
+    /// The servers that have reported, with their ids.
+    fn figures(&self) -> impl Iterator<Item = (u32, &ServerFigures)> {
+        let own = self.status.header.server_id;
+        let reported = self.servers.iter().filter_map(|server| Some((server.server_id, server.figures.as_ref()?)));
+        let lacks_own = reported.clone().all(|(id, _)| id != own);
+        lacks_own.then_some((own, &self.own_figures)).into_iter().chain(reported)
+    }
+
+    fn figures_of(&self, id: u32) -> Option<&ServerFigures> {
+        self.figures().find(|(other, _)| *other == id).map(|(_, figures)| figures)
+    }
+
+    fn of_settings(&self) -> Vec<ClusterProblem> {
+        let own = self.status.header.server_id;
+        let describe = |ConnectionFailure { server_id: id, reason, .. }: &ConnectionFailure| {
+            let text = match *id == own {
+                true => reason.clone(),
+                false => format!("the settings of this server and of server {id} do not fit: {reason}"),
+            };
+            problem(Critical, *id, "trouble.md#wrong-addresses", text)
+        };
+        let is_mistake = |failure: &&ConnectionFailure| {
+            let is_cut_off =
+                |member: &Member| member.server_id == failure.server_id && member.state == MemberState::Unreachable;
+            failure.running && (failure.server_id == own || self.status.members.iter().any(is_cut_off))
+        };
+        self.details.connection_failures.iter().filter(is_mistake).map(describe).collect()
+    }
+
+    fn of_disk(&self, id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
+        let space = match disk.capacity_bytes {
+            0 => String::new(),
+            capacity => format!(" ({} of {} free)", format_size(disk.available_bytes), format_size(capacity)),
+        };
+        let remedy = "remove other files, enlarge the volume, or delete znodes with `quorate deleteall`";
+        if disk.full {
+            let text =
+                format!("the disk of server {id} is full{space}: {remedy}. If there is space, raise its `ulimit -n`");
+            Some(problem(Critical, id, "trouble.md#a-full-disk", text))
+        } else if self.is_low_on_disk(id) {
+            let text = format!("server {id} is low on disk space{space}: {remedy}");
+            Some(problem(Warning, id, "trouble.md#a-full-disk", text))
+        } else {
+            let seconds = disk.sync_ms as f64 / 1000.0;
+            let text = format!(
+                "the disk of server {id} takes {seconds:.1} s for a sync: `iostat -x 1` shows what else uses it"
+            );
+            (disk.sync_ms >= SLOW_SYNC_MS).then(|| problem(Warning, id, "disks.md#slow-disks", text))
+        }
+    }
+
+    fn of_member(&self, member: &Member) -> Option<ClusterProblem> {
+        let (Ensemble { status, details, .. }, id) = (self, member.server_id);
+        let (is_other, figures) = (id != status.header.server_id, self.figures_of(id));
+        let absence =
+            self.servers.iter().find(|server| server.server_id == id).and_then(|server| server.absence.as_ref());
+        let there = "run `quorate status` there";
+        let is_last_spare = status.serving && member.membership == Some(Membership::Participant) && !has_spare(status);
+        let risk = if is_last_spare { ", and one more failure stops all writes" } else { "" };
+        let (page, text) = if member.state == MemberState::Unreachable {
+            let failure = match details.failure(id) {
+                Some(failure) if failure.running => return None,
+                Some(failure) => format!(" ({})", failure.reason),
+                None => String::new(),
+            };
+            let remedy = match (details.is_stopped(id), who_cannot_reach(id, details)) {
+                (Some(true), _) => "start it".to_owned(),
+                (_, Some(others)) => format!("{others} cannot reach it. Check its host, and the network"),
+                (_, None) => "check its host, and the network".to_owned(),
+            };
+            let text = format!("server {id} is not connected{failure}{risk}: {remedy}; if it runs, {there}");
+            ("trouble.md#no-quorum", text)
+        } else if figures.is_none() && details.low_disks.contains(&id) {
+            ("trouble.md#a-full-disk", format!("server {id} is low on disk space: {there}"))
+        } else if is_other && status.serving && (member.synchronizing || member.amnesiac) {
+            let text =
+                format!("server {id} is catching up: stop no other server until `quorate members` shows it up to date");
+            (if member.amnesiac { "lost-disks.md" } else { "trouble.md#a-follower-lags" }, text)
+        } else if is_other && status.serving && member.state == MemberState::Looking {
+            ("trouble.md#a-broken-network", format!("server {id} does not follow the leader{risk}: {there}"))
+        } else if let Some(lag) = member.lag.filter(|lag| *lag >= LAG_MIN) {
+            let (txns, lag) = (count_of(member.behind.unwrap_or(0), "txn"), format_duration(lag.as_millis()));
+            let remedy = if figures.is_some() { "check its disk, and the network to the leader" } else { there };
+            ("trouble.md#a-follower-lags", format!("server {id} lags by {txns} and {lag}: {remedy}"))
+        } else {
+            // The other absences are no fault, or have shown up as a cut link.
+            let silent =
+                absence.filter(|absence| absence.reason() == AbsenceReason::NoAnswer && member.membership.is_some())?;
+            (
+                "trouble.md#a-follower-lags",
+                format!("server {id} has not reported its figures ({}): {there}", silent.text),
+            )
+        };
+        Some(problem(Warning, id, page, text))
+    }
+
+    /// For a member that runs, but that not all others reach.
+    fn of_cut_links(&self, member: &Member) -> Option<ClusterProblem> {
+        let id = member.server_id;
+        let others = who_cannot_reach(id, &self.details).filter(|_| member.state != MemberState::Unreachable)?;
+        let failure = self.details.failure(id).filter(|_| id != self.status.header.server_id);
+        let failure = failure.map(|failure| format!(" ({})", failure.reason)).unwrap_or_default();
+        let text = format!("server {id} runs, but {others} cannot reach it{failure}: check the network between them");
+        Some(problem(Warning, id, "trouble.md#a-broken-network", text))
+    }
+
+    /// Compares each clock with the one in the middle, so that a single wrong clock gets the blame.
+    fn of_clocks(&self, ahead_of_host_ms: i64) -> Vec<ClusterProblem> {
+        let own = self.status.header.server_id;
+        let mut clocks: Vec<(i64, u32)> = self.figures().map(|(id, figures)| (figures.clock_ahead_ms, id)).collect();
+        clocks.sort_unstable();
+        let (middle_ms, middle) = clocks[clocks.len() / 2];
+        let compare = |id: u32, ahead_ms: i64, other: &str| {
+            let text = format!(
+                "the clock of server {id} is {} {} {other}: check `timedatectl` on both",
+                format_duration(ahead_ms.unsigned_abs().into()),
+                if ahead_ms > 0 { "ahead of" } else { "behind" }
+            );
+            let is_wrong = ahead_ms.unsigned_abs() >= CLOCK_DIFFERENCE_MS_MIN;
+            is_wrong.then(|| problem(Warning, id, "trouble.md#a-wrong-clock", text))
+        };
+        let other = format!("that of server {middle}");
+        let among_servers = clocks.iter().filter_map(|(ms, id)| compare(*id, ms.saturating_sub(middle_ms), &other));
+        compare(own, ahead_of_host_ms, "this host's").into_iter().chain(among_servers).collect()
+    }
+}
+
+fn of_damage(id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
+    let text = format!(
+        "server {id} has found {} damaged or missing since its start, and replaces such files by a new snapshot: its \
+         log names them. Check the disk with `dmesg` and `smartctl`",
+        count_of(disk.damaged_files, "file")
+    );
+    (disk.damaged_files > 0).then(|| problem(Warning, id, "disks.md", text))
+}
+
+fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let (used, limit) = (figures.now?.memory_bytes, figures.memory_limit_bytes);
+    let text = format!(
+        "the znodes take {} of {} at server {id}, above which writes fail while that server leads: delete some with \
+         `quorate deleteall`, or raise memory_limit",
+        format_size(used),
+        format_size(limit)
+    );
+    let severity = if used >= limit { Critical } else { Warning };
+    (limit > 0 && used > limit / 10 * 9).then(|| problem(severity, id, "limits.md#memory", text))
+}
+
+fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterProblem> {
+    let now_ms = figures.now.unwrap_or_default().time_ms;
+    figures.certificates.iter().filter_map(move |proto::Certificate { api, expires_ms }| {
+        let (severity, state) = match expires_ms.saturating_sub(now_ms) {
+            0 => (Critical, "has expired".to_owned()),
+            CERTIFICATE_MS_MIN.. => return None,
+            left_ms => (Warning, format!("expires in {}", format_duration(left_ms.into()))),
+        };
+        let text = format!("the certificate of server {id} for {api} {state}: replace its file");
+        Some(problem(severity, id, "tls.md#replacing-certificates", text))
+    })
+}
+
+/// For a server that lacks no voters.
+fn why_not_serving(status: &Status) -> ClusterProblem {
+    let own = status.header.server_id;
+    let text = match status.leader_id {
+        0 => format!("server {own} has no leader: if that lasts, run `quorate status` at each of the other servers"),
+        _ => format!("server {own} is catching up with the leader: `quorate members` shows its progress"),
+    };
+    problem(Critical, own, "trouble.md#no-quorum", text)
+}
+
+/// Returns "server 1", or "servers 1, 2".
+fn who_cannot_reach(id: u32, details: &StatusDetails) -> Option<String> {
+    let ids: Vec<String> =
+        details.cut_links.iter().filter(|(_, to)| *to == id).map(|(from, _)| from.to_string()).collect();
+    (!ids.is_empty()).then(|| format!("server{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", ")))
+}
+
+/// Whether a quorum remains if another voter fails.
+fn has_spare(status: &Status) -> bool {
+    let voters = || status.members.iter().filter(|member| member.membership == Some(Membership::Participant));
+    let is_working = |member: &&Member| !matches!(member.state, MemberState::Unreachable | MemberState::Looking);
+    voters().filter(is_working).filter(|member| !member.amnesiac).count() > voters().count() / 2 + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Judges three healthy servers after `change`. Server 1 answers.
+    fn judge(change: impl FnOnce(&mut proto::ListServersResponse)) -> Vec<(Severity, Option<u32>, String)> {
+        let (role, membership) = (proto::Role::Following.into(), proto::Membership::Participant.into());
+        let members = (1..=3).map(|server_id| proto::Member { server_id, role, membership, ..Default::default() });
+        let header = Some(proto::ReplyHeader { server_id: 1, ..Default::default() });
+        let status = proto::StatusResponse { header, serving: true, members: members.collect(), ..Default::default() };
+        let now = Some(proto::ServerSample { time_ms: 1_000, memory_bytes: 95, ..Default::default() });
+        let figures = Some(ServerFigures { now, ..Default::default() });
+        let servers = (1..=3).map(|server_id| proto::Server { server_id, figures: figures.clone(), absence: None });
+        let mut response =
+            proto::ListServersResponse { status: Some(status), reconfiguring: false, servers: servers.collect() };
+        change(&mut response);
+        let problems = Ensemble::from(response).problems(0);
+        problems.into_iter().map(|problem| (problem.severity, problem.server_id, problem.text)).collect()
+    }
+
+    fn figures(response: &mut proto::ListServersResponse, id: usize) -> &mut ServerFigures {
+        response.servers[id - 1].figures.as_mut().unwrap()
+    }
+
+    fn absent(response: &mut proto::ListServersResponse, reason: AbsenceReason) {
+        let absence = Some(proto::Absence { reason: reason.into(), ..Default::default() });
+        response.servers[2] = proto::Server { server_id: 3, figures: None, absence };
+    }
+
+    #[test]
+    fn each_fault_is_one_problem_of_its_server() {
+        fn certificate(expires_ms: u64) -> Vec<proto::Certificate> {
+            vec![proto::Certificate { api: "grpc".to_owned(), expires_ms }]
+        }
+        let check = |change: fn(&mut proto::ListServersResponse), severity, server, text: &str| {
+            let found = judge(change);
+            let is_expected =
+                matches!(&found[..], [one] if (one.0, one.1) == (severity, server) && one.2.contains(text));
+            assert!(is_expected, "expected {text:?}, found {found:?}");
+        };
+        check(|all| figures(all, 3).memory_limit_bytes = 100, Warning, Some(3), "95 bytes of 100 bytes at server 3");
+        check(|all| figures(all, 3).memory_limit_bytes = 95, Critical, Some(3), "raise memory_limit");
+        check(|all| figures(all, 2).storage.get_or_insert_default().full = true, Critical, Some(2), "is full");
+        check(|all| figures(all, 2).storage.get_or_insert_default().damaged_files = 2, Warning, Some(2), "2 files");
+        check(|all| figures(all, 2).certificates = certificate(999), Critical, Some(2), "for grpc has expired");
+        check(|all| figures(all, 2).certificates = certificate(86_401_000), Warning, Some(2), "expires in 1 d");
+        check(|all| figures(all, 2).quotas_exceeded = 2, Warning, None, "2 quotas are exceeded");
+        check(|all| figures(all, 3).clock_ahead_ms = 9_000, Warning, Some(3), "9 s ahead of that of server 2");
+        check(|all| (2..=3).for_each(|id| figures(all, id).clock_ahead_ms = 9_000), Warning, Some(1), "9 s behind");
+        check(|all| all.reconfiguring = true, Warning, None, "not complete");
+        check(|all| absent(all, AbsenceReason::NoAnswer), Warning, Some(3), "has not reported");
+        check(
+            |all| all.status.as_mut().unwrap().members[1].set_role(proto::Role::Looking),
+            Warning,
+            Some(2),
+            "does not follow the leader, and one more failure",
+        );
+        assert_eq!(judge(|all| figures(all, 2).certificates = certificate(u64::MAX)), []);
+        assert_eq!(judge(|all| absent(all, AbsenceReason::OlderRelease)), []);
+    }
+}

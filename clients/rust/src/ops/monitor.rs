@@ -1,0 +1,67 @@
+//! The figures and the load of all servers, for operators. The calls return the messages of the protocol.
+
+use std::time::Duration;
+
+use quorate_proto::v1;
+use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
+use quorate_proto::v1::monitor_service_client::MonitorServiceClient;
+use tonic::Code;
+
+use super::rpc::{Reply, Rpc, RpcOperation};
+use crate::Client;
+use crate::connection::MESSAGE_BYTES_MAX;
+use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::transport::unary::request;
+
+impl Client {
+    /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`. If
+    /// the connected server is of an older release, the reply has only its status, and no figures.
+    pub fn servers(&self, history: Duration) -> Rpc<v1::ListServersRequest> {
+        Rpc::new(self, v1::ListServersRequest { history_ms: history.as_millis().try_into().unwrap_or(u64::MAX) })
+    }
+
+    /// Reads the busiest paths and clients of the last minute, and the most watched paths: at most `limit` of each, up
+    /// to 100. Needs the scope `cluster:read`; in a tenant, `tenant:admin`. A chroot does not apply to the paths.
+    pub fn load(&self, limit: u32) -> Rpc<v1::GetLoadRequest> {
+        Rpc::new(self, v1::GetLoadRequest { limit })
+    }
+}
+
+impl RpcOperation for v1::GetLoadRequest {
+    type Output = v1::GetLoadResponse;
+
+    const WRITES: bool = false;
+
+    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
+        let response = MonitorServiceClient::new(channel).get_load(request(self, timeout)).await?.into_inner();
+        Ok((response.header, response))
+    }
+}
+
+impl RpcOperation for v1::ListServersRequest {
+    type Output = v1::ListServersResponse;
+
+    const WRITES: bool = false;
+
+    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
+        let mut service = MonitorServiceClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let response = match service.list_servers(request(self, timeout)).await {
+            Err(refused) if refused.code() == Code::Unimplemented => {
+                let status = ClusterServiceClient::new(channel).status(request(v1::StatusRequest {}, timeout)).await?;
+                without_figures(status.into_inner())
+            }
+            response => response?.into_inner(),
+        };
+        Ok((response.status.as_ref().and_then(|status| status.header), response))
+    }
+}
+
+fn without_figures(status: v1::StatusResponse) -> v1::ListServersResponse {
+    let server = |&v1::Member { server_id, .. }: &v1::Member| {
+        let text = "the server that answers runs an older release".to_owned();
+        let absence = v1::Absence { server_id, reason: v1::AbsenceReason::OlderRelease.into(), text };
+        v1::Server { server_id, figures: None, absence: Some(absence) }
+    };
+    let servers = status.members.iter().map(server).collect();
+    v1::ListServersResponse { status: Some(status), reconfiguring: false, servers }
+}

@@ -1,0 +1,60 @@
+//! `MonitorService`: the figures and the load of all servers, for operators.
+
+use http::Response;
+use quorate_proto::v1;
+use quorate_runtime::monitor;
+use quorate_types::{Code, Error, LeaderOp, LocalOp, SessionId, SessionQuery};
+use tonic::body::Body;
+
+use super::cluster::{check_caller, read_status};
+use super::convert::Refusal;
+use super::error;
+use super::options::Call;
+use super::route::{IncomingCall, reply_header};
+
+/// Default length of the lists of paths and clients.
+const LIMIT: usize = 20;
+
+/// Returns `None` for an unknown method.
+pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
+    match method {
+        "ListServers" => Some(list_servers(call).await),
+        "GetLoad" => Some(get_load(call).await),
+        _ => None,
+    }
+}
+
+async fn list_servers(incoming: IncomingCall<'_>) -> Response<Body> {
+    let router = incoming.router;
+    let handler = async move |call: Call, v1::ListServersRequest { history_ms }: v1::ListServersRequest| {
+        check_caller(&LocalOp::Status.into(), "status", &call, router.handles.audit.as_ref())?;
+        let (status, mut servers) =
+            tokio::join!(read_status(router, &call), monitor::servers(&router.handles, history_ms, call.deadline_ms));
+        let (status, reconfiguring) = status?;
+        for &v1::Member { server_id, .. } in &status.members {
+            let (reason, text) = (v1::AbsenceReason::NoAnswer.into(), "it is not a member yet".to_owned());
+            let absence = Some(v1::Absence { server_id, reason, text });
+            servers.entry(server_id).or_insert(v1::Server { server_id, figures: None, absence });
+        }
+        Ok(v1::ListServersResponse { status: Some(status), reconfiguring, servers: servers.into_values().collect() })
+    };
+    incoming.unary(handler).await
+}
+
+async fn get_load(incoming: IncomingCall<'_>) -> Response<Body> {
+    let handles = &incoming.router.handles;
+    let handler = async move |call: Call, v1::GetLoadRequest { limit }: v1::GetLoadRequest| {
+        // The load tells as much about other clients as the list of sessions.
+        let sessions = LeaderOp::Sessions(SessionQuery::One(SessionId::NONE));
+        check_caller(&sessions.into(), "load", &call, handles.audit.as_ref())?;
+        let limit = match limit as usize {
+            0 => LIMIT,
+            limit @ ..=monitor::LIMIT_MAX => limit,
+            _ => return Err(error::refused(&Refusal::bad("limit", format!("must be at most {}", monitor::LIMIT_MAX)))),
+        };
+        let load = monitor::load(handles, &call.caller, limit, call.deadline_ms).await;
+        let load = load.ok_or_else(|| error::plain(&Error::new(Code::Unavailable, "the server is shutting down")))?;
+        Ok(v1::GetLoadResponse { header: Some(reply_header(&handles.published.header())), ..load })
+    };
+    incoming.unary(handler).await
+}
