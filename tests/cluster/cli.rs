@@ -64,6 +64,8 @@ const COMMANDS: &[&str] = &[
     "import",
     "status",
     "top",
+    "du",
+    "protect",
     "members",
     "config",
     "reconfig",
