@@ -56,6 +56,7 @@ struct ProblemParts {
     name: Option<String>,
     detail: Cow<'static, str>,
     path: Option<String>,
+    tenants: Vec<String>,
     retry_after: Option<Duration>,
     zxid: Option<u64>,
     maybe_applied: bool,
@@ -99,6 +100,7 @@ impl Problem {
             name: None,
             detail,
             path: None,
+            tenants: Vec::new(),
             retry_after: None,
             zxid: None,
             maybe_applied: false,
@@ -193,6 +195,7 @@ impl Problem {
             code: parts.kind.code,
             name: parts.name.as_deref(),
             path: parts.path.as_deref(),
+            tenants: &parts.tenants,
             zxid: parts.zxid.map(Hex).or(context.zxid),
             request_id: context.request_id,
             retry_after_ms: retry_after.map(|wait| u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)),
@@ -303,6 +306,7 @@ impl From<quorate_client::Error> for Problem {
         problem.0.refuses_caller = error.zxid().is_none()
             && matches!(error.reason(), Reason::AuthFailed | Reason::NoAuth | Reason::QuotaExceeded);
         problem.0.path = error.path().map(str::to_owned);
+        problem.0.tenants = error.tenants().to_vec();
         problem.0.retry_after = error.retry_after();
         problem.0.zxid = error.zxid();
         problem.0.maybe_applied = error.maybe_applied();

@@ -7,7 +7,7 @@
 //! | `tenant_access` | the same for callers in several tenants |
 //! | `grpc`, `rest`, `zookeeper` | what each entry point of an API needs |
 //! | `without_quorum` | the same for a server without a quorum |
-//! | `claims` | scopes and roles in the tokens of identity providers |
+//! | `claims` | scopes, roles and groups in the tokens of identity providers |
 //! | `commands` | commands that need only one scope, and `token mint` |
 //! | `guards` | invalid tokens, and a withdrawn key |
 //! | `streams` | streams that outlive their token |

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
 import { text as readText } from "node:stream/consumers";
 import { test } from "node:test";
+import { gunzipSync, gzipSync } from "node:zlib";
 
 import Provider from "oidc-provider";
 
@@ -23,7 +23,7 @@ import {
   showsValue,
   signIn,
 } from "./harness/console.mjs";
-import { directory, Server, until } from "./harness/processes.mjs";
+import { Server, until } from "./harness/processes.mjs";
 
 const screens = (page) => page.getByRole("navigation", { name: "Screens" }).getByRole("link").allTextContents();
 
@@ -153,8 +153,9 @@ test("an action stays in its tenant when the address changes to another one", as
 
 /**
  * Starts a provider and a server that trusts it. With `audience`, access tokens are JWTs; otherwise they are opaque.
+ * Their `iat` is `backdating` seconds in the past. ID tokens have the `claims`.
  */
-async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
+async function startProvider(t, { audience, lifetime = 600, backdating = 0, claims = {}, settings = "" }) {
   const grants = [];
   const issuer = await listen(t, async (request, response) => {
     if (!request.url.startsWith("/login")) return provider.callback()(request, response);
@@ -171,14 +172,14 @@ async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
       : { error: "access_denied", error_description: "not in this team" };
     return provider.interactionFinished(request, response, result);
   });
-  const file = join(directory(t), "auth.toml");
-  writeFileSync(file, `[issuer.corp]\nissuer = "${issuer}"\nconsole_client_id = "console"\n${settings}\n`);
+  const corp = `[issuer.corp]\nissuer = "${issuer}"\nconsole_client_id = "console"\n${settings}`;
+  const { args, mint } = ownIssuer(t, corp);
   // The provider has to know the console's address, so it answers the server's first request only afterwards.
   let provider = {
     callback: () => (request, response) => ready.promise.then(() => provider.callback()(request, response)),
   };
   const ready = Promise.withResolvers();
-  const server = await Server.start(t, { args: ["--auth", file] });
+  const server = await Server.start(t, { args });
   const resource = { scope: "", audience, accessTokenFormat: "jwt", accessTokenTTL: lifetime };
   provider = new Provider(issuer, {
     clients: [
@@ -186,20 +187,27 @@ async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
         client_id: "console",
         token_endpoint_auth_method: "none",
         redirect_uris: [`${server.http}/console/`],
+        post_logout_redirect_uris: [`${server.http}/console/`],
         grant_types: ["authorization_code", "refresh_token"],
       },
     ],
     jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
     cookies: { keys: ["for tests"] },
-    claims: { openid: ["sub"], profile: ["name"] },
+    claims: { openid: ["sub"], profile: ["name", ...Object.keys(claims)] },
+    formats: { customizers: { jwt: (_, __, { payload }) => void (payload.iat -= backdating) } },
     conformIdTokenClaims: false,
-    findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, name: `Dr. ${sub}` }) }),
+    findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, name: `Dr. ${sub}`, ...claims }) }),
     interactions: { url: (_, { uid }) => `/login/${uid}` },
     issueRefreshToken: () => true,
     clientBasedCORS: (_, origin) => origin === server.http,
     ttl: { IdToken: lifetime, AccessToken: lifetime, RefreshToken: 600, Grant: 600, Interaction: 600, Session: 600 },
     features: {
       devInteractions: { enabled: false },
+      rpInitiatedLogout: {
+        logoutSource: (context, form) => {
+          context.body = `${form}<button form=op.logoutForm name=logout value=yes>End my session</button>`;
+        },
+      },
       resourceIndicators: {
         enabled: !!audience,
         defaultResource: () => "urn:quorate",
@@ -222,12 +230,26 @@ async function startProvider(t, { audience, lifetime = 600, settings = "" }) {
     await page.getByLabel("User").fill(user);
     await page.keyboard.press("Enter");
   }
+  async function logOut(user) {
+    await button(page, user).click();
+    await button(page, "Sign out").click();
+    await button(page, "End my session").waitFor();
+    const parameters = new URL(page.url()).searchParams;
+    await button(page, "End my session").click();
+    await shows(page, "Sign in to Quorate");
+    return parameters;
+  }
   const audiences = () => [...sent].map((header) => JSON.parse(Buffer.from(header.split(".")[1], "base64url")).aud);
-  return { page, server, logIn, grants, audiences };
+  const operator = new Client(server.http, mint("olga", "super"));
+  return { page, server, operator, authFile: args[1], logIn, logOut, grants, audiences };
 }
 
 test("a provider's access token is used, renewed, and got again after a reload", async (t) => {
-  const { page, logIn, grants, audiences } = await startProvider(t, { audience: "quorate", lifetime: 4 });
+  const { page, logIn, grants, audiences } = await startProvider(t, {
+    audience: "quorate",
+    lifetime: 4,
+    backdating: 300,
+  });
   await logIn("alice");
   await Promise.all([button(page, "Dr. alice").waitFor(), shows(page, "The txn that wrote it")]);
   await until("two renewed tokens are used", () => audiences().length >= 3);
@@ -240,26 +262,108 @@ test("a provider's access token is used, renewed, and got again after a reload",
   await Promise.all([button(page, "Dr. alice").waitFor(), shows(page, "The txn that wrote it")]);
 
   await button(page, "Dr. alice").click();
-  await button(page, "Sign out").click();
-  await shows(page, "Sign in to Quorate");
-  await page.reload();
+  await shows(dialog(page), "The access token of corp");
+});
+
+test("signing out ends the provider's session, and leaves no accepted token in the history", async (t) => {
+  for (const settings of ["", 'console_token = "access"']) {
+    const { page, server, logIn, logOut } = await startProvider(t, { audience: "quorate", settings });
+    await logIn("alice");
+    assert.equal((await logOut("Dr. alice")).has("id_token_hint"), settings !== "");
+    const tab = await page.context().newPage();
+    await tab.goto(`${server.http}/console/`);
+    await button(tab, "Sign in with corp").click();
+    await tab.getByLabel("User").waitFor();
+  }
+});
+
+test("an edit stays when the provider's session ends, with its encoding and its version", async (t) => {
+  const { page, server, operator, logIn } = await startProvider(t, {});
+  await operator.put({ "/a": gzipSync("one\r\ntwo") });
+  await page.goto(`${server.http}/console/#/tree/a`);
   await logIn("alice");
-  await button(page, "Dr. alice").waitFor();
+  await button(page, "Edit").click();
+  await page.getByRole("textbox", { name: "Value" }).fill("one\nsecret");
+  await page.context().clearCookies();
+  await operator.send("POST", "revocations", { subject: "corp/alice" });
+  await shows(page.getByRole("alert"), "revoked");
+  await operator.put({ "/a": "theirs" });
+  // A revocation includes the tokens of its own second.
+  const revoked = Date.now();
+  await until("the revocation is past", () => Date.now() > revoked + 1000);
+  page.on("dialog", () => assert.fail("the browser warns of losing the edit"));
+  await logIn("alice");
+  await shows(page, "Another client has changed this znode");
+  assert.equal(await page.getByRole("textbox", { name: "Value" }).inputValue(), "one\nsecret");
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify(sessionStorage)), /secret/);
+  await button(page, "Review and save").click();
+  await button(dialog(page), "Save").click();
+  await button(dialog(page), /^Save mine/).click();
+  await showsValue(page, "one\r\nsecret");
+  assert.equal(gunzipSync(await operator.bytes("/a")).toString(), "one\r\nsecret");
+});
+
+test("a user whose groups are two tenants chooses from a list, and has a readable name", async (t) => {
+  const claims = { login: "alice", groups: ["/shop", "/bank", "/All Staff", "/developers"] };
+  const settings = 'tenant_claim = "/groups"\nsubject_claim = "/login"';
+  const { page, server, operator, logIn } = await startProvider(t, { claims, settings });
+  for (const name of ["shop", "bank", "other"]) await operator.send("POST", "tenants", { name });
+  await operator.put({ "/tenants/shop/color": "blue", "/tenants/bank/color": "green" });
+  await page.goto(`${server.http}/console/#/tree/color?tenant=other`);
+  await logIn("06fd8925");
+  await shows(page, "You are not in the tenant other");
+  assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["bank", "shop", "Sign out"]);
+  await button(page, "shop").click();
+  await showsValue(page, "blue");
+  await button(page, "Dr. 06fd8925").click();
+  await shows(dialog(page), "jwt:corp/alice");
+  await button(page, "Choose a tenant").click();
+  await button(page, "bank").click();
+  await row(page, "color").click();
+  await showsValue(page, "green");
+});
+
+test("operators are warned of a new tenant_claim, and a user who is refused for it can sign out", async (t) => {
+  const settings = '[[grant]]\nto = "jwt:corp/alice"\nscopes = ["cluster:read"]';
+  const { page, server, authFile, logIn, logOut } = await startProvider(t, { settings });
+  const add = (line) => writeFileSync(authFile, readFileSync(authFile, "utf8").replace("]\n", `]\n${line}\n`));
+  add('tenant_claim = "/groups"');
+  await page.goto(`${server.http}/console/#/cluster`);
+  await logIn("alice");
+  await shows(page, "The tenant_claim of issuer corp is new");
+  add("tenant_required = true");
+  await isGone(page.getByText("The tenant_claim of issuer corp is new"));
+  await logOut("Dr. alice");
+  await logIn("bob");
+  await shows(page.getByRole("alert"), "names no tenant at /groups");
+  await shows(page, "Dr. bob is signed in. The console has sent the ID token of corp.");
+  await button(page, "Sign out").click();
+  await button(page, "End my session").waitFor();
 });
 
 test("the ID token serves if the access token is opaque; refusals and foreign answers are explained", async (t) => {
   const { page, server, logIn, audiences } = await startProvider(t, {});
+  const states = [];
+  page.on("request", (sent) => states.push(...new URL(sent.url()).searchParams.getAll("state")));
   await logIn("");
   await shows(page.getByRole("alert"), "not in this team");
   await page.goto(`${server.http}/console/?code=stolen&state=other`);
   await shows(page.getByRole("alert"), "belongs to no sign-in of this tab");
+  // The provider announces `iss`, so an answer without it may come from another provider.
+  await button(page, "Sign in with corp").click();
+  await page.getByLabel("User").waitFor();
+  await page.goto(`${server.http}/console/?code=other&state=${states.at(-1)}`);
+  await shows(page.getByRole("alert"), "as its issuer");
   await logIn("alice");
-  await row(page, "zookeeper").waitFor();
+  await button(page, "Dr. alice").click();
+  await shows(dialog(page), "The ID token of corp");
+  await shows(dialog(page), "not a JWT for the audience quorate");
   assert.deepEqual(audiences(), ["console"]);
 });
 
 test("with no scopes for the issuer, only grants give any", async (t) => {
-  const settings = 'scopes = []\n[[grant]]\nto = "jwt:corp/olga"\nscopes = ["znode:read"]';
+  const settings =
+    'scopes = []\nconsole_ends_session = false\n[[grant]]\nto = "jwt:corp/olga"\nscopes = ["znode:read"]';
   const { page, logIn } = await startProvider(t, { settings });
   await logIn("stranger");
   await shows(page, "No access");

@@ -887,6 +887,10 @@ type Provider struct {
 	AuthorizationEndpoint string `protobuf:"bytes,8,opt,name=authorization_endpoint,json=authorizationEndpoint,proto3" json:"authorization_endpoint,omitempty"`
 	// Where the client gets tokens. Empty until the server has fetched the provider's configuration.
 	TokenEndpoint string `protobuf:"bytes,9,opt,name=token_endpoint,json=tokenEndpoint,proto3" json:"token_endpoint,omitempty"`
+	// Where people sign out. Empty if the provider has no such endpoint, or if the auth file says not to use it.
+	EndSessionEndpoint string `protobuf:"bytes,10,opt,name=end_session_endpoint,json=endSessionEndpoint,proto3" json:"end_session_endpoint,omitempty"`
+	// Whether each answer of the authorization endpoint has the parameter `iss` (RFC 9207). Then refuse one without it.
+	SendsIss      bool `protobuf:"varint,11,opt,name=sends_iss,json=sendsIss,proto3" json:"sends_iss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -982,6 +986,20 @@ func (x *Provider) GetTokenEndpoint() string {
 		return x.TokenEndpoint
 	}
 	return ""
+}
+
+func (x *Provider) GetEndSessionEndpoint() string {
+	if x != nil {
+		return x.EndSessionEndpoint
+	}
+	return ""
+}
+
+func (x *Provider) GetSendsIss() bool {
+	if x != nil {
+		return x.SendsIss
+	}
+	return false
 }
 
 // An identity of a caller.
@@ -1120,9 +1138,12 @@ type StatusResponse struct {
 	Commit string `protobuf:"bytes,17,opt,name=commit,proto3" json:"commit,omitempty"`
 	// Who cannot reach whom, as far as this server and the servers that it reaches report it. Servers of earlier releases
 	// report nothing.
-	CutLinks      []*CutLink `protobuf:"bytes,18,rep,name=cut_links,json=cutLinks,proto3" json:"cut_links,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CutLinks []*CutLink `protobuf:"bytes,18,rep,name=cut_links,json=cutLinks,proto3" json:"cut_links,omitempty"`
+	// The issuers that have got a `tenant_claim` since this server's start, and have no `tenant_required`. Until its next
+	// start, the server accepts their tokens without a tenant, whose callers are outside of all tenants.
+	NewTenantClaims []string `protobuf:"bytes,19,rep,name=new_tenant_claims,json=newTenantClaims,proto3" json:"new_tenant_claims,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1277,6 +1298,13 @@ func (x *StatusResponse) GetCommit() string {
 func (x *StatusResponse) GetCutLinks() []*CutLink {
 	if x != nil {
 		return x.CutLinks
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNewTenantClaims() []string {
+	if x != nil {
+		return x.NewTenantClaims
 	}
 	return nil
 }
@@ -2543,7 +2571,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x11_token_expires_ms\"\x16\n" +
 	"\x14ListProvidersRequest\"K\n" +
 	"\x15ListProvidersResponse\x122\n" +
-	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\"\xb8\x02\n" +
+	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\"\x87\x03\n" +
 	"\bProvider\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1b\n" +
@@ -2553,11 +2581,14 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\taudiences\x18\x06 \x03(\tR\taudiences\x12*\n" +
 	"\x11accepts_id_tokens\x18\a \x01(\bR\x0facceptsIdTokens\x125\n" +
 	"\x16authorization_endpoint\x18\b \x01(\tR\x15authorizationEndpoint\x12%\n" +
-	"\x0etoken_endpoint\x18\t \x01(\tR\rtokenEndpoint\"2\n" +
+	"\x0etoken_endpoint\x18\t \x01(\tR\rtokenEndpoint\x120\n" +
+	"\x14end_session_endpoint\x18\n" +
+	" \x01(\tR\x12endSessionEndpoint\x12\x1b\n" +
+	"\tsends_iss\x18\v \x01(\bR\bsendsIss\"2\n" +
 	"\bIdentity\x12\x16\n" +
 	"\x06scheme\x18\x01 \x01(\tR\x06scheme\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x0f\n" +
-	"\rStatusRequest\"\xcc\x05\n" +
+	"\rStatusRequest\"\xf8\x05\n" +
 	"\x0eStatusResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -2578,7 +2609,8 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\atime_ms\x18\x0f \x01(\x04R\x06timeMs\x12N\n" +
 	"\x13connection_failures\x18\x10 \x03(\v2\x1d.quorate.v1.ConnectionFailureR\x12connectionFailures\x12\x16\n" +
 	"\x06commit\x18\x11 \x01(\tR\x06commit\x120\n" +
-	"\tcut_links\x18\x12 \x03(\v2\x13.quorate.v1.CutLinkR\bcutLinksB\x12\n" +
+	"\tcut_links\x18\x12 \x03(\v2\x13.quorate.v1.CutLinkR\bcutLinks\x12*\n" +
+	"\x11new_tenant_claims\x18\x13 \x03(\tR\x0fnewTenantClaimsB\x12\n" +
 	"\x10_enforces_quotas\"\x82\x01\n" +
 	"\x11ConnectionFailure\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x12\x16\n" +

@@ -23,6 +23,8 @@ struct Body {
     name: Option<String>,
     message: String,
     path: Option<String>,
+    /// See [`Error::tenants`].
+    tenants: Vec<String>,
     retry_after: Option<Duration>,
     zxid: Option<u64>,
     /// See [`Error::header`].
@@ -48,6 +50,7 @@ impl Error {
             name: None,
             message: message.into(),
             path: None,
+            tenants: Vec::new(),
             retry_after: None,
             zxid: None,
             header: None,
@@ -79,6 +82,12 @@ impl Error {
     #[must_use]
     pub fn path(&self) -> Option<&str> {
         self.0.path.as_deref()
+    }
+
+    /// The tenants that the caller can choose, at most 32, if the call has failed because it chose none of them.
+    #[must_use]
+    pub fn tenants(&self) -> &[String] {
+        &self.0.tenants
     }
 
     /// Time to wait before a retry, if the server sent one. `None` if [`Error::maybe_applied`] is true and the caller
@@ -201,6 +210,7 @@ impl From<v1::Error> for Error {
             name: error.name,
             message: error.message,
             path: error.path,
+            tenants: Vec::new(),
             retry_after: error.retry_after_ms.map(|ms| Duration::from_millis(ms.into())),
             zxid: None,
             header: None,

@@ -2,7 +2,7 @@
 
 import { connection, isProblem, requestJson } from "../api/request.js";
 import { actionsEnded } from "../ui/actions.js";
-import { finishSignIn, forgetProvider, rememberedProvider, renew, startSignIn } from "./openid.js";
+import { finishSignIn, forgetProvider, rememberedProvider, renew, signOutUrl, startSignIn } from "./openid.js";
 
 /** @import { Problem } from "../api/request.js" */
 /** @import { Grant } from "./openid.js" */
@@ -23,6 +23,8 @@ export const account = {
 
 /** @type {Grant | undefined} What a provider has issued. */
 let grant;
+/** @type {Grant | undefined} The same, even if the servers refuse it: its user is still signed in at the provider. */
+let lastGrant;
 /** @type {Promise<boolean> | undefined} */
 let renewal;
 let renewalTimer = 0;
@@ -48,6 +50,13 @@ export function callerName() {
   return grant?.name ?? account.caller?.identities.find(({ scheme }) => scheme === "jwt")?.id;
 }
 
+/** The user who is signed in at a provider, and which of the provider's tokens the console sends. */
+export function providerSession() {
+  if (!lastGrant) return undefined;
+  const { provider, token, idToken, name } = lastGrant;
+  return { provider, name, isIdToken: token === idToken };
+}
+
 /** Learns the gateway's settings, and continues a sign-in. Returns `false` if the browser goes to a provider. */
 export async function start() {
   account.gateway = await requestJson("v1/gateway");
@@ -57,7 +66,7 @@ export async function start() {
     if (finished) useGrant(finished);
     // A reload loses the token. The provider still knows the user.
     const provider = !finished && rememberedProvider(account.gateway.providers);
-    if (provider) await startSignIn(provider);
+    if (provider) location.assign(await startSignIn(provider));
     return !provider;
   } catch (error) {
     account.problem = error;
@@ -91,15 +100,18 @@ export async function signInWithToken(pasted) {
   if (!/^[\w.~+/=-]+$/.test(token)) throw new Error("this is not a token: paste the output of `quorate token mint`");
   await actionsEnded();
   dropToken();
+  lastGrant = undefined;
   connection.token = token;
   await identify();
 }
 
 export async function signOut() {
+  const url = lastGrant && signOutUrl(lastGrant);
   dropToken();
   forgetProvider();
-  account.problem = undefined;
-  await identify();
+  account.problem = lastGrant = undefined;
+  if (url) location.assign(url);
+  else await identify();
 }
 
 function dropToken() {
@@ -109,7 +121,7 @@ function dropToken() {
 
 /** @param {Grant} next */
 function useGrant(next) {
-  grant = next;
+  grant = lastGrant = next;
   connection.token = next.token;
   clearTimeout(renewalTimer);
   const delay = Math.max(next.lifetimeMs - RENEW_BEFORE_MS, next.lifetimeMs / 2);

@@ -1,5 +1,5 @@
-// Signing in at an OpenID Connect provider: the authorization code flow with PKCE. The browser stores what the way back
-// needs, but never a token.
+// Signing in at an OpenID Connect provider, by the authorization code flow with PKCE, and signing out there. The browser
+// stores what the way back needs, but never a token.
 
 import { fromBase64, fromText, toBase64 } from "../data/bytes.js";
 import { Stored } from "../ui/stored.js";
@@ -8,6 +8,7 @@ import { Stored } from "../ui/stored.js";
  * @typedef {object} Grant
  * @property {Api.Provider} provider
  * @property {string} token The one that the servers accept.
+ * @property {string} [idToken]
  * @property {number} lifetimeMs
  * @property {string} [refreshToken]
  * @property {string} [name] Of the user.
@@ -21,7 +22,7 @@ const lastProvider = new Stored("provider", /** @type {string | false} */ (false
 
 const REDIRECT_URI = new URL(".", location.href).href;
 
-/** Sends the browser to the provider. @param {Api.Provider} provider */
+/** Returns the address to which the browser has to go. @param {Api.Provider} provider */
 export async function startSignIn(provider) {
   if (!isSecureContext) throw new Error("signing in at a provider needs HTTPS: open the console with https://");
   if (!provider.authorization_endpoint) {
@@ -29,7 +30,6 @@ export async function startSignIn(provider) {
   }
   const [state, nonce, verifier] = [random(), random(), random()];
   const challenge = new Uint8Array(await crypto.subtle.digest("SHA-256", fromText(verifier)));
-  const url = new URL(provider.authorization_endpoint);
   const parameters = {
     response_type: "code",
     client_id: provider.client_id,
@@ -44,11 +44,10 @@ export async function startSignIn(provider) {
     // Otherwise the provider would sign in the user who has just signed out.
     prompt: lastProvider.get() === "" ? "login" : undefined,
   };
-  for (const [name, value] of Object.entries(parameters)) if (value) url.searchParams.set(name, value);
   attempt.set({ provider: provider.name, state, nonce, verifier, address: location.hash });
   // A failed attempt is not repeated by itself.
   if (lastProvider.get()) lastProvider.set(false);
-  location.assign(url);
+  return urlWith(provider.authorization_endpoint, parameters);
 }
 
 /** If the browser has returned from a provider, gets the tokens. @param {Api.Provider[]} providers */
@@ -59,12 +58,12 @@ export async function finishSignIn(providers) {
   attempt.set(false);
   history.replaceState(null, "", REDIRECT_URI + (started ? started.address : ""));
   const provider = started && providers.find(({ name }) => name === started.provider);
-  if (
-    !provider ||
-    answer.get("state") !== started.state ||
-    (answer.get("iss") ?? provider.issuer) !== provider.issuer
-  ) {
+  if (!provider || answer.get("state") !== started.state) {
     throw new Error("this answer belongs to no sign-in of this tab: sign in again");
+  }
+  // RFC 9207: the code of one provider must not be sent to another one.
+  if ((provider.sends_iss || answer.has("iss")) && answer.get("iss") !== provider.issuer) {
+    throw new Error(`this answer does not name ${provider.issuer} as its issuer: sign in again`);
   }
   const code = answer.get("code");
   if (!code) throw refusal(provider, Object.fromEntries(answer));
@@ -80,9 +79,28 @@ export async function finishSignIn(providers) {
 }
 
 /** @param {Grant} grant @returns {Promise<Grant>} */
-export async function renew({ provider, refreshToken = "", name }) {
+export async function renew({ provider, refreshToken = "", idToken, name }) {
   const next = await requestTokens(provider, { grant_type: "refresh_token", refresh_token: refreshToken });
-  return { ...next, refreshToken: next.refreshToken ?? refreshToken, name };
+  return { ...next, refreshToken: next.refreshToken ?? refreshToken, idToken: next.idToken ?? idToken, name };
+}
+
+/** Returns the address at which the provider ends its session, if it has one. @param {Grant} grant */
+export function signOutUrl({ provider, idToken }) {
+  if (!provider.end_session_endpoint) return undefined;
+  return urlWith(provider.end_session_endpoint, {
+    client_id: provider.client_id,
+    post_logout_redirect_uri: REDIRECT_URI,
+    // Addresses stay in the browser's history, which is no place for a token that the servers accept. Without the hint,
+    // the provider asks the user to confirm.
+    id_token_hint: provider.accepts_id_tokens ? undefined : idToken,
+  });
+}
+
+/** @param {string} endpoint @param {Record<string, string | undefined>} parameters */
+function urlWith(endpoint, parameters) {
+  const url = new URL(endpoint);
+  for (const [name, value] of Object.entries(parameters)) if (value) url.searchParams.set(name, value);
+  return url;
 }
 
 /** @param {Api.Provider[]} providers */
@@ -108,17 +126,27 @@ async function requestTokens(provider, parameters, nonce) {
   if (nonce && identity.nonce !== nonce) throw new Error("the ID token belongs to another sign-in: sign in again");
   const fits = access.iss === provider.issuer && [access.aud].flat().some((one) => provider.audiences.includes(one));
   if (!fits && !(provider.accepts_id_tokens && answer.id_token)) {
-    throw new Error(`the provider's access token is not a JWT for the audience ${provider.audiences.join(" or ")}`);
+    const audience = provider.audiences.join(" or ");
+    throw new Error(`the provider's access token is not a JWT for the audience ${audience}: add it for the client`);
   }
-  const { iat, exp } = fits ? access : identity;
   return {
     provider,
     token: fits ? answer.access_token : answer.id_token,
-    // The browser's clock may be wrong.
-    lifetimeMs: Math.max(1000, (exp - iat) * 1000 || 60_000),
+    idToken: answer.id_token,
+    lifetimeMs: lifetimeOf(fits ? access : identity, Number(answer.expires_in)),
     refreshToken: answer.refresh_token,
     name: identity.name ?? identity.preferred_username ?? identity.email,
   };
+}
+
+/**
+ * Milliseconds until a new token expires. No source suffices alone: `expires_in` is optional and about the access token,
+ * Entra ID dates `iat` five minutes back, and the browser's clock may be far off.
+ * @param {{ iat: number, exp: number }} claims @param {number} expiresIn
+ */
+function lifetimeOf({ iat, exp }, expiresIn) {
+  const [whole, left] = [exp - iat || 60, exp - Date.now() / 1000];
+  return Math.max(1, Math.min(whole, expiresIn || whole, left > whole / 2 ? left : whole)) * 1000;
 }
 
 /** @param {Api.Provider} provider @param {{ error?: string, error_description?: string }} answer */

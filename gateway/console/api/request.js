@@ -22,13 +22,14 @@ const LOCAL_READS = /^v1\/(znodes|children|acls|stats|history|tree|search|multi|
 /** A failed request. `code` is that of the API, or `UNREACHABLE`; `kind` is the more specific `name` of the API. */
 export class Problem extends Error {
   /** @param {Pick<Api.Problem, "code" | "detail"> & Partial<Api.Problem>} document */
-  constructor({ code, detail, name, status = 0, operation, maybe_applied = false }) {
+  constructor({ code, detail, name, status = 0, operation, maybe_applied = false, tenants = [] }) {
     super(detail);
     this.code = code;
     this.kind = name;
     this.status = status;
     this.operation = operation;
     this.maybeApplied = maybe_applied;
+    this.tenants = tenants;
   }
 }
 

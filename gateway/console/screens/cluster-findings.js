@@ -79,6 +79,10 @@ export function findingsOf(cluster, { members, quorum, leader_id: leader, pendin
     "If one more voter fails, all writes stop.",
     "membership.md",
   );
+  for (const issuer of cluster.new_tenant_claims ?? []) {
+    const text = `The tenant_claim of issuer ${issuer} is new, so until its next start server ${cluster.server_id} accepts tokens without a tenant, outside of all tenants. Set tenant_required in the auth file.`;
+    add(true, "warn", text, "tenant-migration.md#tenants-in-a-running-ensemble");
+  }
   add(pending, "warn", "A change of the members is not complete yet.", "membership.md");
   add(
     cluster.storage.sync_ms > SYNC_MS_MAX,

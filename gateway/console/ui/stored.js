@@ -25,13 +25,15 @@ export class Stored {
     }
   }
 
-  /** @param {T} value */
+  /** Returns whether the browser has stored the value. @param {T} value */
   set(value) {
     this.#value = value;
     try {
       window[this.#storage].setItem(this.#key, JSON.stringify(value));
+      return true;
     } catch {
       // The value stays in this object.
+      return false;
     }
   }
 }

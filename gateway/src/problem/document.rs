@@ -41,6 +41,10 @@ pub(crate) struct ProblemDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = "/app/config")]
     pub(super) path: Option<&'a str>,
+    /// The tenants that the caller can choose with `Quorate-Tenant`, at most 32, if the request chose none of them.
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    #[schema(required = false, example = json!(["bank", "shop"]))]
+    pub(super) tenants: &'a [String],
     /// Zxid of the state in which the server detected the problem. If the server sent none, it is the newest zxid that
     /// the gateway has seen, or missing if the gateway passes tokens on: that zxid may be from another caller's reply.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -59,6 +59,14 @@ pub(crate) struct ProviderDocument {
     /// Where the client gets tokens; null until the servers have reached the provider.
     #[schema(required, example = "https://login.example/realms/corp/token")]
     token_endpoint: Option<String>,
+    /// Where people sign out. Missing if the provider has no such endpoint, or if the auth file says not to use it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = "https://login.example/realms/corp/logout")]
+    end_session_endpoint: Option<String>,
+    /// Each answer of the authorization endpoint has the parameter `iss` (RFC 9207), so refuse one without it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false, example = true)]
+    sends_iss: bool,
 }
 
 /// Get the gateway's settings.
@@ -107,6 +115,8 @@ impl From<proto::Provider> for ProviderDocument {
             accepts_id_tokens: provider.accepts_id_tokens,
             authorization_endpoint: if_set(provider.authorization_endpoint),
             token_endpoint: if_set(provider.token_endpoint),
+            end_session_endpoint: if_set(provider.end_session_endpoint),
+            sends_iss: provider.sends_iss,
         }
     }
 }

@@ -145,10 +145,11 @@ impl IntoResponse for Refusal {
             Refusal::NoAnonymousScope
             | Refusal::Token(
                 TokenError::UnknownTenant(_)
+                | TokenError::UnknownTenants(_)
                 | TokenError::TenantIgnored(..)
                 | TokenError::TenantSuspended(_)
-                | TokenError::TenantNotChosen
-                | TokenError::OtherTenant,
+                | TokenError::TenantNotChosen(_)
+                | TokenError::OtherTenant(_),
             ) => (StatusCode::FORBIDDEN, (WWW_AUTHENTICATE, r#"Bearer realm="quorate""#)),
             Refusal::Token(TokenError::Throttled) => (StatusCode::TOO_MANY_REQUESTS, (RETRY_AFTER, "1")),
             Refusal::Token(TokenError::KeysUnavailable(_) | TokenError::TenantUncertain(_)) => {

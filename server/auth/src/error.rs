@@ -45,6 +45,9 @@ pub enum TokenError {
     Revoked,
     #[error("there is no tenant {0}: an operator creates it with `quorate tenant create {0}`")]
     UnknownTenant(TenantName),
+    /// The caller has these names, but no tenant has one of them.
+    #[error("there is no tenant for you: an operator creates one of these with `quorate tenant create`: {}", join(.0))]
+    UnknownTenants(Vec<TenantName>),
     /// The auth file puts the caller into no tenant, but the token names this one. The text is the issuer's name.
     #[error(
         "the token is for tenant {0}, which the auth file ignores: an operator sets `tenant_claim = \"/tenant\"` for \
@@ -54,13 +57,14 @@ pub enum TokenError {
     #[error("tenant {0} is suspended: an operator resumes it with `quorate tenant resume {0}`")]
     TenantSuspended(TenantName),
     #[error(
-        "you are in several tenants: choose one with the header `quorate-tenant`; ZooKeeper's clients need a token for \
-         one tenant"
+        "you are in several tenants ({}): choose one with `--tenant`, or with the header `quorate-tenant`; ZooKeeper's \
+         clients need a token for one tenant",
+        join(.0)
     )]
-    TenantNotChosen,
-    /// The chosen tenant is not one of the caller's.
+    TenantNotChosen(Vec<TenantName>),
+    /// The chosen tenant is not one of the caller's, which are these.
     #[error("the header `quorate-tenant` names a tenant that you are not in: leave it out, or get another token")]
-    OtherTenant,
+    OtherTenant(Vec<TenantName>),
     /// Another server may have created the tenant.
     #[error("this server cannot find out whether there is a tenant {0}, because it has no quorum: retry later")]
     TenantUncertain(TenantName),
@@ -74,10 +78,11 @@ impl TokenError {
             TokenError::Throttled => Code::Throttled,
             TokenError::KeysUnavailable(_) | TokenError::TenantUncertain(_) => Code::Unavailable,
             TokenError::UnknownTenant(_)
+            | TokenError::UnknownTenants(_)
             | TokenError::TenantIgnored(..)
             | TokenError::TenantSuspended(_)
-            | TokenError::OtherTenant => Code::NoAuth,
-            TokenError::TenantNotChosen => Code::BadArguments,
+            | TokenError::OtherTenant(_) => Code::NoAuth,
+            TokenError::TenantNotChosen(_) => Code::BadArguments,
         }
     }
 
@@ -91,11 +96,18 @@ impl TokenError {
             TokenError::Throttled
             | TokenError::KeysUnavailable(_)
             | TokenError::UnknownTenant(_)
+            | TokenError::UnknownTenants(_)
             | TokenError::TenantIgnored(..)
-            | TokenError::TenantNotChosen
-            | TokenError::OtherTenant
+            | TokenError::TenantNotChosen(_)
+            | TokenError::OtherTenant(_)
             | TokenError::TenantUncertain(_) => None,
         }
+    }
+
+    /// Returns the tenants of which the caller has to choose one, with commas between them.
+    pub fn choices(&self) -> Option<String> {
+        let (TokenError::TenantNotChosen(names) | TokenError::OtherTenant(names)) = self else { return None };
+        (!names.is_empty()).then(|| join(names))
     }
 
     /// Returns the reason in metrics and in the audit log.
@@ -106,12 +118,16 @@ impl TokenError {
             TokenError::Throttled => "throttled",
             TokenError::KeysUnavailable(_) => "keys_unavailable",
             TokenError::Revoked => "revoked",
-            TokenError::UnknownTenant(_) => "unknown_tenant",
+            TokenError::UnknownTenant(_) | TokenError::UnknownTenants(_) => "unknown_tenant",
             TokenError::TenantIgnored(..) => "tenant_ignored",
             TokenError::TenantSuspended(_) => "tenant_suspended",
-            TokenError::TenantNotChosen => "tenant_not_chosen",
-            TokenError::OtherTenant => "other_tenant",
+            TokenError::TenantNotChosen(_) => "tenant_not_chosen",
+            TokenError::OtherTenant(_) => "other_tenant",
             TokenError::TenantUncertain(_) => "tenant_uncertain",
         }
     }
+}
+
+fn join(names: &[TenantName]) -> String {
+    names.iter().map(TenantName::as_str).collect::<Vec<&str>>().join(", ")
 }

@@ -37,7 +37,9 @@ const ISSUER_SETTINGS: &[&str] = &[
     "keys",
     "keys_ca",
     "keys_token_file",
+    "subject_claim",
     "tenant_claim",
+    "tenant_prefix",
     "tenant_required",
     "roles_claim",
     "roles",
@@ -46,6 +48,7 @@ const ISSUER_SETTINGS: &[&str] = &[
     "lifetime_max",
     "console_client_id",
     "console_client_secret",
+    "console_ends_session",
     "console_scopes",
     "console_token",
 ];
@@ -73,8 +76,12 @@ pub(super) struct IssuerSettings {
     /// The claim `aud` must contain one of these.
     pub(super) audience: Vec<String>,
     pub(super) keys: KeySource,
+    /// JSON pointers to the name of the caller, of which the first one in a token counts. Empty for the claim `sub`.
+    pub(super) subject_claims: Vec<String>,
     /// JSON pointer to the tenants in a token. `None` if the issuer's tokens name no tenant.
     pub(super) tenant_claim: Option<String>,
+    /// What precedes the name of a tenant in that claim. `None` for nothing, or the `/` of a path.
+    pub(super) tenant_prefix: Option<String>,
     /// Whether tokens without a tenant are refused, except for those of operators. `None` if the file does not say.
     pub(super) tenant_required: Option<bool>,
     /// Whether `tenant_claim` was added to a file in use.
@@ -117,7 +124,9 @@ struct RawIssuer {
     keys: Option<String>,
     keys_ca: Option<PathBuf>,
     keys_token_file: Option<PathBuf>,
+    subject_claim: Option<Pointers>,
     tenant_claim: Option<String>,
+    tenant_prefix: Option<String>,
     tenant_required: Option<bool>,
     roles_claim: Option<String>,
     roles: Option<Vec<String>>,
@@ -126,8 +135,16 @@ struct RawIssuer {
     lifetime_max: Option<String>,
     console_client_id: Option<String>,
     console_client_secret: Option<String>,
+    console_ends_session: Option<bool>,
     console_scopes: Option<Vec<String>>,
     console_token: Option<ConsoleToken>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "write a JSON pointer, or a list of them")]
+enum Pointers {
+    One(String),
+    List(Vec<String>),
 }
 
 #[derive(Deserialize)]
@@ -223,9 +240,21 @@ impl RawIssuer {
         };
         let tenant_claim =
             self.tenant_claim.map(|claim| pointer("tenant_claim", Some(claim), TENANT_CLAIM)).transpose()?;
-        if self.tenant_required.is_some() && tenant_claim.is_none() {
-            return Err(in_issuer("tenant_required: set tenant_claim, too".to_owned()));
+        for (key, is_set) in
+            [("tenant_required", self.tenant_required.is_some()), ("tenant_prefix", self.tenant_prefix.is_some())]
+        {
+            if is_set && tenant_claim.is_none() {
+                return Err(in_issuer(format!("{key}: set tenant_claim, too")));
+            }
         }
+        let subject_claims = match self.subject_claim {
+            None => Vec::new(),
+            Some(Pointers::One(claim)) => vec![claim],
+            Some(Pointers::List(claims)) => claims,
+        };
+        let subject_claims = subject_claims.into_iter();
+        let subject_claims = subject_claims.map(|claim| pointer("subject_claim", Some(claim), "/preferred_username"));
+        let subject_claims = subject_claims.collect::<Result<Vec<String>, String>>()?;
         let roles_claim = pointer("roles_claim", self.roles_claim, ROLES_CLAIM)?;
         let scope_claim = pointer("scope_claim", self.scope_claim, SCOPE_CLAIM)?;
         let scopes = match &self.scopes {
@@ -243,7 +272,9 @@ impl RawIssuer {
             issuer,
             audience,
             keys,
+            subject_claims,
             tenant_claim,
+            tenant_prefix: self.tenant_prefix,
             tenant_required: self.tenant_required,
             is_tenant_claim_new: false,
             roles_claim,
@@ -258,13 +289,17 @@ impl RawIssuer {
     fn console_client(&self, audiences: &[String]) -> Result<Option<ConsoleClient>, String> {
         let (secret, scopes, token) =
             (self.console_client_secret.clone(), self.console_scopes.clone(), self.console_token);
+        let ends_session = self.console_ends_session;
         match self.console_client_id.clone() {
-            None if secret.is_none() && scopes.is_none() && token.is_none() => Ok(None),
+            None if secret.is_none() && scopes.is_none() && token.is_none() && ends_session.is_none() => Ok(None),
             None => Err("console_client_id is missing, which the other settings for the console need".to_owned()),
             Some(_) if self.keys.is_some() => {
                 Err("console_client_id: the console needs OpenID Connect Discovery, so remove `keys`".to_owned())
             }
-            Some(id) => ConsoleClient::new(id, secret, scopes, token.unwrap_or_default(), audiences).map(Some),
+            Some(id) => {
+                let (token, ends_session) = (token.unwrap_or_default(), ends_session.unwrap_or(true));
+                ConsoleClient::new(id, secret, scopes, token, audiences, ends_session).map(Some)
+            }
         }
     }
 

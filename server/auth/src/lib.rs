@@ -97,8 +97,12 @@ pub struct VerifiedToken {
     /// `jwt:ISSUER/SUBJECT`, followed by `role:ISSUER/ROLE` for each role. If the token has the scope `super`, the last
     /// one is the identity of the super user.
     pub identities: Vec<Identity>,
+    /// `ISSUER/SUB` with the claim `sub`, if the auth file takes the subject from another claim. Revocations of this
+    /// subject apply too, so that choosing that claim makes no revoked token valid again.
+    pub replaced_subject: Option<String>,
     pub scopes: Scopes,
-    /// The tenants of the caller, who uses one at a time. Empty for a caller without a tenant.
+    /// The tenants of the caller, who uses one at a time. Empty for a caller without a tenant. These may be the names of
+    /// the caller's groups, of which only some are registered as tenants.
     pub tenants: Vec<TenantName>,
     /// Not empty only for a caller without a tenant.
     pub ignored_tenants: IgnoredTenants,
@@ -260,6 +264,11 @@ impl Authenticator {
     /// Returns the issuers at which people can sign in to the web console.
     pub fn providers(&self) -> Vec<Provider> {
         self.rules().map(|rules| rules.providers()).unwrap_or_default()
+    }
+
+    /// Returns the issuers whose callers need no tenant only until the next start, because `tenant_claim` is new.
+    pub fn new_tenant_claims(&self) -> Vec<String> {
+        self.rules().map(|rules| rules.new_tenant_claims()).unwrap_or_default()
     }
 
     /// Returns the users of SASL from the file that the auth file names; `None` if it names none.

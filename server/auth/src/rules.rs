@@ -79,6 +79,11 @@ impl Rules {
         self.issuers.iter().any(|issuer| issuer.settings().tenant_claim.is_some()) || self.grants.name(tenant)
     }
 
+    pub(super) fn new_tenant_claims(&self) -> Vec<String> {
+        let issuers = self.issuers.iter().map(Issuer::settings);
+        issuers.filter(|issuer| issuer.takes_over()).map(|issuer| issuer.name.clone()).collect()
+    }
+
     pub(super) fn providers(&self) -> Vec<Provider> {
         self.issuers.iter().filter_map(Issuer::provider).collect()
     }
@@ -157,19 +162,17 @@ impl Rules {
             Refusal::from(format!("its issuer (`iss`), {}, is not in the auth file", quote(&content.claims["iss"])))
         })?;
         let (mut token, keys) = self.issuers[issuer].verify(token, content)?;
-        self.reports.check(issuer, &token, &content.claims);
+        self.reports.check(issuer, self.issuers[issuer].settings(), &content.claims);
         let Grant { scopes, tenants } = self.grants.of(&token.identities);
         let scopes = token.scopes.union(scopes);
-        match tenants {
-            Some(tenants) => token.tenants = tenants,
-            None if token.tenants.is_empty() => {
-                self.issuers[issuer].check_missing_tenant(scopes)?;
-                if self.issuers[issuer].settings().tenant_claim.is_some() && TENANT_SCOPES.contains(scopes) {
-                    self.reports.report_missing_tenant(&token);
-                }
-                token.ignored_tenants = IgnoredTenants::new(claims::minted_tenants(&content.claims));
+        let is_placed_by_grant = tenants.is_some();
+        token.tenants = tenants.map_or_else(|| self.issuers[issuer].tenants(&content.claims), Ok)?;
+        if token.tenants.is_empty() && !is_placed_by_grant {
+            self.issuers[issuer].check_missing_tenant(scopes)?;
+            if self.issuers[issuer].settings().tenant_claim.is_some() && TENANT_SCOPES.contains(scopes) {
+                self.reports.report_missing_tenant(&token);
             }
-            None => {}
+            token.ignored_tenants = IgnoredTenants::new(claims::minted_tenants(&content.claims));
         }
         token.scopes = tenant::limit_scopes(scopes, token.tenants.first());
         if token.scopes.contains(Scopes::SUPER) {

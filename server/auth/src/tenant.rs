@@ -3,6 +3,7 @@
 //! A token that was minted for a tenant never acts outside of it, even if the auth file does not say where tokens name
 //! their tenant: see [`IgnoredTenants`].
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_tree::Tenants;
@@ -12,6 +13,9 @@ use super::{TokenError, VerifiedToken};
 
 /// The scopes that a caller can have in a tenant. The others concern all tenants.
 pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE).union(Scopes::TENANT_ADMIN);
+
+/// Maximum number of tenants that an error lists. Their names have to fit into the metadata of a gRPC status.
+const LISTED_MAX: usize = 32;
 
 /// Tenants in a token whose caller the auth file puts into no tenant. They are read where `quorate token mint` writes
 /// them. The token is refused if one of them is registered, also if it is suspended or deleted. Otherwise the claim has
@@ -39,6 +43,18 @@ impl IgnoredTenants {
 }
 
 impl VerifiedToken {
+    /// Returns this token for one of its tenants alone.
+    #[must_use]
+    pub fn only_in(&self, tenant: &TenantName) -> VerifiedToken {
+        VerifiedToken {
+            identities: self.identities.clone(),
+            replaced_subject: self.replaced_subject.clone(),
+            tenants: vec![tenant.clone()],
+            ignored_tenants: IgnoredTenants::default(),
+            ..*self
+        }
+    }
+
     /// Returns an ignored tenant that may be registered, although this server's registry does not have it.
     pub fn uncertain_tenant(&self) -> Option<&TenantName> {
         let IgnoredTenants { names, are_unknown } = &self.ignored_tenants;
@@ -57,26 +73,57 @@ pub fn limit_scopes(scopes: Scopes, tenant: Option<&TenantName>) -> Scopes {
 }
 
 /// Returns the tenant that a caller uses. `tenants` are the caller's own, and `requested` is its choice. With
-/// the scope `super` and no tenant of its own, it can choose any tenant.
+/// the scope `super` and no tenant of its own, it can choose any tenant. `registry` is called only if the names alone do
+/// not decide.
 pub fn choose<'a>(
     tenants: &'a [TenantName],
     scopes: Scopes,
     requested: Option<&'a str>,
+    registry: impl FnOnce() -> Option<Arc<Tenants>>,
 ) -> Result<Option<&'a str>, TokenError> {
-    match (tenants, requested) {
-        ([], None) => Ok(None),
-        ([], Some(_)) if scopes.contains(Scopes::SUPER) => Ok(requested),
-        ([only], None) => Ok(Some(only.as_str())),
-        (_, None) => Err(TokenError::TenantNotChosen),
-        (_, Some(name)) if tenants.iter().any(|tenant| tenant.as_str() == name) => Ok(requested),
-        (_, Some(_)) => Err(TokenError::OtherTenant),
+    match requested {
+        None => Ok(find_only(tenants, registry)?.map(TenantName::as_str)),
+        Some(name) if may_choose(tenants, scopes, name) => Ok(requested),
+        Some(_) => Err(TokenError::OtherTenant(list(existing(tenants, registry().as_deref())))),
+    }
+}
+
+/// Returns the tenant of a caller that chooses none. Of several names, those that no tenant has do not count.
+pub fn find_only(
+    tenants: &[TenantName],
+    registry: impl FnOnce() -> Option<Arc<Tenants>>,
+) -> Result<Option<&TenantName>, TokenError> {
+    if tenants.len() <= 1 {
+        return Ok(tenants.first());
+    }
+    let registry = registry();
+    let mut found = existing(tenants, registry.as_deref());
+    match (found.next(), found.next()) {
+        (None, _) => Err(TokenError::UnknownTenants(list(tenants.iter()))),
+        (only, None) => Ok(only),
+        (Some(_), Some(_)) => Err(TokenError::TenantNotChosen(list(existing(tenants, registry.as_deref())))),
     }
 }
 
 /// Whether a caller with these tenants and scopes may still use the tenant that it has chosen before.
 pub fn keeps_choice(tenants: &[TenantName], scopes: Scopes, chosen: Option<&TenantName>) -> bool {
-    let chosen = chosen.map(TenantName::as_str);
-    choose(tenants, scopes, chosen).is_ok_and(|tenant| tenant == chosen)
+    chosen.map_or(tenants.is_empty(), |name| may_choose(tenants, scopes, name.as_str()))
+}
+
+fn may_choose(tenants: &[TenantName], scopes: Scopes, name: &str) -> bool {
+    tenants.iter().any(|tenant| tenant.as_str() == name) || tenants.is_empty() && scopes.contains(Scopes::SUPER)
+}
+
+/// Returns those of the names that a tenant has. A suspended tenant counts, or its members would move to another one.
+fn existing<'a>(names: &'a [TenantName], registry: Option<&Tenants>) -> impl Iterator<Item = &'a TenantName> {
+    names.iter().filter(move |name| {
+        let state = registry.and_then(|registry| registry.get(name)).map(|record| record.state);
+        matches!(state, Some(TenantState::Active | TenantState::Suspended))
+    })
+}
+
+fn list<'a>(names: impl Iterator<Item = &'a TenantName>) -> Vec<TenantName> {
+    names.take(LISTED_MAX).cloned().collect()
 }
 
 /// Checks by this server's registry, if it has one, that the tenant is active, and that the token is not revoked.
@@ -103,7 +150,8 @@ pub fn check(
     let is_revoked = registry.zip(token).is_some_and(|(registry, token)| {
         // Revoking the tokens of a tenant does not affect the super user, whose token names no tenant.
         let tenant = tenant.filter(|_| !token.tenants.is_empty());
-        registry.is_revoked(tenant, token.subject(), token.issued_s)
+        let mut subjects = std::iter::once(token.subject()).chain(token.replaced_subject.as_deref());
+        subjects.any(|subject| registry.is_revoked(tenant, subject, token.issued_s))
     });
     if is_revoked { Err(TokenError::Revoked) } else { Ok(()) }
 }

@@ -44,13 +44,14 @@ async fn status(incoming: IncomingCall<'_>) -> Response<Body> {
 
 /// Returns the status, and whether a reconfiguration is in progress.
 pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::StatusResponse, bool), tonic::Status> {
-    let Router { handles, config, started, .. } = router;
+    let Router { handles, config, started, authenticator, .. } = router;
     let status = route::call_replica(handles, call, status_request(v1::StatusRequest {}), status_response);
     let members =
         route::call_replica(handles, call, convert::members(v1::MembersRequest {}), convert::members_response);
     let (mut response, members) = tokio::try_join!(status, members)?;
     response.members = add_missing_addresses(members.members, config);
     response.uptime_ms = u64::try_from(Instant::now().duration_since(*started).as_millis()).unwrap_or(u64::MAX);
+    response.new_tenant_claims = authenticator.as_ref().map(|auth| auth.new_tenant_claims()).unwrap_or_default();
     response.time_ms = unix_ms(SystemTime::now());
     let (own, is_serving) = (u32::from(handles.published.header().server.0), response.serving);
     response.connection_failures = handles.published.connection_failures();
@@ -101,8 +102,9 @@ async fn list_providers(incoming: IncomingCall<'_>) -> Response<Body> {
 }
 
 fn provider(Provider { name, issuer, client, endpoints }: Provider) -> v1::Provider {
-    let Endpoints { authorization_endpoint, token_endpoint } = endpoints.unwrap_or_default();
-    let ConsoleClient { id, secret, scopes, audiences, accepts_id_tokens } = client;
+    let Endpoints { authorization_endpoint, token_endpoint, end_session_endpoint, sends_iss } =
+        endpoints.unwrap_or_default();
+    let ConsoleClient { id, secret, scopes, audiences, accepts_id_tokens, ends_session } = client;
     v1::Provider {
         name,
         issuer,
@@ -113,6 +115,8 @@ fn provider(Provider { name, issuer, client, endpoints }: Provider) -> v1::Provi
         accepts_id_tokens,
         authorization_endpoint,
         token_endpoint,
+        end_session_endpoint: end_session_endpoint.filter(|_| ends_session).unwrap_or_default(),
+        sends_iss,
     }
 }
 

@@ -14,7 +14,7 @@ use http::HeaderMap;
 use parking_lot::Mutex;
 use quorate_auth::{
     Authenticator, Digests, HeaderError, HeldToken, Provider, Rights, RuleListener, TokenError, VerificationBudget,
-    VerifiedToken, basic_credentials, bearer_token, requested_tenant, set_scopes, tenant,
+    VerifiedToken, basic_credentials, bearer_token, requested_tenant, set_scopes,
 };
 use quorate_net::log_rate_limiter::LogRateLimiter;
 use quorate_runtime::admission;
@@ -187,6 +187,10 @@ impl CallAuthenticator {
         } else if let Some(token) = bearer_token(headers)? {
             let budget = if is_forwarded { &self.gateway_budget } else { &self.budget };
             let token = self.shared.authenticator.verify(token, budget).await?;
+            if requested.is_none() {
+                let Handles { inbox, published, .. } = &*self.shared.handles;
+                admission::await_tenants(inbox, published, &token.tenants).await?;
+            }
             self.credentials_of(token, requested)?
         } else {
             self.without_token(is_forwarded, requested)?
@@ -242,6 +246,11 @@ impl CallAuthenticator {
         self.shared.authenticator.providers()
     }
 
+    /// See [`Authenticator::new_tenant_claims`].
+    pub(super) fn new_tenant_claims(&self) -> Vec<String> {
+        self.shared.authenticator.new_tenant_claims()
+    }
+
     pub(super) fn metrics(&self) -> &Metrics {
         &self.shared.handles.metrics
     }
@@ -270,7 +279,7 @@ impl CallAuthenticator {
         token: Arc<VerifiedToken>,
         requested: Option<&str>,
     ) -> Result<Credentials, CredentialError> {
-        let tenant = tenant::choose(&token.tenants, token.scopes, requested)?;
+        let tenant = admission::choose(&self.shared.handles.published, &token.tenants, token.scopes, requested)?;
         let mut known = self.known.lock();
         let found =
             known.by_token.iter().find(|(earlier, caller)| Arc::ptr_eq(earlier, &token) && is_in(caller, tenant));
@@ -299,7 +308,7 @@ impl CallAuthenticator {
         let mut identities = if is_forwarded { Vec::new() } else { self.identities.clone() };
         identities.extend(self.shared.digests.identities(password));
         let Rights { scopes, tenants } = self.rights_without_token(&identities)?;
-        let tenant = parse_tenant(tenant::choose(&tenants, scopes, requested)?)?;
+        let tenant = parse_tenant(admission::choose(&self.shared.handles.published, &tenants, scopes, requested)?)?;
         let mut caller = Caller { tenant, ..Caller::new(identities) };
         set_scopes(&mut caller, scopes);
         Ok(Credentials::without_token(Arc::new(caller)))
@@ -308,7 +317,7 @@ impl CallAuthenticator {
     fn without_token(&self, is_forwarded: bool, requested: Option<&str>) -> Result<Credentials, CredentialError> {
         let identities: &[Identity] = if is_forwarded { &[] } else { &self.identities };
         let Rights { scopes, tenants } = self.rights_without_token(identities)?;
-        let tenant = tenant::choose(&tenants, scopes, requested)?;
+        let tenant = admission::choose(&self.shared.handles.published, &tenants, scopes, requested)?;
         let mut known = self.known.lock();
         let caller = if is_forwarded { &mut known.forwarded } else { &mut known.client };
         // The rights change with the auth file.

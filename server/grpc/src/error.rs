@@ -141,9 +141,14 @@ pub(super) fn with_unanswered(status: Status, pending: Idempotency) -> Status {
     let mut details = status.get_error_details_vec();
     // A retry could apply the earlier writes twice.
     details.retain(|detail| pending != Idempotency::Write || !matches!(detail, ErrorDetail::RetryInfo(_)));
+    with_metadata(&status, details, "maybe_applied", "true")
+}
+
+/// Returns the status with these details, and one more entry in their metadata.
+fn with_metadata(status: &Status, mut details: Vec<ErrorDetail>, key: &str, value: &str) -> Status {
     for detail in &mut details {
         if let ErrorDetail::ErrorInfo(info) = detail {
-            info.metadata.insert("maybe_applied".to_owned(), "true".to_owned());
+            info.metadata.insert(key.to_owned(), value.to_owned());
         }
     }
     Status::with_error_details_vec(status.code(), status.message(), details)
@@ -151,7 +156,10 @@ pub(super) fn with_unanswered(status: Status, pending: Idempotency) -> Status {
 
 /// Returns the status for a call that was refused because of its caller's credentials.
 pub(super) fn unauthenticated(refused: &CredentialError) -> Status {
-    build(&refused.to_error(), None, None, refused.name(), Idempotency::Write)
+    let status = build(&refused.to_error(), None, None, refused.name(), Idempotency::Write);
+    let CredentialError::Token(refused) = refused else { return status };
+    let Some(tenants) = refused.choices() else { return status };
+    with_metadata(&status, status.get_error_details_vec(), "tenants", &tenants)
 }
 
 /// Returns the status for a stream that has ended because of its caller's credentials. `pending` is the highest

@@ -46,6 +46,8 @@ const KEY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Scopes whose loss closes a connection: otherwise its watches, or its identity as the super user, would outlive them.
 const CLOSE_IF_WITHDRAWN: [Scopes; 2] = [Scopes::ZNODE_READ, Scopes::SUPER];
 
+const NO_SINGLE_TENANT: &str = "a token names several tenants now, or none that exists";
+
 /// Credentials that are being verified.
 pub(super) type Verification = Pin<Box<dyn Future<Output = Result<Verified, TokenError>> + Send>>;
 
@@ -124,13 +126,14 @@ impl Credentials {
                     verified => break verified?,
                 }
             };
-            let tenant = single_tenant(&verified.tenants)?;
-            admission::check_latest(&handles.inbox, &handles.published, tenant, Some(&verified)).await?;
+            admission::await_tenants(&handles.inbox, &handles.published, &verified.tenants).await?;
+            let verified = admission::narrow(&handles.published, verified)?;
+            admission::check_latest(&handles.inbox, &handles.published, verified.tenants.first(), Some(&verified))
+                .await?;
             // During the wait, the auth file, a key or the registry of tenants may have changed.
             let mut token = HeldToken::new(&token, verified);
-            token.verified = token.verify_again(&authenticator)?;
-            let tenant = single_tenant(&token.verified.tenants)?;
-            admission::check(&handles.published, tenant, Some(&token.verified))?;
+            token.verified = admission::narrow(&handles.published, token.verify_again(&authenticator)?)?;
+            admission::check(&handles.published, token.verified.tenants.first(), Some(&token.verified))?;
             Ok::<_, TokenError>(Verified::Token(token))
         })
     }
@@ -181,7 +184,7 @@ impl Credentials {
         let Rights { scopes, tenants } = api.authenticator.rights_without_token(&caller.identities);
         let tenant = single_tenant(&tenants)?;
         if tenant.is_some() && caller.tenant.is_some() && caller.tenant.as_ref() != tenant {
-            return Err(TokenError::TenantNotChosen);
+            return Err(TokenError::TenantNotChosen(caller.tenant.iter().chain(tenant).cloned().collect()));
         }
         admission::check(&api.handles.published, tenant, None)?;
         let caller = Arc::make_mut(caller);
@@ -234,14 +237,15 @@ impl Credentials {
         cx: &mut Context<'_>,
     ) -> Poll<&'static str> {
         if self.changes.poll_changed(cx)
-            && let Err(reason) =
-                self.use_awaited(authenticator).and_then(|()| self.verify_again(authenticator, published, caller))
+            && let Err(reason) = self
+                .use_awaited(authenticator, published)
+                .and_then(|()| self.verify_again(authenticator, published, caller))
         {
             return Poll::Ready(reason);
         }
         loop {
             ready!(self.next_check.as_mut().poll(cx));
-            if let Err(reason) = self.use_awaited(authenticator) {
+            if let Err(reason) = self.use_awaited(authenticator, published) {
                 return Poll::Ready(reason);
             }
             if self.tokens.iter().any(|token| token.verified.remaining().is_zero()) {
@@ -256,10 +260,10 @@ impl Credentials {
 
     /// Replaces an older token by the awaited one if its key is known now. Returns the reason if the connection must
     /// close, because the client has to prove other identities or rights from the start.
-    fn use_awaited(&mut self, authenticator: &Authenticator) -> Result<(), &'static str> {
+    fn use_awaited(&mut self, authenticator: &Authenticator, published: &Published) -> Result<(), &'static str> {
         let Some(text) = self.awaited.take() else { return Ok(()) };
         let verified = match authenticator.verify_now(&text, &self.budget) {
-            Ok(verified) => verified,
+            Ok(verified) => admission::narrow(published, verified).map_err(|_error| NO_SINGLE_TENANT)?,
             Err(TokenError::KeysUnavailable(_) | TokenError::Throttled) => {
                 self.awaited = Some(text);
                 return Ok(());
@@ -294,7 +298,7 @@ impl Credentials {
             if !verified.has_same_identities(&token.verified) {
                 return Err("a token proves other identities than before");
             }
-            token.verified = verified;
+            token.verified = admission::narrow(published, verified).map_err(|_error| NO_SINGLE_TENANT)?;
         }
         if self.has_removed_user(authenticator, caller) {
             return Err("the user of the client was removed");
@@ -365,7 +369,7 @@ fn limit_scopes(scopes: Scopes, tenant: Option<&TenantName>) -> Scopes {
 
 /// Returns the only tenant; `None` without one. Several are an error, because ZooKeeper's clients cannot choose one.
 fn single_tenant(tenants: &[TenantName]) -> Result<Option<&TenantName>, TokenError> {
-    if tenants.len() > 1 { Err(TokenError::TenantNotChosen) } else { Ok(tenants.first()) }
+    if tenants.len() > 1 { Err(TokenError::TenantNotChosen(tenants.to_vec())) } else { Ok(tenants.first()) }
 }
 
 /// Whether the client has proven nothing, on a server that permits nothing to anonymous callers.

@@ -1,12 +1,16 @@
-//! Claims of identity providers: where their tokens have scopes and roles.
+//! Claims of identity providers: where their tokens have scopes, roles and groups.
 
 use std::fs;
 
 use http::{Method, StatusCode};
+use quorate_client::Client;
+use quorate_jute::Request;
+use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{RestClient, Server};
 use serde_json::{Value, json};
 
-use super::issuer::Issuer;
+use super::issuer::{Issuer, SCOPES};
+use super::zookeeper::{authenticate, call};
 use super::{get, request_metrics};
 
 /// Returns the status of a write with a token that has these claims.
@@ -48,5 +52,32 @@ async fn log_names_a_configured_claim_that_no_token_has() {
     let log = server.log();
     assert!(log.contains("/https:~1~1corp.example~1roles"), "{log}");
     assert_eq!(Server::find_secret(log), None);
+    request_metrics(&server, &issuer).await;
+}
+
+#[tokio::test]
+async fn only_groups_that_are_tenants_count_in_each_api() {
+    let issuer = Issuer::new(&[]);
+    let server = issuer.start_server(&[]);
+    let client = |token: &str| Client::builder().addresses([server.address("grpc")]).token(token).build();
+    let operator = client(&issuer.token(&SCOPES));
+    let token = issuer.token_with(&json!({"iss": "teams", "tenant": ["/shop", "/All Staff", "/staff", "/bank"]}));
+    let refused = client(&token).caller().await.unwrap_err();
+    assert!(refused.message().ends_with("`quorate tenant create`: bank, shop, staff"), "{refused}");
+
+    operator.create_tenant("shop").await.unwrap();
+    assert_eq!(client(&token).caller().await.unwrap().tenant(), Some("shop"));
+    let address = server.address("zookeeper").parse().unwrap();
+    let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(10_000)).await.unwrap();
+    assert_eq!(authenticate(&mut zookeeper, &token).await, Some(0));
+    let read = Request::GetData { path: "/tenants/shop".into(), watch: false };
+    // Each change of the registry makes the connection verify its token again.
+    operator.create_tenant("other").await.unwrap();
+    assert_eq!(call(&mut zookeeper, 1, &read).await, Some(0));
+
+    operator.create_tenant("bank").await.unwrap();
+    assert_eq!(client(&token).caller().await.unwrap_err().tenants(), ["bank", "shop"]);
+    assert_eq!(get(&server.rest(), "/v1/whoami", Some(&token)).await.json()["tenants"], json!(["bank", "shop"]));
+    assert_eq!(call(&mut zookeeper, 2, &read).await, None);
     request_metrics(&server, &issuer).await;
 }

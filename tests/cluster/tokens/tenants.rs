@@ -160,6 +160,8 @@ async fn first_tenant_of_an_ensemble_in_use_changes_no_rights_of_others() {
     wait_for_status(&server.rest(), "/v1/whoami", Some(&alice.token), StatusCode::OK).await;
     assert_eq!(alice.run("quorate ls /"), "");
     assert_eq!(app.run("quorate get /payroll"), "secret");
+    let status = operator.run("quorate status");
+    assert!(status.contains("tenant_claim of issuer local is new"), "{status}");
     client.set("/payroll", "more").await.unwrap();
     assert_eq!(next_data(&mut watch).await, ["more"]);
     let log = server.log();

@@ -108,6 +108,7 @@ impl Ensemble {
             );
             problems.push(problem(Warning, None, "znodes.md#quotas", text));
         }
+        problems.extend(details.new_tenant_claims.iter().map(|issuer| of_new_claim(status.header.server_id, issuer)));
         if self.is_reconfiguring {
             let text = "a change of the members is not complete yet: stop no server until `quorate members` shows it";
             problems.push(problem(Warning, None, "membership.md", text.to_owned()));
@@ -283,6 +284,14 @@ fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = Clu
         let text = format!("the certificate of server {id} for {api} {state}: replace its file");
         Some(problem(severity, id, "tls.md#replacing-certificates", text))
     })
+}
+
+fn of_new_claim(id: u32, issuer: &str) -> ClusterProblem {
+    let text = format!(
+        "tenant_claim of issuer {issuer} is new, so until its next start server {id} accepts tokens without a tenant, \
+         outside of all tenants: set tenant_required in the auth file to true, or to false to go on so"
+    );
+    problem(Warning, id, "tenant-migration.md#tenants-in-a-running-ensemble", text)
 }
 
 /// For a server that lacks no voters.

@@ -34,6 +34,7 @@ impl From<tonic::Status> for Error {
             name,
             message: message_of(&status),
             path: metadata("path"),
+            tenants: metadata("tenants").iter().flat_map(|names| names.split(", ")).map(str::to_owned).collect(),
             retry_after: status.get_details_retry_info().and_then(|retry| retry.retry_delay),
             zxid: number("zxid"),
             header: number("cluster_id").map(header),

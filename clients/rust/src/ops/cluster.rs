@@ -154,6 +154,8 @@ pub struct StatusDetails {
     pub connection_failures: Vec<v1::ConnectionFailure>,
     /// The id of each server with the id of a server that it cannot reach.
     pub cut_links: Vec<(u32, u32)>,
+    /// The issuers whose tokens need no tenant only until the server's next start.
+    pub new_tenant_claims: Vec<String>,
 }
 
 impl From<&v1::StatusResponse> for StatusDetails {
@@ -170,6 +172,7 @@ impl From<&v1::StatusResponse> for StatusDetails {
             low_disks: low_disks(&response.members),
             connection_failures: response.connection_failures.clone(),
             cut_links: response.cut_links.iter().map(|link| (link.from_id, link.to_id)).collect(),
+            new_tenant_claims: response.new_tenant_claims.clone(),
         }
     }
 }

@@ -58,6 +58,7 @@ async fn new_tenant_claim_locks_no_present_caller_out() {
         change(&lines).await;
         assert_eq!(tenants(&authenticator, &present).unwrap(), [], "{lines}");
         assert_eq!(tenants(&authenticator, &member).unwrap(), [name("shop")], "{lines}");
+        assert_eq!(authenticator.new_tenant_claims().is_empty(), lines.contains("tenant_required"), "{lines}");
     }
     // After a restart, only what the file says counts.
     assert_eq!(tenants(&dir.load().unwrap(), &present).unwrap(), []);
@@ -91,22 +92,67 @@ fn certificate_can_be_in_a_tenant() {
 }
 
 #[test]
-fn caller_chooses_among_its_tenants_and_super_user_among_all() {
-    let (one, two) = (vec![name("shop")], vec![name("bank"), name("shop")]);
-    let choose = |tenants: &[TenantName], scopes, requested| {
-        tenant::choose(tenants, scopes, requested)
-            .map(|tenant| tenant.map(str::to_owned))
-            .map_err(|error| error.reason())
+fn groups_that_cannot_be_tenants_are_left_out() {
+    let tenants = |settings: &str, groups: Value, role: &str| {
+        let grant = "[[grant]]\nto = \"role:test/operator\"\ntenant = \"\"\n";
+        let settings = format!("tenant_claim = \"/groups\"\n{settings}\n{grant}");
+        rights(&settings, json!({"groups": groups, "roles": role})).map(|(tenants, _)| tenants)
     };
-    let shop = || Ok(Some("shop".to_owned()));
-    let znodes = Scopes::ZNODE_READ;
-    assert_eq!(choose(&[], znodes, None), Ok(None));
-    assert_eq!(choose(&[], znodes, Some("shop")), Err("other_tenant"));
-    assert_eq!(choose(&[], Scopes::SUPER, Some("shop")), shop());
-    assert_eq!((choose(&one, znodes, None), choose(&one, znodes, Some("shop"))), (shop(), shop()));
-    assert_eq!(choose(&one, znodes, Some("bank")), Err("other_tenant"));
-    assert_eq!(choose(&two, znodes, None), Err("tenant_not_chosen"));
-    assert_eq!(choose(&two, znodes, Some("shop")), shop());
+    let groups = json!(["/shop", "All Staff", "bank", "/bank/vault", "/teams/web", "/teams/web/leads"]);
+    assert_eq!(tenants("", groups.clone(), "user").unwrap(), "bank shop");
+    assert_eq!(tenants("tenant_prefix = \"/teams/\"", groups, "user").unwrap(), "web");
+    // Such a caller must not end up outside of all tenants.
+    for settings in ["", "tenant_required = false"] {
+        assert!(tenants(settings, json!(["/All Staff"]), "user").unwrap_err().contains("/All Staff"));
+        assert_eq!(tenants(settings, json!(["/All Staff"]), "operator").unwrap(), "");
+    }
+    assert!(tenants("tenant_prefix = \"team-\"", json!(["shop"]), "user").unwrap_err().contains("team-NAME"));
+}
+
+#[test]
+fn caller_chooses_among_its_tenants_and_super_user_among_all() {
+    let deletion = TenantChange::Delete { name: name("old") };
+    let registry = registry(&[create("shop"), create("bank"), suspend("bank"), create("old"), deletion]);
+    let (znodes, shop) = (Scopes::ZNODE_READ, Ok(Some("shop")));
+    for (names, scopes, requested, expected) in [
+        ("", znodes, None, Ok(None)),
+        ("", znodes, Some("shop"), Err(("other_tenant", None))),
+        ("", Scopes::SUPER, Some("shop"), shop),
+        ("shop", znodes, None, shop),
+        ("shop", znodes, Some("shop"), shop),
+        ("shop staff", znodes, Some("bank"), Err(("other_tenant", Some("shop")))),
+        ("bank shop staff", znodes, None, Err(("tenant_not_chosen", Some("bank, shop")))),
+        ("bank shop", znodes, Some("shop"), shop),
+        ("old shop staff", znodes, None, shop),
+        ("old staff", znodes, None, Err(("unknown_tenant", None))),
+    ] {
+        let tenants: Vec<TenantName> = names.split_whitespace().map(name).collect();
+        let chosen = tenant::choose(&tenants, scopes, requested, || Some(Arc::clone(&registry)));
+        let expected = expected.map_err(|(reason, choices)| (reason, choices.map(str::to_owned)));
+        assert_eq!(chosen.map_err(|error| (error.reason(), error.choices())), expected, "{names}");
+    }
+}
+
+#[test]
+fn another_claim_names_the_caller_and_revocations_of_both_names_apply() {
+    let signers = [Signer::ed25519()];
+    let authenticator = AuthDir::with_issuer(&signers, "subject_claim = [\"/email\", \"/azp\"]").load().unwrap();
+    let token = |claims: Value| verify(&authenticator, &signers[0].token(&json!({}), &claims));
+    let alice = token(json!({"email": "alice@corp.example", "azp": "console"})).unwrap();
+    assert_eq!(names(&alice.identities), ["jwt:test/alice@corp.example"]);
+    assert_eq!(names(&token(json!({"azp": "billing"})).unwrap().identities), ["jwt:test/billing"]);
+    for (claims, reason) in [
+        (json!({}), "subject_claim"),
+        (json!({"email": "alice@corp.example", "email_verified": false, "azp": "console"}), "not verified"),
+        (json!({"email": "", "azp": "console"}), "0 bytes"),
+        (json!({"email": ["a"]}), "not a string"),
+    ] {
+        assert!(token(claims).unwrap_err().to_string().contains(reason), "{reason}");
+    }
+    for (subject, is_revoked) in [("test/alice@corp.example", true), ("test/me", true), ("test/console", false)] {
+        let checked = tenant::check(Some(&registry(&[revoke(None, Some(subject))])), None, Some(&alice));
+        assert_eq!(checked.is_err(), is_revoked, "{subject}");
+    }
 }
 
 #[test]

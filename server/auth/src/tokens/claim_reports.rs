@@ -45,17 +45,23 @@ impl ClaimReports {
     }
 
     /// Called with the claims of each verified token of an issuer.
-    pub(crate) fn check(&self, issuer: usize, token: &VerifiedToken, claims: &Value) {
+    pub(crate) fn check(&self, issuer: usize, settings: &IssuerSettings, claims: &Value) {
         for ConfiguredClaim { setting, pointer, is_settled } in &self.configured[issuer] {
             let is_missing = claims.pointer(pointer).is_none();
             if is_settled.swap(true, Ordering::Relaxed) || !is_missing {
                 continue;
             }
-            let issuer = token.issuer();
+            let issuer = settings.name.as_str();
+            let is_id_token = settings.console.as_ref().is_some_and(|client| claims["aud"] == client.id);
             match find_unescaped(claims, pointer) {
                 Some(correct) => tracing::warn!(
                     issuer, %setting, %pointer, %correct,
                     "tokens have the configured claim, but `/` in its name is written `~1` in the auth file"
+                ),
+                None if is_id_token => tracing::warn!(
+                    issuer, %setting, %pointer,
+                    "the console has sent an ID token, which lacks the configured claim: add the claim to ID tokens at \
+                     the provider, or the issuer's audience to access tokens"
                 ),
                 None => tracing::warn!(issuer, %setting, %pointer, "no token has had the configured claim yet"),
             }

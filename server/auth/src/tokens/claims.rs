@@ -1,4 +1,4 @@
-//! Reads the claims of a token: times, roles, scopes and tenants.
+//! Reads the claims of a token: times, subject, roles, scopes and tenants.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -48,6 +48,22 @@ pub(crate) fn check_name(what: &str, name: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Returns the name of the caller at the first of these JSON pointers that a token has.
+pub(crate) fn subject<'a>(claims: &'a Value, pointers: &[String]) -> Result<&'a str, String> {
+    let mut found = pointers.iter().filter_map(|pointer| Some((pointer, claims.pointer(pointer)?)));
+    let Some((pointer, name)) = found.find(|(_, name)| !name.is_null()) else {
+        return Err(format!("it has no claim at {}, the `subject_claim` of its issuer", pointers.join(" or ")));
+    };
+    // Many providers let users enter any address. Amazon Cognito writes the flag as a text.
+    let verified = &claims["email_verified"];
+    if pointer == "/email" && (*verified == false || *verified == "false") {
+        return Err("the provider has not verified its address at /email: confirm the address there".to_owned());
+    }
+    let name = name.as_str().ok_or_else(|| format!("its claim at {pointer} is not a string"))?;
+    check_name(&format!("its subject at {pointer}"), name)?;
+    Ok(name)
+}
+
 /// Returns the roles at a JSON pointer that match one of the patterns `wanted`. If that is `None`, returns all roles.
 pub(crate) fn roles<'a>(claims: &'a Value, pointer: &str, wanted: Option<&[String]>) -> Result<Vec<&'a str>, String> {
     let is_kept = |role: &str| wanted.is_none_or(|patterns| patterns.iter().any(|pattern| matches(pattern, role)));
@@ -80,15 +96,26 @@ pub(crate) fn minted_tenants(claims: &Value) -> Vec<TenantName> {
     strings_in(claims.pointer(TENANT_CLAIM)).filter_map(|name| TenantName::new(name).ok()).collect()
 }
 
-/// Returns the tenants at a JSON pointer: the name of one, or a list.
-pub(crate) fn tenants(claims: &Value, pointer: &str) -> Result<Vec<TenantName>, String> {
-    let tenant = |name: &str| {
-        TenantName::new(name).map_err(|_| {
-            let name = quote(&Value::from(name));
-            format!("its claim at {pointer} has {name}; tenants have names of lowercase letters, digits and `-`")
-        })
+/// Returns the names at a JSON pointer that a tenant can have, after `prefix`. The claim may list all groups of a user,
+/// so other entries are left out. Without a prefix, a name may follow a `/`, as in Keycloak's paths of groups. No other
+/// part of a path counts: the owners of `/bank` may be able to create `/bank/shop`.
+pub(crate) fn tenants(claims: &Value, pointer: &str, prefix: Option<&str>) -> Result<Vec<TenantName>, String> {
+    let tenant = |entry: &str| {
+        let name = match prefix {
+            Some(prefix) => entry.strip_prefix(prefix)?,
+            None => entry.strip_prefix('/').unwrap_or(entry),
+        };
+        TenantName::new(name).ok()
     };
-    let mut tenants = strings(claims, pointer)?.into_iter().map(tenant).collect::<Result<Vec<TenantName>, String>>()?;
+    let entries = strings(claims, pointer)?;
+    let mut tenants: Vec<TenantName> = entries.iter().copied().filter_map(tenant).collect();
+    if tenants.is_empty() && !entries.is_empty() {
+        let (entries, prefix) = (quote(&Value::from(entries)), prefix.unwrap_or_default());
+        return Err(format!(
+            "its claim at {pointer} has {entries}, but no tenant: that would be {prefix}NAME, with a NAME of lowercase \
+             letters, digits and `-`"
+        ));
+    }
     tenants.sort_unstable();
     tenants.dedup();
     Ok(tenants)
@@ -187,7 +214,7 @@ mod tests {
     #[test]
     fn tenants_are_one_name_or_a_list() {
         let claims = json!({"tenant": "shop", "groups": ["shop", "bank", "shop"], "org": "Big Shop", "level": 7});
-        let tenants = |pointer| tenants(&claims, pointer).map(|tenants| format!("{tenants:?}"));
+        let tenants = |pointer| tenants(&claims, pointer, None).map(|tenants| format!("{tenants:?}"));
         assert_eq!(tenants("/tenant").unwrap(), r#"["shop"]"#);
         assert_eq!(tenants("/groups").unwrap(), r#"["bank", "shop"]"#);
         assert_eq!(tenants("/other").unwrap(), "[]");

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_net::tls::rotating::FileList;
-use quorate_types::{Identity, Scopes};
+use quorate_types::{Identity, Scopes, TenantName};
 use serde_json::Value;
 
-use super::claims::{check_name, now, numeric_date, roles, scopes, tenants};
+use super::claims::{check_name, now, numeric_date, roles, scopes, subject, tenants};
 use super::kept_keys::KeptKeys;
 use super::key_set::{Candidate, KeySet, MissingKey};
 use super::remote_keys::RemoteKeys;
@@ -171,7 +171,8 @@ impl Issuer {
         Ok((verified, Arc::clone(known)))
     }
 
-    /// Checks the claims of a signed token, except for its issuer and its expiry, and returns what the token proves.
+    /// Checks the claims of a signed token, except for its issuer and its expiry, and returns what the token proves,
+    /// without tenants.
     fn check_claims(&self, claims: &Value) -> Result<VerifiedToken, String> {
         let settings = &self.settings;
         if claims.get("cnf").is_some() {
@@ -192,19 +193,20 @@ impl Issuer {
                 settings.name
             ));
         }
-        let subject = claims.get("sub").and_then(Value::as_str).unwrap_or_default();
-        check_name("its subject (`sub`)", subject)?;
+        let sub = claims.get("sub").and_then(Value::as_str).unwrap_or_default();
+        check_name("its subject (`sub`)", sub)?;
+        let subject = if settings.subject_claims.is_empty() { sub } else { subject(claims, &settings.subject_claims)? };
         let roles = roles(claims, &settings.roles_claim, settings.roles.as_deref())?;
         let identity = |scheme: &str, name: &str| {
             let id = format!("{}/{name}", settings.name);
             Identity { scheme: scheme.to_owned(), id }
         };
         let roles = roles.into_iter().map(|role| identity("role", role));
-        let tenants = settings.tenant_claim.as_deref().map_or(Ok(Vec::new()), |pointer| tenants(claims, pointer))?;
         Ok(VerifiedToken {
             identities: std::iter::once(identity("jwt", subject)).chain(roles).collect(),
+            replaced_subject: (subject != sub).then(|| identity("jwt", sub).id),
             scopes: scopes(claims, &settings.scope_claim)?.intersection(settings.scopes),
-            tenants,
+            tenants: Vec::new(),
             ignored_tenants: IgnoredTenants::default(),
             issued_s: issued,
             expires: UNIX_EPOCH + Duration::from_secs(expires),
@@ -219,6 +221,12 @@ impl Issuer {
             return Ok(());
         }
         Err(format!("its audience (`aud`) is {}, not {}", quote(audience), expected.join(" or ")))
+    }
+
+    /// Returns the tenants that a token names.
+    pub(crate) fn tenants(&self, claims: &Value) -> Result<Vec<TenantName>, String> {
+        let IssuerSettings { tenant_claim, tenant_prefix, .. } = &self.settings;
+        tenant_claim.as_deref().map_or(Ok(Vec::new()), |pointer| tenants(claims, pointer, tenant_prefix.as_deref()))
     }
 
     /// Called for a token without a tenant. If the issuer has a `tenant_claim`, only operators may have such a token:

@@ -114,6 +114,7 @@ mod tests {
         let keys = Arc::new(KeySet::parse(keys.as_bytes()).unwrap());
         let token = VerifiedToken {
             identities: Vec::new(),
+            replaced_subject: None,
             scopes: Scopes::NONE,
             tenants: Vec::new(),
             ignored_tenants: IgnoredTenants::default(),

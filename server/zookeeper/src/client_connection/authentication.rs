@@ -89,9 +89,10 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 error @ (TokenError::Invalid(_)
                 | TokenError::Revoked
                 | TokenError::UnknownTenant(_)
+                | TokenError::UnknownTenants(_)
                 | TokenError::TenantIgnored(..)
-                | TokenError::TenantNotChosen
-                | TokenError::OtherTenant),
+                | TokenError::TenantNotChosen(_)
+                | TokenError::OtherTenant(_)),
             ) => {
                 if self.allow_log(&error.to_string()) {
                     tracing::info!(%peer, %error, "token rejected");

@@ -22,6 +22,7 @@ fn token(identities: &[&str], scopes: Scopes, expires: SystemTime) -> HeldToken 
     let identities = identities.collect();
     let verified = VerifiedToken {
         identities,
+        replaced_subject: None,
         scopes,
         tenants: Vec::new(),
         ignored_tenants: Default::default(),

@@ -229,6 +229,14 @@ async fn unknown_tenant_is_looked_up_in_the_latest_registry() {
     }
 }
 
+#[tokio::test]
+async fn several_unknown_tenants_are_looked_up_in_the_latest_registry() {
+    let (connection, tenants) = (Connection::new(&[]), [create("shop")]);
+    let token = Token { roles: &["bank", "shop"], ..Token::default() };
+    let (caller, ()) = tokio::join!(connection.call(token, None), connection.sync(&tenants, Ok(Reply::Synced)));
+    assert_eq!(caller.unwrap().tenant, Some(name("shop")));
+}
+
 /// A token for a tenant, under an auth file that does not say where tokens name their tenant.
 fn ignored(tenant: &str) -> Token<'_> {
     Token { issuer: Some("plain"), ..in_tenant(tenant) }
