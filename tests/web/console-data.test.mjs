@@ -1,6 +1,7 @@
 // The parts of the console that need no browser: differences, compression, syntax, exports and locks.
 
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
@@ -13,7 +14,9 @@ const load = (name) => import(pathToFileURL(repository(`gateway/console/data/${n
 const [{ diffLines }, { editable, openContent }, { indentJson, syntaxOf, tokensOf }, { parseExport }, { recognize }] =
   await Promise.all(["diff", "content", "syntax", "export-file", "recipes"].map(load));
 
-const [{ breakage }, { encodingsOf, readable }] = await Promise.all(["syntax", "names"].map(load));
+const [{ breakage }, { encodingsOf, readable }, { digestOf, isPassword }] = await Promise.all(
+  ["syntax", "names", "acls"].map(load),
+);
 
 const bytes = (...parts) => new Uint8Array(Buffer.concat(parts.map((part) => Buffer.from(part))));
 
@@ -160,6 +163,14 @@ test("only names that are URL-encoded are decoded", () => {
   assert.deepEqual(["a%3A%2F%2Fb+c%2B", "c++ %C3%BC"].map(readable), ["a://b c+", "c++ ü"]);
   for (const name of ["100%", "a+b", "%ff", "a%0Ab", "%E2%80%AEa", "%20"]) assert.equal(readable(name), name);
   assert.deepEqual(["db-7", "a (b"].map(encodingsOf), [[], ["a%20(b", "a%20%28b", "a+%28b"]]);
+});
+
+test("a password of any length gets its digest, which is not taken for a password", () => {
+  for (let length = 0; length < 200; length++) {
+    const password = `bob:ü:${"x".repeat(length)}`;
+    assert.equal(digestOf(password), `bob:${createHash("sha1").update(password).digest("base64")}`);
+    assert.deepEqual([password, digestOf(password)].map(isPassword), [true, false]);
+  }
 });
 
 test("an export is read as editors save it, and refused if it is not whole", () => {

@@ -299,6 +299,8 @@ test("an edit stays when the provider's session ends, with its encoding and its 
   await button(page, "Review and save").click();
   await button(dialog(page), "Save").click();
   await button(dialog(page), /^Save mine/).click();
+  await shows(dialog(page), "Before: not compressed. After: gzip.");
+  await button(dialog(page), "Save").click();
   await showsValue(page, "one\r\nsecret");
   assert.equal(gunzipSync(await operator.bytes("/a")).toString(), "one\r\nsecret");
 });

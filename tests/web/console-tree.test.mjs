@@ -200,6 +200,51 @@ test("a parent shows its children with their values, page by page", async (t) =>
   await showsValue(page, "changed");
 });
 
+test("two clicks lead from the first page to the biggest subtree, which is measured only on request", async (t) => {
+  const server = await Server.start(t);
+  const client = new Client(server.http);
+  const large = "x".repeat(512 * 1024);
+  await client.put({
+    "/a": "small",
+    "/z/logs/1": large,
+    "/z/logs/2": large,
+    "/z/logs/3": large,
+    "/z/rest": "",
+    "/hidden": "",
+  });
+  await client.send("PUT", "acls/hidden", { acl: [{ scheme: "ip", id: "10.0.0.1", perms: "r" }] });
+  const page = await openConsole(t, server.http);
+  let walks = 0;
+  page.on("request", (request) => (walks += Number(request.url().includes("/v1/sizes"))));
+  await link(page, "Find the biggest subtrees").click();
+  const first = page.getByRole("table", { name: "Biggest subtrees" }).locator("tbody tr").first();
+  assert.match(await first.textContent(), /^zmostly in z\/logs100 %1.5 MiB61.5 MiB$/);
+  await shows(page, "This leaves out 1 znode that you may not read");
+  await link(page, "z/logs").click();
+  await shows(first, "33 %");
+  await client.put({ "/z/logs/4": large + large.slice(1000) });
+  await shows(page, "4 children");
+  assert.equal(walks, 2);
+  await button(page, "Measure again").click();
+  await link(first, "4").click();
+  await page.getByRole("group", { name: "Value" }).waitFor();
+});
+
+test("a long measurement shows that it works, and is not taken for an outage", async (t) => {
+  const server = await Server.start(t);
+  const page = await openConsole(t, server.http);
+  await page.clock.install();
+  await link(page, "Space").waitFor();
+  const asked = Promise.withResolvers();
+  await page.route("**/v1/sizes/**", asked.resolve);
+  await link(page, "Space").click();
+  const route = await asked.promise;
+  await page.clock.fastForward(60_000);
+  await shows(page, /^Measuring the subtree…6\d s$/);
+  await route.continue();
+  await link(page.getByRole("table", { name: "Biggest subtrees" }), "zookeeper").waitFor();
+});
+
 test("markup in names and values is shown as text", async (t) => {
   const server = await Server.start(t);
   const client = new Client(server.http);

@@ -145,6 +145,51 @@ test("views of the tree", async (t) => {
   await check(page, "outage", "The server does not answer");
 });
 
+test("views of children, space and access", async (t) => {
+  const { args, mint } = ownIssuer(t, 'anonymous = ["znode:read", "znode:write"]');
+  const server = await Server.start(t, { args });
+  const token = mint("alice", "znode:read,znode:write");
+  const client = new Client(server.http, token);
+  await fill(client);
+  const provider = encodeURIComponent(
+    "dubbo://10.0.3.17:20880/com.shop.CartService?application=cart&methods=add,list&side=provider",
+  );
+  await client.put({
+    "/billing/db-password": "secret",
+    "/billing/keys/signing": "",
+    [`/dubbo/${provider}`]: "10.0.3.17",
+  });
+  await client.put({ "/config/search/index/a": "x".repeat(30_000), "/config/search/index/b": "x".repeat(30_000) });
+  await client.send("PUT", "acls/billing", { acl: [{ scheme: "auth", perms: "cdrwa" }] });
+  const page = await openConsole(t, server.http, "#/tree/config/search");
+  const visit = (address) => page.goto(`${server.http}/console/#/tree${address}`);
+  await check(page, "children", "products-v7");
+  const measured = Promise.withResolvers();
+  await page.route("**/v1/sizes/**", (route) => measured.promise.then(() => route.continue()));
+  await visit("?tab=space");
+  await check(page, "measuring", "Measuring the subtree");
+  measured.resolve();
+  await check(page, "space", "Memory is an estimate");
+  await visit(`/dubbo/${encodeURIComponent(provider)}`);
+  await check(page, "encoded-name", "Stored as");
+  await visit("/billing");
+  await checkDialog(page, button(page, "Enter a password"), "password", "never stored");
+  await link(page, "Sign in").click();
+  await signIn(page, token);
+  await button(page, "New child").click();
+  await page.getByLabel(/^Name/).fill("api-key");
+  await check(page, "create-open", "read and change /billing/api-key");
+  await page.keyboard.press("Escape");
+  await link(page, "ACL").click();
+  await check(page, "acl-private", "although this znode is private");
+  await button(page, "Protect it for me").click();
+  await check(page, "acl-protect", "The ACL changes in 3 of 3");
+  await button(page, "Save").click();
+  await shows(page, "Protected /billing");
+  await visit("/billing/keys?tab=acl");
+  await check(page, "acl-inside", "inside the protected subtree");
+});
+
 test("views of an ensemble", async (t) => {
   const ensemble = await Ensemble.start(t);
   const [first, ...others] = ensemble.servers;

@@ -116,7 +116,7 @@ export async function signOut() {
 
 function dropToken() {
   clearTimeout(renewalTimer);
-  grant = connection.token = undefined;
+  grant = connection.token = connection.password = undefined;
 }
 
 /** @param {Grant} next */

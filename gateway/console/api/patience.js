@@ -21,12 +21,12 @@ export class Patience {
   }
 
   /** Waits for the next part of the answer. @template T @param {Promise<T>} part */
-  async wait(part, uploadBytes = 0) {
-    const uploadMs = uploadBytes / UPLOAD_BYTES_PER_MS;
+  async wait(part, uploadBytes = 0, workMs = 0) {
+    const extraMs = uploadBytes / UPLOAD_BYTES_PER_MS + workMs;
     let isLate = false;
-    const late = setTimeout(() => ((isLate = true), this.#onLate(1)), uploadMs + LATE_MS);
+    const late = setTimeout(() => ((isLate = true), this.#onLate(1)), extraMs + LATE_MS);
     try {
-      return await this.#limit(part, uploadMs + SILENCE_MS_MAX);
+      return await this.#limit(part, extraMs + SILENCE_MS_MAX);
     } finally {
       clearTimeout(late);
       if (isLate) this.#onLate(-1);

@@ -1,12 +1,13 @@
 // Requests to the HTTP API: credentials, errors, time limits, and reads that never go back in time.
 
+import { fromText, toBase64 } from "../data/bytes.js";
 import { Patience } from "./patience.js";
 
 /** The API is beside the console, so a proxy may serve both below any path. */
 const BASE = new URL("../../", import.meta.url);
 const LINES = "application/x-ndjson";
 /** The reads that a server without a quorum can answer from its own state. */
-const LOCAL_READS = /^v1\/(znodes|children|acls|stats|history|tree|search|multi|access-checks)(\/|$)/;
+const LOCAL_READS = /^v1\/(znodes|children|acls|stats|history|tree|search|sizes|multi|access-checks)(\/|$)/;
 
 /**
  * @typedef {object} Options
@@ -14,6 +15,7 @@ const LOCAL_READS = /^v1\/(znodes|children|acls|stats|history|tree|search|multi|
  * @property {Record<string, string | number | boolean | string[] | null | undefined>} [query]
  * @property {unknown} [json] The body.
  * @property {Record<string, string>} [headers]
+ * @property {number} [workMs] How long the server may work in silence before the usual time limits begin.
  * @property {boolean} [isRead] For a `POST` that changes nothing.
  * @property {boolean} [isAnonymous] Without the token and the tenant.
  * @property {AbortSignal} [signal]
@@ -50,6 +52,8 @@ export const ignore =
 export const connection = {
   /** @type {string | undefined} The bearer token, which is nowhere else. */
   token: undefined,
+  /** @type {string | undefined} `NAME:PASSWORD` for digests in ACLs; only without a token. */
+  password: undefined,
   /** @type {string | null} The chosen tenant. */
   tenant: null,
   /** The newest `Quorate-Zxid`: `CLUSTER:ZXID`. A proxy may send the next request to a server that lags. */
@@ -77,6 +81,9 @@ export function setCondition(condition) {
 export function onCondition(listener, signal) {
   conditions.addEventListener("change", listener, { signal });
 }
+
+/** The header `Authorization` for a password. @param {string} password `NAME:PASSWORD` */
+export const basic = (password) => `Basic ${toBase64(fromText(password))}`;
 
 /** Makes later reads show at least this txn. @param {string} zxid */
 export function noteZxid(zxid, cluster = connection.newest.split(":")[0]) {
@@ -120,10 +127,12 @@ async function send(resource, options) {
   const all = new Headers({ Accept: "application/json", ...headers });
   if (json !== undefined) all.set("Content-Type", "application/json");
   if (connection.token && !isAnonymous) all.set("Authorization", `Bearer ${connection.token}`);
+  if (connection.password && !all.has("Authorization") && !isAnonymous)
+    all.set("Authorization", basic(connection.password));
   if (connection.tenant && !isAnonymous) all.set("Quorate-Tenant", encodeURIComponent(connection.tenant));
   if (connection.newest) all.set("Quorate-Min-Zxid", connection.newest);
   const body = json === undefined ? undefined : new TextEncoder().encode(JSON.stringify(json));
-  const init = { method, headers: all, body, signal };
+  const init = { method, headers: all, body, signal, workMs: options.workMs };
   const response = await fetchInTime(url, init, headers.Accept === LINES).catch(() => signal?.throwIfAborted());
   const isFromApi = response?.headers.get("Content-Type")?.startsWith("application/problem+json");
   const isSuccess = response?.ok || response?.status === 304;
@@ -141,13 +150,17 @@ async function send(resource, options) {
 
 /**
  * `fetch` with time limits. The response has arrived completely, unless it is a stream.
- * @param {URL} url @param {RequestInit & { body?: Uint8Array }} init @param {boolean} wantsStream
+ * @param {URL} url @param {RequestInit & { body?: Uint8Array, workMs?: number }} init @param {boolean} wantsStream
  */
 async function fetchInTime(url, init, wantsStream) {
   const patience = new Patience((change) => setCondition({ lateRequests: connection.lateRequests + change }));
   const signal = AbortSignal.any([patience.signal, init.signal ?? []].flat());
   // Values stay out of the browser's cache on disk.
-  const response = await patience.wait(fetch(url, { ...init, signal, cache: "no-store" }), init.body?.length);
+  const response = await patience.wait(
+    fetch(url, { ...init, signal, cache: "no-store" }),
+    init.body?.length,
+    init.workMs,
+  );
   const reader = response.body?.getReader();
   if (!reader) return response;
   if (wantsStream && response.ok) {

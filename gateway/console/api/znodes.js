@@ -11,6 +11,8 @@ import { isProblem, Problem, request, requestJson, requestLines } from "./reques
 /** The limits of a txn. The body of a request may have 1,500,000 bytes. */
 const OPERATIONS_MAX = 4096;
 const BODY_BYTES_MAX = 1_450_000;
+/** Ten million znodes take tens of seconds, and the measurements of other callers may come first. */
+const MEASURING_MS_MAX = 300_000;
 
 /**
  * Returns a znode, or `undefined` if there is none. If `known` is up to date, it is returned without a transfer.
@@ -35,9 +37,32 @@ export function getChildren(path, query, signal) {
   return requestJson(`v1/children${encodePath(path)}`, { query, signal });
 }
 
-/** @param {string} path @param {AbortSignal} signal @returns {Promise<Api.Acl>} */
+/** @param {string} path @param {AbortSignal} [signal] @returns {Promise<Api.Acl>} */
 export function getAcl(path, signal) {
   return requestJson(`v1/acls${encodePath(path)}`, { signal });
+}
+
+/**
+ * Unlike a multi, this can protect a znode that has children.
+ * @param {string} path @param {Api.AclEntry[]} acl @param {number} aversion
+ */
+export async function setAcl(path, acl, aversion) {
+  try {
+    await request(`v1/acls${encodePath(path)}`, { method: "PUT", query: { aversion }, json: { acl } });
+  } catch (error) {
+    if (isProblem(error, "BAD_VERSION")) error.message = `another client has changed ${path}: cancel, and start again`;
+    throw error;
+  }
+}
+
+/** @param {string} path @param {number} limit @param {AbortSignal} signal @returns {Promise<Api.SubtreeSize>} */
+export function getSize(path, limit, signal) {
+  return requestJson(`v1/sizes${encodePath(path)}`, { query: { limit }, workMs: MEASURING_MS_MAX, signal });
+}
+
+/** @param {string} path @param {Options} options @returns {Promise<Api.AccessAnswer>} */
+export function checkAccess(path, options) {
+  return requestJson("v1/access-checks", { method: "POST", isRead: true, json: { path, perms: "r" }, ...options });
 }
 
 /**
@@ -53,14 +78,7 @@ export function getHistory(path, query, signal) {
  */
 export async function getPermissions(path, signal) {
   try {
-    /** @type {Api.AccessAnswer} */
-    const answer = await requestJson("v1/access-checks", {
-      method: "POST",
-      isRead: true,
-      json: { path, perms: "r" },
-      signal,
-    });
-    return answer.granted;
+    return (await checkAccess(path, { signal })).granted;
   } catch (error) {
     if (isProblem(error, "NO_NODE", "NO_AUTH", "INVALID_PATH")) return "";
     throw error;
@@ -86,7 +104,7 @@ export async function transact(operations) {
 }
 
 /** The changes that create the missing ancestors of a path. @param {string} path @returns {Promise<Api.Operation[]>} */
-export async function ancestorCreations(path) {
+async function ancestorCreations(path) {
   const results = await readAll(lineageOf(parentOf(path)).map((above) => ({ op: "exists", path: above })));
   return results.filter(({ stat, error }) => !stat && !error).map(({ path }) => ({ op: "create", path }));
 }

@@ -4,7 +4,7 @@ import { decode, fromText } from "./bytes.js";
 import { isWithin, parentOf } from "./paths.js";
 
 /** @import { Bytes } from "./bytes.js" */
-/** @import { Copy } from "../tree/actions/subtrees.js" */
+/** @import { Copy } from "../tree/actions/creations.js" */
 
 /** The keys of a znode. The last two are for the remarks of users. */
 const KEYS = ["path", "data", "encoding", "mode", "ttl_ms", "acl", "stat", "note", "comment"];

@@ -18,10 +18,12 @@ import { deleteZnodes } from "./actions/delete.js";
 import { exportZnodes } from "./actions/export.js";
 import { importZnodes } from "./actions/import.js";
 import { draftOf } from "./drafts.js";
+import { passwordOffer } from "./password.js";
 import { aclTab } from "./tabs/acl.js";
 import { childrenTable } from "./tabs/children.js";
 import { historyTab } from "./tabs/history.js";
 import { quotaTab } from "./tabs/quota.js";
+import { spaceTab } from "./tabs/space.js";
 import { statTab } from "./tabs/stat.js";
 import { valueTab } from "./tabs/value.js";
 
@@ -47,6 +49,7 @@ const STAT_INTERVAL_MS = 1000;
 
 const TABS = [
   { name: "", title: "Value", show: overviewTab },
+  { name: "space", title: "Space", show: spaceTab },
   { name: "history", title: "History", show: historyTab },
   { name: "stat", title: "Stat", show: statTab },
   { name: "acl", title: "ACL", show: aclTab },
@@ -249,8 +252,12 @@ function overviewTab(root, subject, signal) {
 }
 
 /** @type {Tab} */
-function deniedTab(root) {
-  return () => draw(root, empty("You may not read this znode", "Its ACL does not grant that to your identities."));
+function deniedTab(root, subject) {
+  return () => {
+    const advice = empty("You may not read this znode", "Its ACL does not grant that to your identities.");
+    advice.append(passwordOffer(subject.path));
+    draw(root, advice);
+  };
 }
 
 /** @type {Tab} */

@@ -17,6 +17,7 @@ import { Favourites } from "./favourites.js";
 import { TreeList } from "./list.js";
 import { Tree } from "./model.js";
 import { ZnodePanel } from "./panel.js";
+import { passwordSign } from "./password.js";
 import { Search } from "./search.js";
 
 /** @type {import("../ui/route.js").Screen} */
@@ -32,7 +33,7 @@ export function treeScreen(root, signal) {
   const favourites = new Favourites(drawFavourites);
   const favouriteLinks = h.nav({ class: "favourites", "aria-label": "Favourites" });
   const marked = h.div({ class: "row" });
-  const footer = h.div({ class: "foot" }, live.element, marked);
+  const footer = h.div({ class: "foot" }, live.element, passwordSign(), marked);
   const details = h.section({ class: "details", "aria-label": "Selected znode", tabindex: -1 });
   const browser = h.div({ class: "browser" }, search.field, favouriteLinks, list.element, search.results, footer);
   root.append(h.div({ class: "split" }, browser, details));

@@ -1,14 +1,17 @@
 // Copies or moves subtrees, in one txn.
 
 import { isProblem } from "../../api/request.js";
-import { ancestorCreations, readAll, toTransactions, transact } from "../../api/znodes.js";
+import { readAll, toTransactions, transact } from "../../api/znodes.js";
+import { hasHiddenDigest } from "../../data/acls.js";
 import { childOf, commonTopOf, isPermanent, isWithin, nameOf, parentOf, rebase, typedPath } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
+import { portable } from "../places.js";
+import { exposureWarning, forecast, planCreations } from "./creations.js";
 import { deleteEmptyParents, newQuotaZnodes, offerQuotas, quotaPath } from "./quotas.js";
-import { creations, deletions, hasHiddenDigest, readSubtrees } from "./subtrees.js";
+import { deletions, readSubtrees } from "./subtrees.js";
 
 /**
  * Returns the path of the copy, or of the parent of several copies.
@@ -19,7 +22,7 @@ export async function copyZnodes(tops, verb) {
   const permanent = tops.find((top) => top === "/" || (isMove && isPermanent(top)));
   if (permanent) throw new Error(`${permanent} cannot be ${isMove ? "moved" : "copied"}`);
   const { znodes: all, hidden } = await readSubtrees(tops, "data,acl");
-  const znodes = all.filter(({ stat }) => !stat.ephemeral_owner);
+  const znodes = await portable(all.filter(({ stat }) => !stat.ephemeral_owner));
   const omissions = [
     all.length > znodes.length && `${format.count(all.length - znodes.length, "ephemeral znode")} of running clients`,
     hidden > 0 && `${format.count(hidden, "znode")} that you may not read`,
@@ -35,24 +38,45 @@ export async function copyZnodes(tops, verb) {
   const target = nameInput({ required: true, autofocus: true, value: single ?? commonTopOf(tops.map(parentOf)) });
   const number = format.count(znodes.length, "znode");
 
-  async function run() {
-    const typed = typedPath(target.value);
-    const placeOf = (/** @type {string} */ top) => (single ? typed : childOf(typed, nameOf(top)));
+  const placeOf = (/** @type {string} */ top) =>
+    single ? typedPath(target.value) : childOf(typedPath(target.value), nameOf(top));
+
+  async function plan() {
     const copies = tops.flatMap((top) => {
       const to = placeOf(top);
       if (to === top) throw new Error(`${top} is there already: change the path`);
       if (isMove && tops.some((source) => isWithin(to, source))) throw new Error(`${to} is inside of what is moved`);
       const own = znodes.filter(({ path }) => isWithin(path, top));
-      return creations(own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) })));
+      return own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
     });
-    const operations = [...(await ancestorCreations(placeOf(tops[0] ?? "/"))), ...copies];
-    // A move must not lose a write that came after the copies were read.
+    return { ...(await planCreations(copies)), copies };
+  }
+
+  const outlook = forecast(plan, (planned) => {
+    const topOf = (/** @type {{ path: string }} */ { path }) => planned.places.get(path)?.top;
+    const left = planned.copies.find((copy) => copy.protectedBy && !topOf(copy))?.protectedBy;
+    const heirs = planned.copies.filter((copy) => !copy.acl && topOf(copy));
+    const inheritance =
+      heirs[0] &&
+      `In the protected subtree ${topOf(heirs[0])}, the ACL of the parent replaces the open one of ${format.count(heirs.length, "znode")}.`;
+    return [
+      exposureWarning(planned),
+      left &&
+        note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children will be open.`),
+      inheritance && note("accent", inheritance),
+    ];
+  });
+  target.oninput = outlook.update;
+
+  async function run() {
+    const typed = typedPath(target.value);
+    const { operations } = await outlook.confirmed();
     const limits = tops.flatMap((top) => {
       const own = quotas.chosen().filter(({ path }) => isWithin(path, quotaPath(top)));
       return own.map((znode) => ({ ...znode, path: rebase(znode.path, quotaPath(top), quotaPath(placeOf(top))) }));
     });
-    if (limits[0])
-      operations.push(...(await ancestorCreations(limits[0].path)), ...creations(await newQuotaZnodes(limits)));
+    operations.push(...(await planCreations(await newQuotaZnodes(limits))).operations);
+    // A move must not lose a write that came after the copies were read.
     if (isMove) operations.push(...deletions([...znodes, ...quotas.chosen()]));
     if (toTransactions(operations).length > 1) throw new Error("this is too much for one txn: use Export and Import");
     // A txn has no condition for an ACL that it does not change.
@@ -72,6 +96,7 @@ export async function copyZnodes(tops, verb) {
 
   const body = [
     field(single ? "New path" : "New parent", target, "Missing parents are created. Nothing is overwritten."),
+    outlook.element,
     pathList(znodes.map(({ path }) => path)),
     omissions && note("warn", `The copy leaves out ${omissions}.`),
     quotas.view,

@@ -1,11 +1,15 @@
 // Creates a znode.
 
-import { create } from "../../api/znodes.js";
+import { getAcl, transact } from "../../api/znodes.js";
+import { grantsOf, hasHiddenDigest, isOpen, ONLY_ME, OPEN, PROTECTED } from "../../data/acls.js";
 import { childOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { numberInput, numberOf } from "../../ui/number-field.js";
-import { field, nameInput, notify } from "../../ui/parts.js";
+import { button, field, nameInput, notify } from "../../ui/parts.js";
+import { aclForm, protectionSwitch } from "../acl-form.js";
+import { hasIdentity } from "../identities.js";
+import { exposureWarning, forecast, outcomeOf, planCreations } from "./creations.js";
 
 /** @type {[Api.Mode, string][]} */
 const MODES = [
@@ -18,20 +22,62 @@ const MODES = [
 /** Returns the path of the new znode. @param {string} parent */
 export function createZnode(parent, initialName = "") {
   const name = nameInput({ required: true, autofocus: true, value: initialName });
-  const value = h.textarea({ class: "mono", rows: 5, spellcheck: "false" });
+  const value = h.textarea({ class: "mono", rows: 4, spellcheck: "false" });
   const mode = h.select(MODES.map(([kind, label]) => h.option({ value: kind }, label)));
   const seconds = numberInput(600);
   const lifetime = field("Time to live in seconds", seconds);
   lifetime.hidden = true;
   mode.oninput = () => (lifetime.hidden = mode.value !== "ttl");
 
-  async function run() {
-    const path = await create({
-      path: childOf(parent, name.value.trim().replace(/^\/+/, "")),
+  const access = h.select(
+    h.option({ value: "default" }, "The default of this place"),
+    h.option({ value: "parent" }, "The ACL of the parent"),
+    hasIdentity() && h.option({ value: "me" }, "Only for me"),
+    h.option({ value: "open" }, "Open to all callers"),
+    h.option({ value: "entries" }, "These entries:"),
+  );
+  const form = aclForm(hasIdentity() ? ONLY_ME : OPEN, onAccess);
+  const protection = protectionSwitch(false);
+
+  async function chosenAcl() {
+    if (access.value !== "parent") return { me: ONLY_ME, open: OPEN, entries: form.read() }[access.value];
+    const present = await getAcl(parent);
+    if (hasHiddenDigest(present)) throw new Error(`the ACL of ${parent} has digests that you may not see`);
+    return grantsOf(present.acl);
+  }
+
+  async function plan() {
+    const acl = await chosenAcl();
+    const znode = {
+      path: childOf(parent, name.value ? name.value.trim().replace(/^\/+/, "") : "…"),
       data: value.value,
       mode: /** @type {Api.Mode} */ (mode.value),
       ttl_ms: mode.value === "ttl" ? numberOf(seconds, "write the seconds, such as 600") * 1000 : undefined,
-    });
+      acl: acl && protection.input.checked && !protection.element.hidden ? [...acl, PROTECTED] : acl,
+    };
+    return { ...(await planCreations([znode], { aclAbove: isOpen(acl) ? undefined : acl })), path: znode.path };
+  }
+
+  const outlook = forecast(plan, (planned) => {
+    const adopt = () => ((access.value = "parent"), access.focus(), onAccess());
+    const isOffered = access.value === "default" && planned.places.get(parent)?.acl;
+    const remedy = isOffered && button("Give it the ACL of the parent", adopt, { class: "small" });
+    return exposureWarning(planned, remedy) ?? outcomeOf(planned, planned.path);
+  });
+
+  function onAccess() {
+    form.element.hidden = access.value !== "entries";
+    protection.element.hidden = access.value === "default" || access.value === "open";
+    outlook.update();
+  }
+
+  form.element.hidden = protection.element.hidden = true;
+  access.oninput = protection.input.oninput = onAccess;
+  name.oninput = outlook.update;
+
+  async function run() {
+    const results = await transact((await outlook.confirmed()).operations);
+    const path = results.findLast(({ op }) => op === "create")?.path;
     notify(`Created ${path}.`);
     return path;
   }
@@ -39,8 +85,11 @@ export function createZnode(parent, initialName = "") {
   const body = [
     field("Name", name, "With slashes, missing parents are created, too."),
     field("Value", value),
-    field("Kind", mode),
+    h.div({ class: "fields" }, field("Kind", mode), field("Access", access)),
     lifetime,
+    form.element,
+    protection.element,
+    outlook.element,
   ];
   return ask({ title: `New znode in ${parent}`, body, choices: [{ label: "Create", run }] });
 }

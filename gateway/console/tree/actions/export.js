@@ -2,11 +2,13 @@
 
 import { connection } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
+import { hasHiddenDigest } from "../../data/acls.js";
 import { commonTopOf, isWithin, lineageOf, nameOf, parentOf } from "../../data/paths.js";
 import { download } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { notify, notifyFailure } from "../../ui/parts.js";
-import { hasHiddenDigest, isOpen, readSubtrees } from "./subtrees.js";
+import { portable } from "../places.js";
+import { readSubtrees } from "./subtrees.js";
 
 /** @param {string[]} tops */
 export async function exportZnodes(tops) {
@@ -18,12 +20,12 @@ export async function exportZnodes(tops) {
     frame.push(...(await getTree(path, { with: "data,acl", depth: 0 })).znodes);
   }
   const { znodes: found, hidden, zxid } = await readSubtrees(tops, "data,acl");
-  const znodes = [...frame, ...found].filter(({ stat }) => !stat.ephemeral_owner);
+  const znodes = await portable([...frame, ...found].filter(({ stat }) => !stat.ephemeral_owner));
   if (znodes.length === frame.length) throw new Error("there is nothing to export: ephemeral znodes are left out");
   const lines = [
     { quorate_export: 1, path: top, zxid, cluster_id: connection.newest.split(":")[0] },
     ...znodes.map(({ path, data, encoding, mode, ttl_ms, acl, stat }) => {
-      return { path, data, encoding, mode, ttl_ms, acl: isOpen(acl) ? undefined : acl, stat };
+      return { path, data, encoding, mode, ttl_ms, acl, stat };
     }),
     { end: { znodes: znodes.length } },
   ];

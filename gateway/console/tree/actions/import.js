@@ -1,7 +1,8 @@
 // Imports an export. A preview shows all that changes, and nothing is written before the user confirms it.
 
 import { isProblem } from "../../api/request.js";
-import { ancestorCreations, toTransactions, transact } from "../../api/znodes.js";
+import { toTransactions, transact } from "../../api/znodes.js";
+import { hasHiddenDigest, isOpen, isPrivate, OPEN, protects } from "../../data/acls.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { openContent } from "../../data/content.js";
 import { parseExport } from "../../data/export-file.js";
@@ -11,9 +12,10 @@ import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
-import { applyInSteps, creations, hasHiddenDigest, isOpen, readSubtrees } from "./subtrees.js";
+import { exposureWarning, planCreations } from "./creations.js";
+import { applyInSteps, readSubtrees } from "./subtrees.js";
 
-/** @import { Copy } from "./subtrees.js" */
+/** @import { Copy } from "./creations.js" */
 /** @typedef {{ path: string, before?: Api.TreeNode, after?: Copy }} Change */
 
 /** The preview lists this many changes of each kind, and counts the others. */
@@ -22,16 +24,19 @@ const LISTED_MAX = 200;
 /** Size of data that all servers accept. */
 const USUAL_DATA_BYTES = 1_048_487;
 
+const REVEALING = "Write private values even to znodes that all callers can read";
+
 /** Returns the top path of the imported znodes. @param {string} selected */
 export async function importZnodes(selected) {
   const file = h.input({ type: "file", required: true, autofocus: true });
   const target = nameInput({ placeholder: "where the znodes were exported from" });
-  const deletes = h.input({ type: "checkbox" });
+  const [deletes, reveals] = [h.input({ type: "checkbox" }), h.input({ type: "checkbox" })];
   const hint = `The top znode of the file gets this path, for example ${selected === "/" ? "" : selected}/copy.`;
   const body = [
     field("File", file, "From Export, or from quorate export."),
     field("Import to", target, hint),
     checkbox("Delete znodes there that are not in the file", deletes),
+    checkbox(REVEALING, reveals),
   ];
 
   async function run() {
@@ -42,7 +47,7 @@ export async function importZnodes(selected) {
     return compare(
       to,
       moved.filter(({ path }) => to !== "/" || !isReserved(path)),
-      deletes.checked,
+      { deletesOthers: deletes.checked, reveals: reveals.checked },
     );
   }
 
@@ -66,24 +71,28 @@ async function checkLargeData(znodes) {
   }
 }
 
-/** @param {string} top @param {Copy[]} wanted @param {boolean} deletesOthers */
-async function compare(top, wanted, deletesOthers) {
+/** @param {string} top @param {Copy[]} wanted @param {{ deletesOthers: boolean, reveals: boolean }} options */
+async function compare(top, wanted, { deletesOthers, reveals }) {
   const { znodes, hidden } = await readSubtrees([top], "data,acl");
   if (hidden > 0 && deletesOthers) throw new Error(`you may not read ${format.count(hidden, "znode")} in ${top}`);
   const present = new Map(znodes.map((znode) => [znode.path, znode]));
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
-  const opened = pairs.filter(({ before, after }) => before && isOpen(before.acl) && !isOpen(after.acl));
-  // An interrupted import leaves its protected parents as it has created them.
-  const isUntouched = (/** @type {Change} */ { before }) =>
-    before?.data === null && before.stat.version + before.stat.aversion === 0;
-  const unfinished = new Set(opened.filter(isUntouched).map(({ path }) => path));
-  const isNew = (/** @type {Change} */ { path, before }) => !before || unfinished.has(path);
-  const created = pairs.filter(isNew);
-  const changed = pairs.filter((pair) => !isNew(pair) && !areEqual(decode(pair.before ?? {}), decode(pair.after)));
+  const creation = await planCreations(wanted, { present });
+  const { operations } = creation;
+  const created = pairs.filter(({ path }) => creation.created.has(path));
+  const existing = pairs.filter(({ path }) => !creation.created.has(path));
+  const opened = existing.filter(({ before, after }) => isOpen(before?.acl) && !isOpen(after.acl)).length;
+  const unprotected = existing.find(({ before, after }) => protects(after.acl) && !protects(before?.acl));
+  const differing = existing.filter((pair) => !areEqual(decode(pair.before ?? {}), decode(pair.after)));
+  const isWithheld = (/** @type {Change} */ { before, after }) =>
+    !reveals && isPrivate(after?.acl ?? OPEN) && !isPrivate(before?.acl ?? OPEN);
+  const [withheld, changed] = [differing.filter(isWithheld), differing.filter((pair) => !isWithheld(pair))];
   const masked = created.filter(({ after }) => hasHiddenDigest(after)).length;
   const warnings = [
-    opened.length > unfinished.size &&
-      `The file protects ${format.count(opened.length - unfinished.size, "znode")} by an ACL that all clients can read and change here.`,
+    withheld[0] &&
+      `This leaves out ${format.count(withheld.length, "private value")}, because all callers can read ${withheld[0].path} here. Change the ACLs first, or start again with "${REVEALING}".`,
+    opened > 0 && `The file has an ACL for ${format.count(opened, "znode")} that all callers can read and change here.`,
+    unprotected && `${unprotected.path} is a protected subtree in the file, but not here. Protect it in its tab ACL.`,
     masked > 0 && `The file lacks the digests in ${format.count(masked, "ACL")}. Their users will have no access.`,
   ];
   // Ephemeral znodes are never in a file. They stay, with their ancestors.
@@ -92,14 +101,6 @@ async function compare(top, wanted, deletesOthers) {
   const deleted = znodes
     .filter(({ path }) => deletesOthers && !kept.has(path))
     .map((before) => ({ path: before.path, before }));
-  const ancestors = created.length > 0 ? await ancestorCreations(top) : [];
-  const operations = [
-    ...ancestors,
-    ...creations(
-      created.map(({ after }) => after),
-      unfinished,
-    ),
-  ];
   for (const { path, before, after } of changed) {
     operations.push({ op: "set", path, data: after.data ?? null, encoding: after.encoding, mzxid: before?.stat.mzxid });
   }
@@ -110,14 +111,16 @@ async function compare(top, wanted, deletesOthers) {
     created,
     changed,
     deleted,
-    unchanged: wanted.length - created.length - changed.length,
+    total: wanted.length,
+    unchanged: existing.length - differing.length,
     operations,
     warnings,
+    exposure: exposureWarning(creation),
   };
 }
 
 /** @param {Awaited<ReturnType<typeof compare>>} plan */
-function confirm({ top, created, changed, deleted, unchanged, operations, warnings }) {
+function confirm({ top, created, changed, deleted, total, unchanged, operations, warnings, exposure }) {
   const kinds = /** @type {const} */ ([
     ["new", "good", created],
     ["changed", "accent", changed],
@@ -132,9 +135,12 @@ function confirm({ top, created, changed, deleted, unchanged, operations, warnin
   ]);
   const body = [
     h.p(h.strong(counts), `, ${format.number(unchanged)} unchanged. Existing znodes keep their ACLs.`),
+    exposure,
     ...warnings.map((text) => text && note("warn", text)),
     steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay: repeat the import then.`),
-    steps > 0 ? h.div({ class: "changes" }, lists) : empty("Nothing to import", "The znodes are as in the file."),
+    steps > 0
+      ? h.div({ class: "changes" }, lists)
+      : empty("Nothing to import", unchanged === total && "The znodes are as in the file."),
   ];
   /** @param {(text: string) => void} progress */
   async function run(progress) {

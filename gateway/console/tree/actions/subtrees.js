@@ -2,14 +2,13 @@
 
 import { ignore, isProblem, Problem } from "../../api/request.js";
 import { getTree, readAll, toTransactions, transact } from "../../api/znodes.js";
-import { isReserved, parentOf } from "../../data/paths.js";
+import { isReserved } from "../../data/paths.js";
 import * as format from "../../ui/format.js";
 import { inform } from "../../ui/parts.js";
 
-/** @typedef {Pick<Api.TreeNode, "path" | "data" | "encoding" | "ttl_ms" | "acl"> & { mode?: Api.Mode }} Copy */
-
 /** The page holds all znodes of an action in its memory. The command line has no such limit. */
 const ZNODES_MAX = 200_000;
+const MAY_BE_GONE = ["delete", "set_acl"];
 
 /**
  * Reads subtrees, parents first, without those that do not exist. `/zookeeper` is left out of the root.
@@ -42,36 +41,6 @@ export async function readSubtrees(tops, details) {
   return { znodes, hidden, zxid };
 }
 
-/** @param {Api.AclEntry[] | undefined} acl */
-export const isOpen = (acl) => !acl || (acl.length === 1 && acl[0]?.scheme === "world" && acl[0].perms.length === 5);
-
-/** Callers who may not change an ACL see `x` instead of its digests. @param {Copy} znode */
-export const hasHiddenDigest = ({ acl }) => !!acl?.some(({ scheme, id }) => scheme === "digest" && id?.endsWith(":x"));
-
-/**
- * The changes that create znodes. An ACL could deny the creation of children, so a parent gets it after them, together
- * with its data.
- * @param {Copy[]} znodes Parents first.
- * @param {Set<string>} [unfinished] Those of them that exist, but lack their data and ACL.
- * @returns {Api.Operation[]}
- */
-export function creations(znodes, unfinished = new Set()) {
-  const parents = new Set(znodes.map(({ path }) => parentOf(path)));
-  const isDeferred = (/** @type {Copy} */ { path, acl }) => unfinished.has(path) || (!isOpen(acl) && parents.has(path));
-  /** @type {Api.Operation[]} */
-  const operations = znodes
-    .filter(({ path }) => !unfinished.has(path))
-    .map((znode) => {
-      const { path, data, encoding, mode, ttl_ms, acl } = znode;
-      const content = isDeferred(znode) ? {} : { data, encoding, acl: isOpen(acl) ? undefined : acl };
-      return { op: "create", path, mode, ttl_ms, ...content };
-    });
-  for (const { path, data = null, encoding, acl = [] } of znodes.filter(isDeferred).reverse()) {
-    operations.push({ op: "set", path, data, encoding }, { op: "set_acl", path, acl });
-  }
-  return operations;
-}
-
 /**
  * The changes that delete znodes, unless they were written since they were read.
  * @param {Api.TreeNode[]} znodes Parents first. @returns {Api.Operation[]}
@@ -80,8 +49,8 @@ export const deletions = (znodes) =>
   znodes.toReversed().map(({ path, stat }) => ({ op: "delete", path, mzxid: stat.mzxid }));
 
 /**
- * Makes changes in as few txns as possible. A znode that is to be deleted may be gone already. After a failure,
- * `operations` has those that remain.
+ * Makes changes in as few txns as possible. A znode that is to be deleted, or to get an ACL, may be gone already. After
+ * a failure, `operations` has those that remain.
  * @param {Api.Operation[]} operations @param {(text: string) => void} progress
  */
 export async function applyInSteps(operations, progress) {
@@ -96,8 +65,9 @@ export async function applyInSteps(operations, progress) {
         break;
       } catch (error) {
         const failed = error instanceof Problem ? (error.operation ?? -1) : -1;
-        if (isProblem(error, "NO_NODE") && step[failed]?.op === "delete") {
-          progress("Some znodes are gone already. Deleting the others…");
+        const isAlone = total === 1 && step[0]?.op === "set_acl";
+        if (isProblem(error, "NO_NODE") && !isAlone && MAY_BE_GONE.includes(step[failed]?.op ?? "")) {
+          progress("Some znodes are gone already. Going on with the others…");
           step = await withoutMissing(step.toSpliced(failed, 1));
           continue;
         }
@@ -113,8 +83,11 @@ export async function applyInSteps(operations, progress) {
   }
 }
 
-/** Leaves out the deletions of znodes that do not exist. @param {Api.Operation[]} operations */
+/** Leaves out such changes of znodes that do not exist. @param {Api.Operation[]} operations */
 async function withoutMissing(operations) {
   const results = await readAll(operations.map(({ path }) => ({ op: "exists", path })));
-  return operations.filter(({ op }, at) => op !== "delete" || results[at]?.stat || results[at]?.error);
+  const created = new Set(operations.filter(({ op }) => op === "create").map(({ path }) => path));
+  return operations.filter(({ op, path }, at) => {
+    return !MAY_BE_GONE.includes(op) || results[at]?.stat || results[at]?.error || created.has(path);
+  });
 }

@@ -49,6 +49,7 @@ export function childrenTable(root, subject, signal) {
       h.div(
         { class: "row toolbar" },
         h.h2({ class: "grow" }, "Children", isPaged && muted(`${range} of ${format.number(stat.num_children)}`)),
+        h.a({ class: "button small", href: linkWith({ tab: "space" }) }, "Find the biggest subtrees"),
         isPaged && [turner("Previous", at.length > 0 && at.slice(0, -1)), turner("Next", !!next && [...at, next])],
       ),
       table("Children", ["Name", "Value", "Size", "Children", "Written"], children.map(rowOf)),

@@ -1,0 +1,213 @@
+// Changes the ACL of a znode, and on request those of all znodes below it. It also begins and ends protection.
+
+import { account } from "../../account/account.js";
+import { connection, ignore, isProblem } from "../../api/request.js";
+import { setAcl } from "../../api/znodes.js";
+import { areSame, grantsOf, isPrivate, linesOf, OPEN, PROTECTED, protects, UNCHANGED } from "../../data/acls.js";
+import { parentOf } from "../../data/paths.js";
+import { ask } from "../../ui/dialog.js";
+import { textDiff } from "../../ui/diff-view.js";
+import { draw, h } from "../../ui/dom.js";
+import * as format from "../../ui/format.js";
+import { checkbox, failure, muted, note, notify, notifyFailure } from "../../ui/parts.js";
+import { aclForm, protectionSwitch } from "../acl-form.js";
+import { isGranted, resolved } from "../identities.js";
+import { applyInSteps, readSubtrees } from "./subtrees.js";
+
+/** @import { Entries } from "../../data/acls.js" */
+/** @typedef {Awaited<ReturnType<typeof readBelow>>} Below */
+
+/** The preview lists this many of the ACLs that are replaced. */
+const LISTED_MAX = 5;
+/** Znodes that are created below a newcomer are found by the next look. */
+const LOOKS_MAX = 5;
+
+/**
+ * @param {Api.Acl} present @param {Entries} proposal What the form begins with.
+ * @param {string | undefined} outerTop The top of a protected subtree around the znode.
+ */
+export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
+  const wasProtected = protects(acl);
+  const form = aclForm(proposal, drawPreview);
+  const protection = protectionSwitch(protects(proposal));
+  const spreading = h.input({ type: "checkbox", checked: protects(proposal) });
+  const preview = h.div({ class: "stack" });
+  /** @type {{ read?: Below, error?: unknown } | undefined} */
+  let below;
+  const spreads = () => spreading.checked && stat.num_children > 0;
+
+  function drawPreview() {
+    const isProtected = protection.input.checked;
+    // Protection that begins includes the znodes that exist.
+    spreading.disabled = isProtected && !wasProtected;
+    const entries = form.read();
+    if (spreads() && !below) {
+      below = {};
+      readBelow(path)
+        .then(
+          (read) => (below = { read }),
+          (error) => (below = { error }),
+        )
+        .then(drawPreview);
+    }
+    const hasPassword =
+      !connection.token && entries.some(({ scheme, perms }) => scheme === "digest" && perms.includes("a"));
+    const loss = hasPassword
+      ? "To change this ACL again, you will have to enter a password."
+      : "No entry lets you change this ACL again. After saving, only a super user may be able to.";
+    const warnings = [
+      !isGranted(entries, "a") && loss,
+      wasProtected &&
+        !isProtected &&
+        !outerTop &&
+        "This ends the protection: znodes that are created below from now on are open to all callers.",
+      isProtected && !isPrivate(entries) && "The entry for world lets all callers read, also in a protected subtree.",
+    ];
+    const [before, after] = [linesOf(grantsOf(acl)).join("\n"), linesOf(resolved(entries)).join("\n")];
+    draw(
+      preview,
+      warnings.map((text) => text && note("warn", text)),
+      before !== after && textDiff(before, after),
+      spreads() &&
+        (below?.read
+          ? belowView(below.read, entries, isProtected)
+          : below?.error
+            ? failure(below.error)
+            : muted("Reading the znodes below…")),
+    );
+  }
+
+  /** @param {(text: string) => void} progress */
+  async function run(progress) {
+    const entries = form.read();
+    const read = spreads() ? below?.read : undefined;
+    if (spreads() && !read)
+      throw below?.error ?? new Error("nothing was done yet: wait for the preview, and save again");
+    try {
+      if (!protection.input.checked) {
+        const top = /** @type {const} */ ({ op: "set_acl", path, acl: entries, aversion: stat.aversion });
+        await applyInSteps([...changesOf(read?.znodes ?? [], entries), top], progress);
+        notify(`Saved the ACL of ${path}${read ? " and of the znodes below it" : ""}.`);
+      } else if (spreading.checked) {
+        await protect(path, entries, stat.aversion, read, progress);
+      } else {
+        await setAcl(path, [...entries, PROTECTED, UNCHANGED], stat.aversion);
+        notify(`Saved the ACL of ${path}.`);
+      }
+    } catch (error) {
+      // The preview shows what remains to be done.
+      below = undefined;
+      drawPreview();
+      throw error;
+    }
+  }
+
+  protection.input.oninput = () => ((spreading.checked = protection.input.checked), drawPreview());
+  spreading.oninput = drawPreview;
+  form.element.querySelector("select")?.toggleAttribute("autofocus");
+  drawPreview();
+  const options = h.div(
+    !stat.ephemeral_owner && protection.element,
+    stat.num_children > 0 && h.div({ class: "option" }, checkbox("Give this ACL to all znodes below", spreading)),
+  );
+  await ask({
+    title: `ACL of ${path}`,
+    body: [form.element, options, preview],
+    choices: [{ label: "Save", run }],
+    isWide: true,
+  });
+}
+
+/** Reads the descendants, without other protected subtrees and tenants, which keep their ACLs. @param {string} top */
+async function readBelow(top) {
+  const { znodes: all, hidden, zxid } = await readSubtrees([top], "acl");
+  const hasTenants = account.gateway.tokens && !account.caller?.tenant;
+  const skipped = new Set();
+  let islands = 0;
+  for (const { path, acl } of all.slice(1)) {
+    const isInside = skipped.has(parentOf(path));
+    if (!isInside && !protects(acl) && !(hasTenants && parentOf(path) === "/tenants")) continue;
+    islands += Number(!isInside);
+    skipped.add(path);
+  }
+  const own = all.slice(1).filter(({ path }) => !skipped.has(path));
+  // No ACL lets a caller change the znode of a lock.
+  const isLock = (/** @type {Api.TreeNode} */ { stat, acl }) =>
+    stat.ephemeral_owner && acl?.every(({ perms }) => perms === "r");
+  return { znodes: own.filter((znode) => !isLock(znode)), locks: own.filter(isLock).length, islands, hidden, zxid };
+}
+
+/** @param {Api.TreeNode[]} znodes @param {Entries} entries */
+function differing(znodes, entries) {
+  const stored = resolved(entries);
+  return znodes.filter(({ acl = OPEN }) => !areSame(acl, stored));
+}
+
+/** @param {Api.TreeNode[]} znodes @param {Entries} acl @returns {Api.Operation[]} */
+function changesOf(znodes, acl) {
+  return differing(znodes, acl).map(({ path, stat }) => ({ op: "set_acl", path, acl, aversion: stat.aversion }));
+}
+
+/** @param {Below} below @param {Entries} entries @param {boolean} isProtected */
+function belowView({ znodes, locks, islands, hidden }, entries, isProtected) {
+  const changed = differing(znodes, entries);
+  const groups = [...Map.groupBy(changed, ({ acl = OPEN }) => linesOf(acl).join(", "))];
+  const items = groups
+    .sort((one, other) => other[1].length - one[1].length)
+    .slice(0, LISTED_MAX)
+    .map(([acl, [first, ...others]]) => {
+      return h.li(
+        h.code(first?.path),
+        others.length > 0 && ` and ${format.number(others.length)} more`,
+        muted(", so far ", h.code(acl)),
+      );
+    });
+  const rest = groups.length - items.length;
+  const unread = `You may not read ${format.count(hidden, "znode")} below, so the preview lacks that part`;
+  return h.div(
+    { class: "stack" },
+    h.p(
+      h.strong(`The ACL changes in ${format.number(changed.length)} of ${format.count(znodes.length, "znode")} below.`),
+      islands > 0 &&
+        ` It stays in ${format.count(islands, "other protected subtree or tenant", "other protected subtrees or tenants")}.`,
+      locks > 0 && !isProtected && ` It stays in ${format.count(locks, "read-only znode")} of locks.`,
+    ),
+    items.length > 0 &&
+      h.ul({ class: "paths" }, items, rest > 0 && h.li(muted(`and those with ${format.count(rest, "other ACL")}`))),
+    hidden > 0 &&
+      note("warn", unread, isProtected ? ". Protection fails unless you may change its ACLs." : ", and its ACLs stay."),
+  );
+}
+
+/**
+ * Lets the servers protect a subtree in one txn. If it is too large for that, the top follows its descendants, so that
+ * it never looks protected before they are.
+ * @param {string} path @param {Entries} entries @param {number} aversion @param {Below | undefined} below
+ * @param {(text: string) => void} progress
+ */
+async function protect(path, entries, aversion, below, progress) {
+  const done = `Protected ${path} with everything below it`;
+  try {
+    await setAcl(path, [...entries, PROTECTED], aversion);
+    return notify(`${done}.`);
+  } catch (error) {
+    if (!below || !isProblem(error, "TOO_MANY", "TOO_LARGE")) throw error;
+  }
+  if (below.hidden > 0)
+    throw new Error(`you may not read ${format.count(below.hidden, "znode")} in there, so nothing is changed`);
+  await applyInSteps(changesOf(below.znodes, entries), progress);
+  await setAcl(path, [...entries, PROTECTED, UNCHANGED], aversion);
+  progress("Looking for znodes that were created meanwhile…");
+  for (let looks = 0; looks < LOOKS_MAX; looks++) {
+    const now = await readBelow(path).catch(ignore("NO_AUTH"));
+    if (!now) break;
+    const newcomers = now.znodes.filter(({ stat }) => BigInt(stat.czxid) > BigInt(below.zxid));
+    const changes = changesOf(newcomers, entries);
+    if (changes.length > 0) await applyInSteps(changes, progress);
+    else
+      return notify(
+        `${done}${below.locks > 0 ? `, except ${format.count(below.locks, "read-only znode")} of locks` : ""}.`,
+      );
+  }
+  return notifyFailure(`${done}, but znodes that were created meanwhile may be open: check them, or protect it again.`);
+}

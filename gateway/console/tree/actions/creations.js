@@ -1,0 +1,154 @@
+// Plans the creation of znodes, and tells the user who will have access to them.
+//
+// An ACL could deny the caller the creation of children. Such a parent is *deferred*: it is created empty, with a
+// temporary ACL, and gets its data and its ACL after the children.
+
+import { toTransactions } from "../../api/znodes.js";
+import { areSame, grantsOf, isOpen, isPrivate, linesOf, ONLY_ME, OPEN, protects, UNCHANGED } from "../../data/acls.js";
+import { parentOf } from "../../data/paths.js";
+import { draw, h } from "../../ui/dom.js";
+import * as format from "../../ui/format.js";
+import { manual, note } from "../../ui/parts.js";
+import { debounce } from "../../ui/timing.js";
+import { hasIdentity, isGranted, resolved } from "../identities.js";
+import { placeOf, placesAbove } from "../places.js";
+
+/** @import { Entries } from "../../data/acls.js" */
+/** @import { Child } from "../../ui/dom.js" */
+/** @typedef {Pick<Api.TreeNode, "path" | "data" | "encoding" | "ttl_ms" | "acl"> & { mode?: Api.Mode }} Copy */
+/** @typedef {Awaited<ReturnType<typeof planCreations>>} Plan */
+
+/** What a caller without an identity needs to finish a deferred parent. */
+const FINISHING = { scheme: "world", id: "anyone", perms: "cwa" };
+
+/**
+ * Plans the creation of znodes and of their missing ancestors.
+ * @param {Copy[]} wanted Parents first. One without an ACL is open, or inherits one in a protected subtree.
+ * @param {{ present?: Map<string, Api.TreeNode>, aclAbove?: Entries }} [options] Znodes that are `present` stay, unless
+ *   an interrupted import has left them unfinished. Missing ancestors get `aclAbove` unless they inherit an ACL.
+ */
+export async function planCreations(wanted, { present, aclAbove } = {}) {
+  const { places, missing } = await placesAbove(wanted);
+  /** @type {Copy[]} */
+  const znodes = [...missing.map((path) => ({ path })), ...wanted];
+  const parents = new Set(znodes.map(({ path }) => parentOf(path)));
+  /** @type {[Api.Operation[], Api.Operation[][]]} */
+  const [creates, finishes] = [[], []];
+  /** @type {[Set<string>, Set<string>]} */
+  const [created, deferred] = [new Set(), new Set()];
+  /** The new znodes that all callers can read, but whose parents are private. */
+  const exposed = [];
+  let needsOneTxn = false;
+  for (const [at, { path, data = null, encoding, mode, ttl_ms, acl: own }] of znodes.entries()) {
+    const parent = places.get(parentOf(path)) ?? {};
+    const inherited = parent.top ? parent.acl && grantsOf(parent.acl) : OPEN;
+    // From a deferred parent, the servers would copy the temporary ACL.
+    const fallback = parent.top ? deferred.has(parentOf(path)) && inherited : at < missing.length && aclAbove;
+    const acl = own ?? (fallback || undefined);
+    const before = present?.get(path);
+    const isKept = before && !(acl && isUnfinished(before, acl));
+    const place = placeOf(path, isKept ? before.acl : (acl ?? inherited), parent);
+    places.set(path, place);
+    if (isKept) continue;
+    created.add(path);
+    const isReadable = place.acl && (parent.top ? !isPrivate(place.acl) : isOpen(place.acl));
+    if (isReadable && (!parent.acl || isPrivate(parent.acl))) exposed.push(path);
+    if (!acl || !(before || (parents.has(path) && !isGranted(acl, "c")))) {
+      creates.push({ op: "create", path, mode, ttl_ms, data, encoding, acl });
+      continue;
+    }
+    deferred.add(path);
+    needsOneTxn ||= !!place.top && !hasIdentity();
+    const temporary = hasIdentity() ? [...acl, ...ONLY_ME] : place.top ? [...acl, FINISHING] : undefined;
+    if (!before) creates.push({ op: "create", path, mode, ttl_ms, acl: temporary });
+    finishes.push([
+      { op: "set", path, data, encoding },
+      { op: "set_acl", path, acl: protects(acl) ? [...acl, UNCHANGED] : acl },
+    ]);
+  }
+  const operations = [...creates, ...finishes.reverse().flat()];
+  if (needsOneTxn && toTransactions(operations).length > 1) {
+    throw new Error("without an identity, you cannot keep so large a subtree protected while it is created: sign in");
+  }
+  return { operations, created, exposed, places };
+}
+
+/** Whether a znode is as an interrupted import leaves a deferred parent. @param {Api.TreeNode} znode @param {Entries} acl */
+function isUnfinished({ data, stat, acl: present = OPEN }, acl) {
+  if (data !== null || stat.version + stat.aversion > 0 || areSame(present, resolved(acl))) return false;
+  return isOpen(present) ? !protects(acl) : areSame(present, resolved([...acl, ...ONLY_ME]));
+}
+
+/** Says which ACL a new znode gets. @param {Plan} plan @param {string} path */
+export function outcomeOf({ places }, path) {
+  const { acl, top, isUnsure } = places.get(path) ?? {};
+  const where = top && top !== path && ["It is inside the protected subtree ", h.code(top), ". "];
+  const entries = acl && h.code(linesOf(resolved(grantsOf(acl))).join(", "));
+  const open =
+    isUnsure && !top
+      ? "It is open to all callers, unless a znode that you may not read protects it."
+      : "It is open to all callers.";
+  return h.p(
+    { class: "muted" },
+    where,
+    !acl ? "It gets the ACL of its parent." : isOpen(acl) ? open : ["It gets the ACL ", entries, "."],
+  );
+}
+
+/** Warns of znodes that are open below private ones. @param {Plan} plan @param {Child} [remedy] */
+export function exposureWarning({ exposed, places }, remedy) {
+  const [first] = exposed;
+  if (!first) return undefined;
+  const parent = parentOf(first);
+  const { top } = places.get(parent) ?? {};
+  const access = exposed.every((path) => isOpen(places.get(path)?.acl)) ? "read and change" : "read";
+  const more = exposed.length > 1 && ` and ${format.count(exposed.length - 1, "more znode")}`;
+  const protect = manual("acls.md#protected-subtrees", "protect the subtree");
+  const advice = top
+    ? "An ACL of its own counts even in a protected subtree."
+    : h.span(
+        "A private znode does not make its children private. For that, ",
+        protect,
+        ` in the tab ACL of ${parent}.`,
+      );
+  return note(
+    "warn",
+    h.p(h.strong(`All callers will be able to ${access} ${first}`, more), `, although ${parent} is private.`),
+    h.p(advice),
+    remedy,
+  );
+}
+
+/**
+ * The part of a dialog that shows what its input would create. `update` follows the input. `confirmed` returns the plan
+ * to carry out, and fails once if the user has been too quick to see a warning.
+ * @template {Plan} T @param {() => Promise<T>} plan @param {(plan: T) => Child} view
+ */
+export function forecast(plan, view) {
+  const element = h.div({ class: "stack forecast", role: "status" });
+  let [turns, warnedOf] = [0, ""];
+  const privateParents = (/** @type {Plan} */ { exposed }) => [...new Set(exposed.map(parentOf))].join("\n");
+
+  async function show() {
+    const turn = ++turns;
+    // The action reports a failure if the user confirms it.
+    const planned = await plan().catch(() => undefined);
+    if (turn !== turns) return;
+    warnedOf = planned ? privateParents(planned) : "";
+    draw(element, planned && view(planned));
+  }
+
+  async function confirmed() {
+    const seen = warnedOf;
+    const planned = await plan();
+    if (planned.exposed.length === 0 || privateParents(planned) === seen) return planned;
+    turns++;
+    warnedOf = privateParents(planned);
+    draw(element, view(planned));
+    element.scrollIntoView({ block: "nearest" });
+    throw new Error("nothing was done yet: read the warning, and confirm again");
+  }
+
+  show();
+  return { element, update: debounce(show), confirmed };
+}

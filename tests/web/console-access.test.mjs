@@ -1,0 +1,288 @@
+// Access in the console: passwords, the ACLs of subtrees, and protected subtrees.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+
+import {
+  button,
+  Client,
+  dialog,
+  isGone,
+  link,
+  openConsole,
+  ownIssuer,
+  shows,
+  showsValue,
+  signIn,
+} from "./harness/console.mjs";
+import { Server } from "./harness/processes.mjs";
+
+const OPEN = "world:anyone:cdrwa";
+const ALICE = "jwt:local/alice:cdrwa";
+const TOP = "subtree:protected:";
+
+const entries = (text) =>
+  text.split(",").map((entry) => {
+    const [scheme, id, perms] = entry.split(":");
+    return { scheme, id, perms };
+  });
+const textOf = (acl) => acl?.map(({ scheme, id, perms }) => `${scheme}:${id}:${perms}`).join();
+const create = (client, znodes) =>
+  client.multi(
+    Object.entries(znodes).map(([path, acl]) => ({ op: "create", path, data: "x", acl: acl && entries(acl) })),
+  );
+
+async function aclsOf(client, path) {
+  const { znodes } = await client.send("GET", `tree${path}?with=acl`);
+  return Object.fromEntries(znodes.map(({ path, acl }) => [path, textOf(acl)]));
+}
+
+/** Opens the console for alice. `root` is a super user. */
+async function start(t, znodes, address) {
+  const { args, mint } = ownIssuer(t);
+  const server = await Server.start(t, { args });
+  const root = new Client(server.http, mint("root", "super"));
+  await create(root, znodes);
+  const page = await openConsole(t, server.http, address);
+  await signIn(page, mint("alice", "znode:read,znode:write"));
+  async function visit(path, query = "") {
+    await page.evaluate((hash) => (location.hash = hash), `#/tree${path}${query}`);
+    await page.getByRole("heading", { name: path.split("/").at(-1) || "/", exact: true }).waitFor();
+  }
+  return { root, page, visit };
+}
+
+async function confirm(page, label) {
+  await button(dialog(page), label).click();
+  await isGone(dialog(page));
+}
+
+async function preview(page, buffer, to = "", option = undefined) {
+  await button(page, "Import").click();
+  await page.getByLabel(/^File/).setInputFiles({ name: "export", mimeType: "application/json", buffer });
+  await page
+    .getByLabel(/^Import to/)
+    .last()
+    .fill(to);
+  if (option) await page.getByLabel(option).check();
+  await button(page, "Preview").click();
+}
+
+test("a password is saved as its hash, and opens the znode until it is forgotten", async (t) => {
+  const server = await Server.start(t);
+  const client = new Client(server.http);
+  await client.put({ "/a": "secret" });
+  const page = await openConsole(t, server.http, "#/tree/a?tab=acl");
+  // As on plain HTTP to another host.
+  await page.evaluate(() => {
+    delete Crypto.prototype.subtle;
+    Object.defineProperty(window, "isSecureContext", { value: false });
+  });
+  const digest = (text) => `${text.split(":")[0]}:${createHash("sha1").update(text).digest("base64")}`;
+  await button(page, "Edit").click();
+  await button(page, "Add an entry").click();
+  for (const [at, id] of ["bob:p:ä", digest("eve:pw")].entries()) {
+    await page.getByLabel("Scheme").nth(at).selectOption("digest");
+    await page.getByLabel("Id", { exact: true }).nth(at).fill(id);
+  }
+  await confirm(page, "Save");
+  const bob = new Client(server.http, undefined, {
+    Authorization: `Basic ${Buffer.from("bob:p:ä").toString("base64")}`,
+  });
+  assert.deepEqual(await aclsOf(bob, "/a"), { "/a": `digest:${digest("bob:p:ä")}:cdrwa,digest:${digest("eve:pw")}:r` });
+
+  await link(page, "Value").click();
+  await shows(page, "You may not read this znode");
+  await button(page, "Enter a password").click();
+  await shows(dialog(page), "plain HTTP");
+  await dialog(page).getByLabel("Name").fill("bob");
+  await dialog(page)
+    .getByLabel(/^Password/)
+    .fill("wrong");
+  await button(page, "Use the password").click();
+  await shows(page, "has no entry for this name and password");
+  await dialog(page)
+    .getByLabel(/^Password/)
+    .fill("p:ä");
+  await confirm(page, "Use the password");
+  await showsValue(page, "secret");
+  await bob.put({ "/a": "newer" });
+  await showsValue(page, "newer");
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage, location.href])), /bob/);
+  await button(page, "Forget the password").click();
+  await shows(page, "You may not read this znode");
+});
+
+test("the ACL of a subtree is changed after a preview", async (t) => {
+  const inner = { "/app/inner": `${OPEN},${TOP}`, "/app/inner/x": OPEN };
+  const hidden = { "/app/hidden": "jwt:local/bob:r" };
+  const { root, page, visit } = await start(
+    t,
+    { "/app": OPEN, "/app/a": OPEN, "/app/a/b": ALICE, "/app/gone": OPEN, ...inner, ...hidden },
+    "#/tree/app?tab=acl",
+  );
+  await button(page, "Edit").click();
+  await page.getByLabel("Scheme").selectOption("auth");
+  await page.getByLabel("Give this ACL to all znodes below").check();
+  await shows(page, "The ACL changes in 2 of 3 znodes below. It stays in 1 other protected subtree");
+  await shows(page, "You may not read 1 znode below");
+  await root.delete("/app/gone");
+  await confirm(page, "Save");
+  assert.deepEqual(await aclsOf(root, "/app"), {
+    "/app": ALICE,
+    "/app/a": ALICE,
+    "/app/a/b": ALICE,
+    ...inner,
+    ...hidden,
+  });
+  await visit("/app/hidden");
+  await shows(page, "With a token, passwords do not count");
+});
+
+test("a subtree is protected in one step, and a new child says who will have access", async (t) => {
+  const { root, page, visit } = await start(t, { "/p": ALICE, "/p/old": OPEN }, "#/tree/p");
+  async function newChild(name, text) {
+    await visit("/p");
+    await button(page, "New child").click();
+    await dialog(page).getByLabel(/^Name/).fill(name);
+    await shows(dialog(page), text);
+  }
+  await newChild("way/mine", "All callers will be able to read and change /p/way, although /p is private");
+  await button(page, "Give it the ACL of the parent").click();
+  await shows(dialog(page), `It gets the ACL ${ALICE}`);
+  await confirm(page, "Create");
+  const mine = { "/p/way": ALICE, "/p/way/mine": ALICE };
+  assert.deepEqual(await aclsOf(root, "/p"), { "/p": ALICE, "/p/old": OPEN, ...mine });
+
+  await visit("/p", "?tab=acl");
+  await button(page, "Protect it for me").click();
+  await shows(page, "The ACL changes in 1 of 3 znodes below");
+  await confirm(page, "Save");
+  await page.getByRole("switch", { checked: true }).waitFor();
+  assert.equal(await page.getByRole("table", { name: "ACL" }).locator("tbody tr").count(), 1);
+  await newChild("heir", `It is inside the protected subtree /p. It gets the ACL ${ALICE}`);
+  await confirm(page, "Create");
+  await newChild("public", "It gets the ACL");
+  await page.getByLabel("Access").selectOption("open");
+  await shows(page, "An ACL of its own counts even in a protected subtree");
+  await confirm(page, "Create");
+  const below = { "/p/old": ALICE, "/p/heir": ALICE, "/p/public": OPEN, ...mine };
+  assert.deepEqual(await aclsOf(root, "/p"), { "/p": `${ALICE},${TOP}`, ...below });
+  await visit("/p/public", "?tab=acl");
+  await shows(page, "This znode is inside the protected subtree /p, but it is open");
+
+  await visit("/p", "?tab=acl");
+  await button(page, "Edit").click();
+  await page.getByLabel("Give this ACL to all znodes below").uncheck();
+  await page.getByLabel("Write").uncheck();
+  await confirm(page, "Save");
+  assert.deepEqual(await aclsOf(root, "/p"), { "/p": `jwt:local/alice:cdra,${TOP}`, ...below });
+  await isGone(page.getByRole("table").getByText("Write"));
+  await page.getByRole("switch").click();
+  await shows(page, "This ends the protection");
+  await confirm(page, "Save");
+  assert.deepEqual(await aclsOf(root, "/p"), { "/p": "jwt:local/alice:cdra", ...below });
+});
+
+test("a subtree that is too large for one txn is protected, with the znodes that are created meanwhile", async (t) => {
+  const { root, page } = await start(t, { "/big": OPEN }, "#/tree");
+  const child = { op: "create", path: "/big/n-", mode: "sequential" };
+  for (let step = 0; step < 3; step++) await root.multi(Array(3400).fill(child), { Prefer: "return=minimal" });
+  await page.evaluate(() => (location.hash = "#/tree/big?tab=acl"));
+  await button(page, "Protect it for me").click();
+  await shows(page, "The ACL changes in 10,200 of 10,200 znodes below");
+  await root.put({ "/big/late/x": "" });
+  await confirm(page, "Save");
+  assert.deepEqual(new Set(Object.values(await aclsOf(root, "/big"))), new Set([`${ALICE},${TOP}`, ALICE]));
+});
+
+test("copies and imports inherit in a protected subtree, and keep what was opened there", async (t) => {
+  const READER = "jwt:local/alice:dr";
+  const source = { "/src": OPEN, "/src/ro": READER, "/src/ro/x": OPEN };
+  const { root, page, visit } = await start(
+    t,
+    { ...source, "/private": ALICE, "/p": `${ALICE},${TOP}`, "/p/public": OPEN },
+    "#/tree/src",
+  );
+  await button(page, "Copy").click();
+  await page.getByLabel(/^New path/).fill("/private/copy");
+  await shows(page, "All callers will be able to read and change /private/copy and 1 more znode");
+  await page.getByLabel(/^New path/).fill("/p/copy");
+  await shows(page, "the ACL of the parent replaces the open one of 2 znodes");
+  await confirm(page, "Copy 3 znodes");
+  const acls = {
+    "/p": `${ALICE},${TOP}`,
+    "/p/public": OPEN,
+    "/p/copy": ALICE,
+    "/p/copy/ro": READER,
+    "/p/copy/ro/x": READER,
+  };
+  assert.deepEqual(await aclsOf(root, "/p"), acls);
+
+  await visit("/p/public");
+  await button(page, "Move").click();
+  // Enter comes before the warning could.
+  await page.getByLabel(/^New path/).evaluate((input) => ((input.value = "/p/open"), input.form.requestSubmit()));
+  await shows(page, "Nothing was done yet");
+  await confirm(page, "Move 1 znode");
+  assert.deepEqual(await aclsOf(root, "/p/open"), { "/p/open": OPEN });
+
+  async function exported(path) {
+    await visit(path);
+    const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
+    return readFileSync(await download.path());
+  }
+  await page.getByRole("heading", { name: "open" }).waitFor();
+  const before = await aclsOf(root, "/p");
+  await preview(page, await exported("/p"), "/q");
+  await shows(page, "All callers will be able to read and change /q/open");
+  await confirm(page, "Import");
+  assert.equal(JSON.stringify(await aclsOf(root, "/q")).replaceAll('"/q', '"/p'), JSON.stringify(before));
+  await page.getByRole("heading", { name: "q", exact: true }).waitFor();
+  await preview(page, await exported("/src"), "/q/src");
+  await confirm(page, "Import");
+  assert.deepEqual(await aclsOf(root, "/q/src"), { "/q/src": ALICE, "/q/src/ro": READER, "/q/src/ro/x": READER });
+});
+
+test("an import writes a private value to an open znode only on request", async (t) => {
+  const { root, page } = await start(t, { "/p": OPEN }, "#/tree");
+  const znodes = [
+    { path: "/p", data: "secret", acl: entries(`${ALICE},${TOP}`) },
+    { path: "/p/new", acl: entries(ALICE) },
+  ];
+  const file = Buffer.from(JSON.stringify({ quorate_export: 1, path: "/p", znodes }));
+  await preview(page, file);
+  await shows(page, "This leaves out 1 private value, because all callers can read /p here");
+  await confirm(page, "Import");
+  assert.deepEqual(await root.tree("/p"), { "/p": "x", "/p/new": null });
+  await page.getByRole("heading", { name: "p", exact: true }).waitFor();
+  await preview(page, file, "", /^Write private values/);
+  await confirm(page, "Import");
+  assert.equal(await root.get("/p"), "secret");
+});
+
+test("an interrupted import leaves no znode of a protected subtree open, and is finished by a second one", async (t) => {
+  const { root, page } = await start(t, { "/other": OPEN }, "#/tree");
+  const BOB = "jwt:local/bob:cdrwa,jwt:local/alice:r";
+  const children = Array.from({ length: 4094 }, (_, at) => ({ path: `/new/${at}` }));
+  const znodes = [{ path: "/new", data: "secret", acl: entries(`${BOB},${TOP}`) }, ...children];
+  const file = Buffer.from(JSON.stringify({ quorate_export: 1, path: "/new", znodes }));
+  const distinctAcls = async () =>
+    [...new Set(Object.values(await aclsOf(root, "/new")))].map((acl) => acl.split(",").sort().join());
+  const sorted = (...acls) => acls.map((acl) => acl.split(",").sort().join());
+  await page.route("**/v1/multi", (route) =>
+    route.request().postData().includes("set_acl") ? route.abort() : route.continue(),
+  );
+  await preview(page, file);
+  await button(dialog(page), "Import").click();
+  await shows(dialog(page), "4,095 of 4,097 changes were made");
+  assert.deepEqual(await distinctAcls(), sorted(`${BOB},${TOP},${ALICE}`, BOB));
+  await confirm(page, "Cancel");
+  await page.unroute("**/v1/multi");
+  await preview(page, file);
+  await confirm(page, "Import");
+  assert.deepEqual(await distinctAcls(), sorted(`${BOB},${TOP}`, BOB));
+  assert.equal(await root.get("/new"), "secret");
+});
