@@ -52,7 +52,7 @@ export function spaceTab(root, subject, signal) {
   function show(size, limit) {
     const { biggest, unreadable } = size;
     const figure = (/** @type {string} */ name, /** @type {string} */ value) => {
-      return h.div({ class: "card chart" }, muted(name), h.div({ class: "figure" }, value));
+      return h.div({ class: "card" }, muted(name), h.strong(value));
     };
     const children = subject.znode?.stat.num_children ?? 0;
     const isCut = biggest.length === limit && children > limit;
