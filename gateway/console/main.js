@@ -6,6 +6,7 @@ import { followHealth } from "./api/health.js";
 import { connection } from "./api/request.js";
 import { clusterScreen } from "./screens/cluster.js";
 import { healthSign } from "./screens/health-sign.js";
+import { loadScreen } from "./screens/load.js";
 import { sessionsScreen } from "./screens/sessions.js";
 import { tenantsScreen } from "./screens/tenants.js";
 import { watchScreen } from "./screens/watch.js";
@@ -27,6 +28,7 @@ const SCREENS = [
   { name: "sessions", title: "Locks and sessions", show: sessionsScreen, isAllowed: may.listSessions },
   { name: "watch", title: "Watch", show: watchScreen, isAllowed: () => hasScope("znode:read") },
   { name: "cluster", title: "Cluster", show: clusterScreen, isAllowed: () => hasScope("cluster:read") },
+  { name: "load", title: "Load", show: loadScreen, isAllowed: may.listSessions },
   {
     name: "tenants",
     title: "Tenants",

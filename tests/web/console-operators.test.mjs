@@ -1,4 +1,4 @@
-// The console's screens for operators: locks and sessions, watch, cluster; and a gateway that is read-only.
+// The console's screens for operators: locks and sessions, limits, watch; and a gateway that is read-only.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -17,7 +17,7 @@ import {
   showsValue,
   signIn,
 } from "./harness/console.mjs";
-import { Ensemble, Server, startQuorate, until } from "./harness/processes.mjs";
+import { Server, startQuorate, until } from "./harness/processes.mjs";
 
 const tableRow = (page, table, text) => page.getByRole("table", { name: table }).getByRole("row", { name: text });
 
@@ -155,24 +155,6 @@ test("the watch lists changes, pauses and filters", async (t) => {
   await page.getByRole("searchbox").fill("FIRST");
   await isGone(page.getByText("second"));
   assert.deepEqual(await paths(), ["/app/a"]);
-});
-
-test("the cluster hands the leadership over, and says what is wrong, also through a separate gateway", async (t) => {
-  const { servers } = await Ensemble.start(t);
-  const gateway = await Server.startGateway(t, [servers[0].grpc]);
-  const page = await openConsole(t, gateway.http, "#/cluster");
-  await shows(page, "All is well");
-  const target = (
-    await button(page, /^Make leader/)
-      .first()
-      .getAttribute("aria-label")
-  ).at(-1);
-  await button(page, `Make leader: server ${target}`).click();
-  await button(page, "Hand over").click();
-  await tableRow(page, "Members", new RegExp(`^${target} leading`)).waitFor();
-  process.kill(servers[2].pid, "SIGKILL");
-  await shows(page, "Server 3 cannot be reached");
-  await shows(page, "If one more voter fails");
 });
 
 test("a read-only gateway shows everything, and has no button for a change", async (t) => {

@@ -9,6 +9,7 @@ import {
   button,
   Client,
   dialog,
+  health,
   isGone,
   link,
   openConsole,
@@ -20,7 +21,6 @@ import {
 } from "./harness/console.mjs";
 import { Ensemble, Server, until, within } from "./harness/processes.mjs";
 
-const health = (page) => page.getByRole("status", { name: "Health" });
 const live = (page) => page.locator(".live").getByText("Live");
 
 /** A network between the browser and a server. `silence` makes the open connections lose everything, as a NAT may. */
@@ -152,5 +152,7 @@ describe("outages", { concurrency: true }, () => {
     }
     await Promise.all([shows(health(page), "Serving"), live(page).waitFor()]);
     await isGone(page.getByText("This is the last known state"));
+    for (const { pid } of others) process.kill(pid, "SIGKILL");
+    await showsOutage(page);
   });
 });

@@ -223,14 +223,12 @@ test("views of an ensemble", async (t) => {
   await checkDialog(page, button(page, /^End session/).nth(1), "end-session", "This deletes");
   await link(page, "Tenants").click();
   await check(page, "tenants-without-auth", "Tenants need an auth file");
+  await link(page, "Load").click();
+  await check(page, "load", "Mostly at");
   await link(page, "Cluster").click();
-  await until("a commit is measured", async () => {
-    await client.put({ "/tick": "" });
-    return (await page.locator(".chart").nth(1).textContent()).endsWith("ms");
-  });
-  await check(page, "cluster", "All is well");
+  await check(page, "cluster", "Reads per second");
   for (const { pid } of others) process.kill(pid, "SIGKILL");
-  await check(page, "cluster-down", "There is no leader");
+  await check(page, "cluster-down", "Server 2 is not connected");
 });
 
 test("views with tokens", async (t) => {

@@ -14,7 +14,7 @@ const INTERVAL_MS = 2000;
  * again at once.
  * @param {HTMLElement} root @param {Child} head @param {() => Promise<Child>} read @param {AbortSignal} signal
  */
-export function page(root, head, read, signal) {
+export function page(root, head, read, signal, intervalMs = INTERVAL_MS) {
   const [status, content] = [h.div(), h.div({ class: "stack" }, loading())];
   root.append(h.div({ class: "page" }, h.div({ class: "row toolbar" }, head), status, content));
   let hasContent = false;
@@ -29,5 +29,5 @@ export function page(root, head, read, signal) {
       draw(status, !isOutage(error) && failure(error));
     }
   }
-  return poll(update, INTERVAL_MS, signal);
+  return poll(update, intervalMs, signal);
 }

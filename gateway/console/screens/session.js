@@ -24,12 +24,18 @@ export async function getSession(id, signal) {
   return (await page).sessions[0];
 }
 
+/** `gRPC at server 2` @param {{ api: string, server_id: number }} client */
+export const wayOf = ({ api, server_id: id }) => `${APIS[api] ?? api} at server ${id}`;
+
 /** The client's address and identity. @param {Session | undefined} session */
 export function clientOf(session) {
   const client = session?.client;
   if (!client) return muted("unknown");
-  const way = `${APIS[client.api] ?? client.api} at server ${client.server_id}`;
-  return [client.address && h.div(h.code(client.address)), client.caller && h.div(client.caller), h.small(way)];
+  return [
+    client.address && h.div(h.code(client.address)),
+    client.caller && h.div(client.caller),
+    h.small(wayOf(client)),
+  ];
 }
 
 /** Whether the client seems dead. Clients send something three times in each timeout. @param {Session} session */

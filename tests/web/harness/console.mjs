@@ -45,6 +45,7 @@ export const button = (page, name) => page.getByRole("button", { name, exact: ty
 export const link = (page, name) => page.getByRole("link", { name, exact: typeof name === "string" });
 export const row = (page, name) => page.getByRole("treeitem", { name, exact: true });
 export const dialog = (page) => page.getByRole("dialog");
+export const health = (page) => page.getByRole("status", { name: "Health" });
 
 /** Waits until the page, or a part of it, shows the text. */
 export const shows = (place, text) => place.getByText(text).first().waitFor();

@@ -179,6 +179,20 @@ export class Ensemble {
     return this.#process.addresses;
   }
 
+  /** Kills a server, and waits until it serves again. Its new pid is not known. */
+  async restart(id) {
+    const server = this.servers.find((one) => one.server_id === id);
+    process.kill(server.pid, "SIGKILL");
+    delete server.pid;
+    const ask = (probe) => fetch(`http://${server.http}/${probe}`).catch(() => {});
+    await until("the server is gone", async () => !(await ask("livez")));
+    await until("the server is ready again", async () => {
+      // The signal starts only those servers whose end has been noticed.
+      process.kill(this.#process.pid, "SIGUSR1");
+      return (await ask("readyz"))?.ok;
+    });
+  }
+
   /** Sends SIGKILL to the leader. */
   async killLeader() {
     const cluster = await (await fetch(`http://${this.servers[0].http}/v1/cluster`)).json();
