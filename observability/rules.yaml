@@ -363,7 +363,7 @@ groups:
       - alert: QuorateGatewaySlow
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (
-            rate(quorate_gateway_request_duration_seconds_bucket{resource!~"watch|lock-waits"}[5m])
+            rate(quorate_gateway_request_duration_seconds_bucket{resource!~"watch|lock-waits|sizes"}[5m])
           )) > 1
         for: 5m
         labels: { severity: warning }

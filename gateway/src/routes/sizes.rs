@@ -3,6 +3,7 @@
 use axum::extract::Request;
 use axum::response::Response;
 use http::StatusCode;
+use quorate_client::CallOptions;
 use quorate_json::SizeDocument;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -43,6 +44,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let path = path::from_url(parts.uri.path(), PREFIX)?;
     let parameters: SizeParameters = query::parse(&parts.uri)?;
     let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
+    // The library has a longer time limit for this call.
+    let options = CallOptions { timeout: None, ..options };
     // For 0, the servers choose the limit.
     let call = gateway.client.size(&*path).options(options).limit(query::limit(parameters.limit, 0)?);
     let size = call.send().await.map_err(|error| Problem::from(error).with_path(&path))?;

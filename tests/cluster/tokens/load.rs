@@ -35,7 +35,7 @@ async fn load_names_only_what_the_caller_may_see() {
     for id in [2, 3] {
         operator.at(ensemble.server(id)).run("quorate sync");
     }
-    user(2, "--subject dora").run(
+    user(2, "--subject dora --scope znode:read,znode:write,cluster:read").run(
         "quorate create /team; quorate create /team/open
          quorate create /team/hidden-leaf '' jwt:local/dora:cdrwa
          quorate create /team/hidden-dir '' jwt:local/dora:cdrwa

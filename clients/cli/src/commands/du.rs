@@ -19,7 +19,8 @@ Examples:
 
 The first line is the whole subtree. The others are its children, each with its
 descendants. `memory` is an estimate: names, data, and about 100 bytes for each
-znode. `mostly in` is the deepest znode that has more than half of a child.";
+znode. `mostly in` is the deepest znode that has more than half of a child.
+The command waits for twelve times --timeout.";
 
 #[derive(Args, Debug)]
 pub struct Du {

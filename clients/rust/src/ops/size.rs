@@ -10,11 +10,17 @@ use crate::transport::operation::raise_min_zxid;
 use crate::transport::unary::{request, znode_service};
 use crate::{CallOptions, Client};
 
+/// How many times the usual time limit a measurement gets. Ten million znodes take seconds on an idle server, and a
+/// busy one serves other requests first.
+const TIMEOUT_FACTOR: u32 = 12;
+
 impl Client {
-    /// Measures a subtree, and lists the children whose subtrees are the biggest. The server visits every descendant.
+    /// Measures a subtree, and lists the children whose subtrees are the biggest. The server visits every descendant,
+    /// so the call's default time limit is twelve times that of other requests.
     pub fn size(&self, path: impl Into<String>) -> Rpc<GetSize> {
         let path = self.root.to_server(path.into());
-        Rpc::new(self, GetSize(v1::GetSizeRequest { path, ..Default::default() }))
+        let timeout = self.core.request_timeout.saturating_mul(TIMEOUT_FACTOR);
+        Rpc::new(self, GetSize(v1::GetSizeRequest { path, ..Default::default() })).timeout(timeout)
     }
 }
 
@@ -31,7 +37,8 @@ impl Rpc<GetSize> {
 
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Rpc<GetSize> {
-        (self.operation.0.options, self.timeout) = (self.client.wire_options(&options), options.timeout);
+        self.operation.0.options = self.client.wire_options(&options);
+        self.timeout = options.timeout.or(self.timeout);
         self
     }
 }

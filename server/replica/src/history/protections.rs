@@ -1,8 +1,8 @@
 //! The subtrees that were protected within the window of the history.
 //!
-//! A change is shown to those who could read its znode at that time. So whoever is locked out of a subtree could still
-//! get its present values from the changes that have set them. For such callers, the history of the subtree begins when
-//! it was protected.
+//! A change is shown to those who could read its znode at that time. So a caller who is locked out of a subtree could
+//! still get its present values from the changes that have set them. For such callers, the history of the subtree
+//! begins when it was protected.
 
 use alloc::string::String;
 
