@@ -216,6 +216,8 @@ async fn nothing_gets_out_of_a_protected_subtree() {
         let allowed: Vec<_> = web.attempts(path).await.into_iter().filter(|(_, is_allowed)| *is_allowed).collect();
         assert_eq!(allowed, [], "{path}");
     }
+    let refused = web.rest.send(Method::DELETE, "/v1/znodes/billing?recursive=true", &[], "").await.unwrap().json();
+    assert_eq!(refused["path"], "/billing", "{refused}");
     assert_eq!(paths_below(&client, "/billing").await, paths);
     for watch in [live, watch().from(protected, None).start(), watch().send_initial().start()] {
         // The path of a znode that its creator has opened is no secret.
@@ -294,7 +296,8 @@ async fn command_line_warns_of_open_znodes_and_keeps_protection_in_exports() {
     billing.run("quorate protect /copy auth::cdrwa,jwt:local/web:r");
     assert_eq!(web.run("quorate get /copy/d"), "x");
     assert!(billing.run("quorate setAcl /copy auth::cdrwa 2>&1").contains("/copy is no longer protected"));
-    billing.run("quorate protect /empty");
+    billing.run("quorate create -p /empty/key hush && quorate deleteall --yes /empty && quorate protect /empty");
+    assert_eq!(web.run("quorate history /empty/key"), "");
     web.fail("quorate delete /empty", 5, "does not grant you ADMIN");
 }
 

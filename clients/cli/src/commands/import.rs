@@ -39,8 +39,8 @@ Examples:
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
 out, since their sessions cannot be imported. A parent with an ACL also grants
-you everything until its descendants exist. If you have no token, certificate or
-password, it is empty and has no ACL of its own until then.
+you everything until its descendants exist. If you have no token or certificate,
+it is empty and has no ACL of its own until then.
 After an interrupted import, repeat the command with --existing skip, or without
 a change if it has --existing overwrite. This creates the missing znodes, and
 completes these parents.";

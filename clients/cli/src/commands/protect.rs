@@ -65,7 +65,12 @@ impl Protect {
         let created = match client.set_acl(path, acl.clone()).await {
             Ok(_) => false,
             Err(error) if error.reason() == Reason::NoNode => {
-                client.create(path, None::<bytes::Bytes>).acl(acl).await.map(|_| true)?
+                client.create(path, None::<bytes::Bytes>).acl(acl.clone()).await?;
+                // Only setting the ACL hides the past of deleted znodes, and needs a permission that the ACL may deny.
+                match client.set_acl(path, acl).await {
+                    Err(error) if error.reason() != Reason::NoAuth => return Err(error.into()),
+                    _ => true,
+                }
             }
             Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge) => {
                 self.protect_in_passes(client, &acl).await.map(|()| false)?
@@ -105,6 +110,8 @@ impl Protect {
             client.set_acl(&self.path, only_for_top(acl.clone())).await?;
             // A caller who has given the subtree to others cannot look again.
             if !client.check_access(&self.path).await?.perms.contains(Perms::READ | Perms::ADMIN) {
+                let remedy = "a caller whom the ACL grants `r` and `a` has to repeat the command";
+                print_message(format_args!("warning: znodes that were created meanwhile may be open: {remedy}"));
                 break;
             }
             wanted = for_descendants(&client.acl(&self.path).await?.acl);

@@ -28,7 +28,7 @@ async fn distant_member_answers_and_released_member_is_not_asked() {
     let distant = TestServer::start_with(2, setup()).await;
     let released = TestServer::start_with(3, Setup { features: Features::LOG_LOANS, ..setup() }).await;
     let answer = |_| Box::pin(async { Some(Bytes::from_static(b"figures")) }) as _;
-    [&distant, &released].map(|server| server.peers.queries(Box::new(answer)));
+    let _answering = [&distant, &released].map(|server| server.peers.queries(Box::new(answer)));
     let (address, _delay) = distance::proxy(distant.address, 200).await;
     let queries = link(&first, &[(2, address), (3, released.address.to_string())]).await;
     let expected = [(ServerId(2), Ok(Bytes::from_static(b"figures"))), (ServerId(3), Err(Unanswered::OlderRelease))];

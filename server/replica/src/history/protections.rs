@@ -11,8 +11,11 @@ use quorate_types::{Acl, Caller, Perms, Txn, TxnBody, TxnOp, Zxid, path};
 
 use super::ChangeHistory;
 
-/// Maximum number of protections that are kept, because each watch that resumes is compared with all of them.
+/// Number of protections above which some are merged, because each watch that resumes is compared with all of them.
 const PROTECTIONS_MAX: usize = 256;
+
+/// Number of protections that a tenant keeps apart even above that.
+const OF_TENANT_MIN: usize = 8;
 
 #[derive(Debug)]
 pub(super) struct Protection {
@@ -30,17 +33,21 @@ impl ChangeHistory {
                 && acl.protects_subtree()
             {
                 self.protections.retain(|earlier| earlier.zxid > self.start && earlier.top != *path);
-                if self.protections.len() == PROTECTIONS_MAX {
-                    self.merge_oldest_protections();
+                if self.protections.len() >= PROTECTIONS_MAX {
+                    self.merge_oldest_protections(tenant_of(path));
                 }
                 self.protections.push_back(Protection { zxid, top: path.clone(), acl: acl.clone() });
             }
         }
     }
 
-    /// Replaces two protections by one that hides at least as much.
-    fn merge_oldest_protections(&mut self) {
-        let (Some(oldest), Some(next)) = (self.protections.pop_front(), self.protections.front_mut()) else { return };
+    /// Replaces two protections by one that hides at least as much. Both are of one tenant, so that a tenant cannot hide
+    /// the history of others.
+    fn merge_oldest_protections(&mut self, tenant: Option<&str>) {
+        let mut own = (0..self.protections.len()).filter(|at| tenant_of(&self.protections[*at].top) == tenant);
+        let (Some(oldest), Some(next), Some(_)) = (own.next(), own.next(), own.nth(OF_TENANT_MIN - 3)) else { return };
+        let oldest = self.protections.remove(oldest).expect("the index was just found");
+        let next = &mut self.protections[next - 1];
         let mut ancestors = core::iter::successors(Some(next.top.as_str()), |top| path::parent(top));
         next.top = ancestors.find(|top| path::is_at_or_below(&oldest.top, top)).unwrap_or("/").into();
         next.acl = Acl::new(alloc::vec::Vec::new());
@@ -58,6 +65,10 @@ impl ChangeHistory {
     }
 }
 
+fn tenant_of(path: &str) -> Option<&str> {
+    path.strip_prefix("/tenants/")?.split('/').next()
+}
+
 #[cfg(test)]
 mod tests {
     use alloc::format;
@@ -72,14 +83,16 @@ mod tests {
         let (mut history, tree) = (ChangeHistory::new(Zxid::ZERO, 1 << 20), Tree::new(1));
         for number in 1..=2 * PROTECTIONS_MAX as u64 {
             let acl = Acl::new(alloc::vec![SubtreeEntry::Protected.with(Perms(0))]);
-            let op = TxnOp::SetAcl { path: format!("/teams/{number}"), acl, stat: Stat::default() };
+            let path = if number == 2 { "/tenants/bank/a".into() } else { format!("/teams/{number}") };
+            let op = TxnOp::SetAcl { path, acl, stat: Stat::default() };
             let body = TxnBody::Ops { kind: RequestKind::Single, ops: [op].into() };
             let txn = Txn { time_ms: 0, session: SessionId::NONE, request: None, route: Route::default(), body };
             history.add_protections(Zxid(number), &txn);
         }
         let start = |path| history.start_for(path, &Caller::anonymous(), &tree).0;
         assert_eq!(history.protections.len(), PROTECTIONS_MAX);
-        assert_eq!(["/teams/1/a", "/teams/500/a", "/", "/other"].map(start), [257, 500, 512, 0]);
+        assert_eq!(["/teams/1/a", "/teams/500/a", "/", "/other"].map(start), [258, 500, 512, 0]);
+        assert_eq!(history.protections[0].top, "/tenants/bank/a");
         assert_eq!(history.start_for("/", &Caller::server(), &tree), Zxid::ZERO);
     }
 }

@@ -90,7 +90,7 @@ fn acls_are_limited_by_entries_and_bytes() {
         (0..count).map(|number| entry(Perms::READ, "digest", &format!("{number:0>bytes$}:h"))).collect()
     };
     let check = |entries: &[AclEntry], max, expected: Option<Code>| {
-        let result = normalize_within(entries, &Caller::anonymous(), max);
+        let result = normalize_within(entries.iter(), &Caller::anonymous(), max);
         assert_eq!(result.err().map(|error| error.code()), expected, "{} entries", entries.len());
     };
     check(&acl(201, 4), 1_024, None);

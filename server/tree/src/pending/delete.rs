@@ -59,9 +59,18 @@ impl Preparation<'_> {
         paths.sort_unstable_by(|a, b| b.cmp(a));
         self.ops.reserve_exact(paths.len());
         for path in paths {
-            self.delete(&path, Precondition::None)?;
+            self.delete(&path, Precondition::None).map_err(|error| self.hiding_denial(top, &path).unwrap_or(error))?;
         }
         Ok(())
+    }
+
+    /// The error that names the highest znode above `path` that the caller may not list, if `path` is in a protected
+    /// subtree. An error about `path` itself would give away the names in that subtree.
+    fn hiding_denial(&self, top: &str, path: &str) -> Option<Error> {
+        let parent = path::parent(path).filter(|parent| self.overlay.is_protected(self.tree, parent))?;
+        let ends = path.match_indices('/').map(|(slash, _)| slash).filter(|end| *end >= top.len());
+        let mut ancestors = ends.map(|end| &parent[..end]);
+        ancestors.find_map(|ancestor| self.check_permission(ancestor, &self.znode(ancestor)?, Perms::READ).err())
     }
 
     /// The paths of `top` and its descendants. Fails with the `remedy` if there are more than `max`.

@@ -36,16 +36,17 @@ impl Preparation<'_> {
         let (full, read_only) = (for_descendants(acl, Perms::ALL), for_descendants(acl, Perms::READ));
         let remedy = "use `quorate protect` or the console, which take several txns";
         let mut paths = self.subtree_paths(top, DELETE_TREE_MAX as usize, remedy)?;
-        // In this order, the descendants of a znode follow it directly.
-        paths.sort_unstable_by(|a, b| path::components(a).cmp(path::components(b)));
-        let mut skipped: Option<&str> = None;
+        paths.sort_unstable();
+        // A stack, because `/a-b` comes between `/a` and `/a/b`.
+        let mut skipped: Vec<&str> = Vec::new();
         for path in paths.iter().skip(1) {
-            if skipped.is_some_and(|skipped| path::is_at_or_below(path, skipped)) {
+            while skipped.pop_if(|skipped| !path.starts_with(*skipped)).is_some() {}
+            if skipped.last().is_some_and(|skipped| path::is_at_or_below(path, skipped)) {
                 continue;
             }
             let state = self.existing(path)?;
             if state.acl.protects_subtree() || reserved::contains(path) || self.tree.tenants.is_root(path) {
-                skipped = Some(path);
+                skipped.push(path);
                 continue;
             }
             // No ACL grants ADMIN on the contender of a lock. It stays read-only, so the caller gains nothing.

@@ -34,8 +34,8 @@ impl Importer<'_> {
             true => client.who_am_i().await?.identities,
             false => Vec::new(),
         };
-        // Other callers can have the same address or role.
-        let own = identities.into_iter().filter(|identity| ["jwt", "x509", "digest"].contains(&&*identity.scheme));
+        // Other callers can have the same address or role, and the servers do not tell the hash of a password.
+        let own = identities.into_iter().filter(|identity| ["jwt", "x509"].contains(&&*identity.scheme));
         let own_entries = own.map(|Identity { scheme, id }| AclEntry { perms: Perms::ALL, scheme, id }).collect();
         Ok(Importer { client, own_entries })
     }
