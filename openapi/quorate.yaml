@@ -6672,6 +6672,15 @@ components:
           items:
             $ref: '#/components/schemas/Member'
           description: The ensemble's servers.
+        new_tenant_claims:
+          type: array
+          items:
+            type: string
+          description: |-
+            The issuers that have got a `tenant_claim` since the server's start, and have no `tenant_required`. Until its next
+            start, the server accepts their tokens without a tenant. Missing if there are none.
+          example:
+          - corp
         role:
           type: string
           description: The role of that server.
@@ -7953,6 +7962,14 @@ components:
           example: 404
           maximum: 599
           minimum: 400
+        tenants:
+          type: array
+          items:
+            type: string
+          description: The tenants that the caller can choose with `Quorate-Tenant`, at most 32, if the request chose none of them.
+          example:
+          - bank
+          - shop
         title:
           type: string
           description: The kind of problem in words.
@@ -8007,6 +8024,10 @@ components:
           - 'null'
           description: Not confidential. Null unless the provider demands a secret from clients in a browser.
           example: null
+        end_session_endpoint:
+          type: string
+          description: Where people sign out. Missing if the provider has no such endpoint, or if the auth file says not to use it.
+          example: https://login.example/realms/corp/logout
         issuer:
           type: string
           description: The claim `iss` of its tokens.
@@ -8023,6 +8044,10 @@ components:
           example:
           - openid
           - profile
+        sends_iss:
+          type: boolean
+          description: Each answer of the authorization endpoint has the parameter `iss` (RFC 9207), so refuse one without it.
+          example: true
         token_endpoint:
           type:
           - string
