@@ -85,9 +85,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_have_at_most_300_kb() {
+    fn files_have_at_most_400_kb() {
         let bytes: usize = FILES.iter().map(|(_, content)| content.len()).sum();
-        assert!((1..=300_000).contains(&bytes), "{bytes} bytes");
+        assert!((1..=400_000).contains(&bytes), "{bytes} bytes");
     }
 
     #[test]

@@ -17,9 +17,9 @@ use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorate protect /billing                            only for you
-  quorate protect /billing role:corp/billing:cdrwa    for a team
-  quorate protect /billing auth::cdrwa,jwt:corp/web:r for you, and one reader
+  quorate protect /billing                              only for you
+  quorate protect /billing role:corp/billing:cdrwa      for a team
+  quorate protect /billing auth::cdrwa,jwt:corp/web:r   for you, and one reader
 
 The znode is created if it is missing. All its descendants get the ACL, except
 for other protected subtrees. So do znodes that are created later without an ACL

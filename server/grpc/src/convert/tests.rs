@@ -82,13 +82,14 @@ fn only_sequential_paths_may_end_with_slash() {
 }
 
 #[test]
-fn missing_acl_is_open_and_empty_acl_is_not() {
+fn missing_acl_is_open_or_inherited_and_empty_acl_is_not() {
     let acl = |acl: Option<v1::Acl>| {
         let converted = create(v1::CreateRequest { acl, ..create_request("/a", v1::CreateMode::Persistent) })?;
         let Op::Update(Update::Write(WriteOp::Create { acl, .. })) = converted.op else { panic!("{:?}", converted.op) };
         Ok(acl)
     };
-    assert_eq!(acl(None), Ok(Acl::OPEN.entries()));
+    let inherit = quorate_types::SubtreeEntry::Inherit.with(Perms::ALL);
+    assert_eq!(acl(None), Ok([Acl::OPEN.entries(), vec![inherit]].concat()));
     assert_eq!(acl(Some(v1::Acl { entries: vec![] })), Ok(vec![]));
     let entry = |perms, id: &str| v1::AclEntry { perms, scheme: "digest".into(), id: id.into() };
     let one = AclEntry { perms: Perms(3), scheme: "digest".into(), id: "u:h".into() };
