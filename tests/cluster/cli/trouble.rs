@@ -74,7 +74,8 @@ async fn lagging_follower_leads_to_its_disk() {
     let lag = format!("server {slow} lags by 1 txn");
     ensemble.wait_for("the lag to be named", async || cli.run(&["status"]).stdout.contains(&lag).then_some(())).await;
     ensemble.server(slow).faults().repair_disk();
-    cli.wait_until_well();
+    // The slow sync is still reported for a while.
+    ensemble.wait_for("the lag to end", async || (!cli.run(&["status"]).stdout.contains("lags")).then_some(())).await;
 }
 
 #[tokio::test]

@@ -211,6 +211,9 @@ async fn nothing_gets_out_of_a_protected_subtree() {
     assert_eq!(call(&mut billing.zookeeper, 1, &Request::Create(create)).await, Some(0));
     client.create("/last", "").await.unwrap();
 
+    // The servers delete this empty container soon, and would then answer that it is missing.
+    let deleted = client.delete(at("semaphore") + "/locks").await;
+    assert!(deleted.err().is_none_or(|error| error.reason() == Reason::NoNode));
     let paths = paths_below(&client, "/billing").await;
     for path in &paths {
         let allowed: Vec<_> = web.attempts(path).await.into_iter().filter(|(_, is_allowed)| *is_allowed).collect();
