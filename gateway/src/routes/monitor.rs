@@ -59,7 +59,11 @@ pub(crate) struct ServersDocument<'a> {
 )]
 pub(crate) async fn servers(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Response, Problem> {
     let parameters: ServersParameters = query::parse(&uri)?;
-    let history = Duration::from_millis(parameters.history_ms.unwrap_or(0).into());
+    let history_ms = parameters.history_ms.unwrap_or(0);
+    if i32::try_from(history_ms).is_err() {
+        return Err(Problem::bad_arguments("history_ms is too large: 3600000 returns all samples"));
+    }
+    let history = Duration::from_millis(history_ms.into());
     let ensemble = Ensemble::from(gateway.client.servers(history).timeout(gateway.config.request_timeout).await?);
     let status = &ensemble.status;
     let document = ServersDocument {
