@@ -288,8 +288,8 @@ fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = Clu
 
 fn of_new_claim(id: u32, issuer: &str) -> ClusterProblem {
     let text = format!(
-        "tenant_claim of issuer {issuer} is new, so until its next start server {id} accepts tokens without a tenant, \
-         outside of all tenants: set tenant_required in the auth file to true, or to false to go on so"
+        "the tenant_claim of issuer {issuer} is new, so until its next start server {id} accepts tokens without a \
+         tenant, outside of all tenants: set tenant_required in the auth file to true, or to false to go on so"
     );
     problem(Warning, id, "tenant-migration.md#tenants-in-a-running-ensemble", text)
 }
