@@ -192,10 +192,14 @@ test("a subtree that is too large for one txn is protected, with the znodes that
   for (let step = 0; step < 3; step++) await root.multi(Array(3400).fill(child), { Prefer: "return=minimal" });
   await page.evaluate(() => (location.hash = "#/tree/big?tab=acl"));
   await button(page, "Protect it for me").click();
+  // This ACL leaves alice out, so she could not look for newcomers.
+  await page.getByLabel("Scheme").selectOption("jwt");
+  await page.getByLabel("Id", { exact: true }).fill("local/bob");
   await shows(page, "The ACL changes in 10,200 of 10,200 znodes below");
   await root.put({ "/big/late/x": "" });
   await confirm(page, "Save");
-  assert.deepEqual(new Set(Object.values(await aclsOf(root, "/big"))), new Set([`${ALICE},${TOP}`, ALICE]));
+  const BOB = "jwt:local/bob:cdrwa";
+  assert.deepEqual(new Set(Object.values(await aclsOf(root, "/big"))), new Set([`${BOB},${TOP}`, BOB]));
 });
 
 test("copies and imports inherit in a protected subtree, and keep what was opened there", async (t) => {

@@ -150,6 +150,23 @@ fn import_needs_the_parents_that_are_not_in_the_file() {
 }
 
 #[test]
+fn importer_with_a_password_is_not_left_in_any_acl() {
+    let server = Server::start();
+    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let password = dir.path().join("password");
+    std::fs::write(&password, "me:secret").unwrap();
+    cli.run_lines(&["create -p /app/a/b x", "setAcl /app world:anyone:r", "protect /private world:anyone:crwa"]);
+    let export = cli.run_ok(&["export", "/app"]);
+    let import = ["--password-file", password.to_str().unwrap(), "import", "-", "--to"];
+    for (top, below) in [("/copy", "world:anyone:cdrwa\n"), ("/private/copy", "world:anyone:r\n")] {
+        let imported = cli.run_with(&[&import[..], &[top]].concat(), export.as_bytes());
+        assert_eq!(imported.code, 0, "{imported:?}");
+        assert_eq!(cli.run_ok(&["getAcl", top]), "world:anyone:r\n");
+        assert_eq!(cli.run_ok(&["getAcl", &format!("{top}/a/b")]), below);
+    }
+}
+
+#[test]
 fn parent_whose_acl_was_not_set_is_reported_and_completed_by_a_repeated_import() {
     let server = Server::start();
     let cli = Cli::of(&server);

@@ -4,6 +4,7 @@
 //! Each way creates its znodes below a name with [`SECRET`], which no response to the other token may contain. The same
 //! attempts have to succeed on a znode that its creator has opened, which shows that they can.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -305,6 +306,30 @@ async fn command_line_warns_of_open_znodes_and_keeps_protection_in_exports() {
 }
 
 #[tokio::test]
+async fn no_earlier_caller_keeps_access_unnoticed() {
+    let files = AuthFiles::create();
+    let server = start_shop(&files);
+    let [billing, web] = ["billing", "web"].map(|name| format!("--subject {name} --tenant shop"));
+    let [billing, web] = [billing, web].map(|options| User::new(&files, &server, &options));
+    web.run("quorate create -p /a/seen && quorate protect /a/seen world:anyone:cdrwa && quorate protect /a/unseen");
+    let output = billing.run("quorate protect /a 2>&1");
+    assert!(output.contains("/a/seen is protected by itself, and keeps its ACL world:anyone:cdrwa"), "{output}");
+    assert!(output.contains("1 znode that you may not read"), "{output}");
+
+    // The importer is in the ACL of a parent only while the import lasts, and so in those that are inherited from it.
+    web.run("quorate create /t '' auth::cdrwa && quorate create /t/x && quorate create /t/x/y");
+    web.run("quorate export /t --file template");
+    billing.run("quorate import template --to /a/t");
+    assert_eq!(web.run("for p in t t/x t/x/y; do quorate getAcl /a/$p; done"), "jwt:local/web:cdrwa\n".repeat(3));
+
+    billing.run("quorate protect /b && quorate create /b/key hush && quorate export /b --file b");
+    web.run("quorate create -p /c/key");
+    billing.fail("quorate import b --to /c --existing overwrite", 1, "run `quorate protect /c` first");
+    billing.run("quorate protect /c && quorate import b --to /c --existing overwrite");
+    web.fail("quorate get /c/key", 5, "does not grant you READ");
+}
+
+#[tokio::test]
 async fn subtree_that_exceeds_a_txn_is_protected_while_it_grows() {
     let files = AuthFiles::create();
     let server = start_shop(&files);
@@ -314,18 +339,29 @@ async fn subtree_that_exceeds_a_txn_is_protected_while_it_grows() {
     for _ in 0..11 {
         (0..1_000).fold(client.multi(), |multi, _| multi.add(add_job())).await.unwrap().into_result().unwrap();
     }
-    let mut protect = super::shell(files.dir(), "quorate protect /billing");
-    protect.env("QUORATE_TOKEN", &user.token).env("QUORATE_SERVER", server.address("grpc"));
+    // An operator hands the subtree over to the team, whose ACL leaves the operator out.
+    let operator = User::new(&files, &server, "--subject olga --tenant shop");
+    let mut protect = super::shell(files.dir(), "quorate protect /billing jwt:local/billing:cdrwa");
+    protect.env("QUORATE_TOKEN", &operator.token).env("QUORATE_SERVER", server.address("grpc"));
     let mut protect = protect.stdout(std::process::Stdio::null()).spawn().unwrap();
     while protect.try_wait().unwrap().is_none() {
         add_job().await.unwrap();
     }
     assert!(protect.wait().unwrap().success());
-    let mut tree = client.stream_tree("/billing/jobs").with_acl().await.unwrap();
-    while let Some(node) = tree.next().await {
-        let node = node.unwrap();
-        assert_eq!(node.acl.unwrap().to_string(), "jwt:local/billing:cdrwa", "{}", node.path);
-    }
+    let acls = async || {
+        let (mut tree, mut acls) = (client.stream_tree("/billing/jobs").with_acl().await.unwrap(), BTreeSet::new());
+        while let Some(node) = tree.next().await {
+            acls.insert(node.unwrap().acl.unwrap().to_string());
+        }
+        Vec::from_iter(acls)
+    };
+    let found = acls().await;
+    assert!(
+        found.iter().all(|acl| acl.trim_end_matches(",jwt:local/olga:ra") == "jwt:local/billing:cdrwa"),
+        "{found:?}"
+    );
+    assert_eq!(user.run("quorate protect /billing 2>&1"), "/billing is protected\n");
+    assert_eq!(acls().await, ["jwt:local/billing:cdrwa"]);
     let size = user.run("quorate du /");
     assert!(size.lines().nth(2).is_some_and(|line| line.ends_with("/billing  /billing/jobs")), "{size}");
 }

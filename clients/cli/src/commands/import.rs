@@ -5,7 +5,7 @@ mod rehearsal;
 mod results;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::future;
 use std::io;
@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorate_client::{Client, Error, Reason, Stat};
+use quorate_client::{Acl, Client, Error, Reason, Stat};
 use tokio::runtime::Handle;
 
-use self::deferred_parents::{Importer, parents_with_acl, set_data_and_acl};
+use self::deferred_parents::{Importer, finish_heir, heirs, parents_with_acl, set_data_and_acl};
 use self::rehearsal::DataProbe;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
 use crate::commands::export_document::{Contents, ImportedZnode};
@@ -93,6 +93,7 @@ impl Import {
         rehearsal::check_znodes(client, &self.file.display().to_string(), &nodes).await?;
         check_parents(client, &nodes).await?;
         let importer = &Importer::identify(client, &nodes).await?;
+        self.check_protection(importer, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
         if self.dry_run {
             counts = self.count_dry_run(importer, &top, &nodes, counts).await?;
@@ -146,6 +147,25 @@ impl Import {
         }
         let ephemeral = (all - nodes.len()) as u64;
         Ok(Source { top: head.path, nodes, ephemeral })
+    }
+
+    /// A znode that exists keeps its ACL. If the file protects it, the private values would go into open znodes.
+    async fn check_protection(&self, importer: &Importer<'_>, nodes: &[ImportedZnode]) -> Result<(), Failure> {
+        let may_exist = |node: &&ImportedZnode| self.existing != Existing::Fail || node.path == "/";
+        for top in nodes.iter().filter(may_exist).filter(|node| node.acl.as_ref().is_some_and(Acl::is_for_subtree)) {
+            let is_protected = match importer.client.acl(&top.path).await {
+                Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => continue,
+                found => found?.acl.is_for_subtree(),
+            };
+            let is_resumed = self.existing == Existing::Skip && importer.is_unfinished(top).await?;
+            if !is_protected && !is_resumed {
+                return Err(Failure::Other(format!(
+                    "{0} is protected in the file, but exists without protection: run `quorate protect {0}` first",
+                    top.path
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Returns advice if the import fails because the path of `--to` exists. `--to` is the new path of the top znode,
@@ -207,8 +227,20 @@ impl Import {
         results: &mut Results,
         progress: &ProgressBar,
     ) {
+        let heirs = heirs(&nodes);
         self.create_in_order(importer, nodes, results, progress).await;
-        let sets = std::mem::take(&mut results.unfinished).into_iter().map(|parent| async move {
+        let unfinished = std::mem::take(&mut results.unfinished).into_iter();
+        let mut unfinished: BTreeMap<_, _> = unfinished.map(|parent| (parent.path.clone(), parent)).collect();
+        let heirs = heirs.iter().filter_map(|(ancestor, heir)| Some((unfinished.get(ancestor)?, heir)));
+        let sets = heirs.map(|(ancestor, heir)| async move {
+            Some((ancestor.path.clone(), finish_heir(importer.client, ancestor, heir).await.err()?))
+        });
+        let errors = stream::iter(sets).buffered(IN_FLIGHT_MAX).filter_map(future::ready);
+        let errors: BTreeMap<_, _> = errors.collect().await;
+        // These stay unfinished, so that a repeated import looks at their heirs again.
+        unfinished.retain(|path, _| !errors.contains_key(path));
+        results.unprotected.extend(errors);
+        let sets = unfinished.into_values().map(|parent| async move {
             let error = set_data_and_acl(importer.client, &parent).await.err()?;
             Some((parent.path, error))
         });

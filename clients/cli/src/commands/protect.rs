@@ -3,7 +3,7 @@
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
 use indicatif::ProgressBar;
-use quorate_client::{Acl, AclEntry, Client, Error, Perms, Reason, TreeNode};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason, TreeNode};
 use serde::Serialize;
 
 use super::acl::parse_acl;
@@ -29,6 +29,9 @@ the ACL. To end the protection, use `quorate setAcl`.";
 /// Maximum number of passes over a large subtree. Further passes would only find znodes that clients keep creating with
 /// ACLs of their own.
 const PASSES_MAX: usize = 4;
+
+/// Maximum number of other protected subtrees that a message names.
+const NAMED_MAX: usize = 5;
 
 #[derive(Args, Debug)]
 pub struct Protect {
@@ -62,6 +65,7 @@ pub(super) fn for_descendants(acl: &Acl) -> Acl {
 impl Protect {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let (path, acl) = (&self.path, self.acl.clone().for_subtree());
+        self.name_exceptions(client).await?;
         let created = match client.set_acl(path, acl.clone()).await {
             Ok(_) => false,
             Err(error) if error.reason() == Reason::NoNode => {
@@ -73,7 +77,7 @@ impl Protect {
                 }
             }
             Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge) => {
-                self.protect_in_passes(client, &acl).await.map(|()| false)?
+                self.protect_large(client, &acl).await.map(|()| false)?
             }
             Err(error) if error.reason() == Reason::InvalidAcl && error.message().contains("auth entry") => {
                 let advice = "use a token, a certificate or a password, or name the users of the subtree in an ACL";
@@ -87,18 +91,49 @@ impl Protect {
         printer.line(&format!("{path} is protected"))
     }
 
-    /// For a subtree that is too large for one txn. Each further pass finds the znodes that were created during the one
-    /// before it. Each ends with the top, because the servers hide the earlier changes of the subtree at that moment.
-    async fn protect_in_passes(&self, client: &Client, acl: &Acl) -> Result<(), Failure> {
+    /// Names the parts that keep their ACLs. Another caller may have protected them beforehand, to keep access to them.
+    async fn name_exceptions(&self, client: &Client) -> Result<(), Error> {
+        let Listing { inner_tops, hidden, .. } = match self.list(client, |_| false).await {
+            Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => return Ok(()),
+            listing => listing?,
+        };
+        for (path, acl) in inner_tops.iter().take(NAMED_MAX) {
+            print_message(format_args!("{path} is protected by itself, and keeps its ACL {}", for_descendants(acl)));
+        }
+        if let Some(more @ 1..) = inner_tops.len().checked_sub(NAMED_MAX) {
+            print_message(format_args!("so do {}", count_of(more as u64, "more protected subtree")));
+        }
+        if let Some(hidden) = hidden.describe() {
+            print_message(format_args!("warning: the subtree has {hidden}; others may keep access to that part"));
+        }
+        Ok(())
+    }
+
+    /// For a subtree that is too large for one txn. A caller whom the ACL leaves out could not look for the znodes that
+    /// are created meanwhile, so the ACL includes that caller until no znode is open.
+    async fn protect_large(&self, client: &Client, acl: &Acl) -> Result<(), Failure> {
+        let mut is_private = false;
+        if let Some(with_caller) = including(acl, &client.who_am_i().await?.identities) {
+            is_private = self.protect_in_passes(client, &with_caller).await?;
+        }
+        if !self.protect_in_passes(client, acl).await? {
+            let risk = if is_private { "still grant you access" } else { "be open" };
+            let remedy = "to be sure, have a caller whom the ACL grants `r` and `a` repeat the command";
+            print_message(format_args!("warning: znodes that were created meanwhile may {risk}: {remedy}"));
+        }
+        Ok(())
+    }
+
+    /// Each further pass finds the znodes that were created during the one before it. Each ends with the top, because the
+    /// servers hide the earlier changes of the subtree at that moment. Returns whether a last look has found no more.
+    async fn protect_in_passes(&self, client: &Client, acl: &Acl) -> Result<bool, Failure> {
         // Until the first pass is complete, this may have an entry `auth`, and then differs from all stored ACLs.
         let mut wanted = for_descendants(acl);
-        let mut kept = 0;
+        let (mut kept, mut is_complete) = (0, false);
         for pass in 0..PASSES_MAX {
-            let (znodes, hidden) = self.list_others(client, &wanted).await?;
-            if let Some(hidden) = hidden.describe().filter(|_| pass == 0) {
-                print_message(format_args!("not changed, with all descendants: {hidden}"));
-            }
-            if pass > 0 && znodes.len() as u64 == kept {
+            let Listing { znodes, .. } = self.list(client, |found| *found != wanted).await?;
+            is_complete = pass > 0 && znodes.len() as u64 == kept;
+            if is_complete {
                 break;
             }
             let progress = progress_bar(znodes.len());
@@ -108,45 +143,51 @@ impl Protect {
                 print_message(format_args!("{} is not protected yet: repeat the command", self.path));
             })?;
             client.set_acl(&self.path, only_for_top(acl.clone())).await?;
-            // A caller who has given the subtree to others cannot look again.
             if !client.check_access(&self.path).await?.perms.contains(Perms::READ | Perms::ADMIN) {
-                let remedy = "a caller whom the ACL grants `r` and `a` has to repeat the command";
-                print_message(format_args!("warning: znodes that were created meanwhile may be open: {remedy}"));
                 break;
             }
             wanted = for_descendants(&client.acl(&self.path).await?.acl);
         }
         if kept > 0 {
-            print_message(format_args!(
-                "not changed: {}, such as those of held locks",
-                count_of(kept, "ephemeral znode")
-            ));
+            let kept = count_of(kept, "ephemeral znode");
+            print_message(format_args!("not changed: {kept}, such as those of held locks"));
         }
-        Ok(())
+        Ok(is_complete)
     }
 
-    /// Lists the descendants that have another ACL, parents first.
-    async fn list_others(&self, client: &Client, wanted: &Acl) -> Result<(Vec<Listed>, HiddenZnodes), Error> {
+    /// Reads the subtree, without the parts that others decide about, and lists the descendants with certain ACLs.
+    async fn list(&self, client: &Client, is_listed: impl Fn(&Acl) -> bool) -> Result<Listing, Error> {
         let mut tree = client.stream_tree(&self.path).with_acl().await?;
-        let (mut znodes, mut skipped, mut hidden) = (Vec::new(), None::<String>, HiddenZnodes::new());
+        let mut listing = Listing { znodes: Vec::new(), inner_tops: Vec::new(), hidden: HiddenZnodes::new() };
+        let mut skipped = None::<String>;
         while let Some(node) = tree.next().await {
-            let node = node?;
-            if skipped.as_ref().is_some_and(|prefix| node.path.starts_with(prefix)) {
+            let TreeNode { path, stat, acl, .. } = node?;
+            if skipped.as_ref().is_some_and(|prefix| path.starts_with(prefix)) {
                 continue;
             }
-            let is_top = node.path == self.path;
-            if !is_top && stays_as_it_is(&node, client) {
-                hidden.on_returned(0);
-                skipped = Some(node.path + "/");
+            let (is_top, acl) = (path == self.path, acl.unwrap_or_default());
+            let is_reserved = ["/zookeeper", "/tenants"].contains(&&*client.outside_chroot(&path).1);
+            if !is_top && (is_reserved || acl.is_for_subtree()) {
+                listing.hidden.on_returned(0);
+                skipped = Some(format!("{path}/"));
+                listing.inner_tops.extend((!is_reserved).then_some((path, acl)));
                 continue;
             }
-            hidden.on_returned(node.stat.num_children);
-            if !is_top && node.acl.as_ref() != Some(wanted) {
-                znodes.push(Listed { is_ephemeral: node.stat.is_ephemeral(), path: node.path });
+            listing.hidden.on_returned(stat.num_children);
+            if !is_top && is_listed(&acl) {
+                listing.znodes.push(Listed { is_ephemeral: stat.is_ephemeral(), path });
             }
         }
-        Ok((znodes, hidden))
+        Ok(listing)
     }
+}
+
+struct Listing {
+    /// Parents first.
+    znodes: Vec<Listed>,
+    /// The tops of other protected subtrees, with their ACLs.
+    inner_tops: Vec<(String, Acl)>,
+    hidden: HiddenZnodes,
 }
 
 struct Listed {
@@ -154,10 +195,17 @@ struct Listed {
     is_ephemeral: bool,
 }
 
-/// Whether a descendant is left out with its subtree, because others decide about it.
-fn stays_as_it_is(node: &TreeNode, client: &Client) -> bool {
-    let (_, path) = client.outside_chroot(&node.path);
-    node.acl.as_ref().is_some_and(Acl::is_for_subtree) || path == "/zookeeper" || path == "/tenants"
+/// The ACL with an entry that lets the caller read and change ACLs. `None` if it has one, or if none can name the caller.
+fn including(acl: &Acl, identities: &[Identity]) -> Option<Acl> {
+    let perms = Perms::READ | Perms::ADMIN;
+    let is_own = |entry: &AclEntry| {
+        ["auth", "world"].contains(&&*entry.scheme)
+            || identities.iter().any(|own| own.scheme == entry.scheme && own.id == entry.id)
+    };
+    let is_included = acl.0.iter().any(|entry| is_own(entry) && entry.perms.contains(perms));
+    let has_name = identities.iter().any(|own| ["jwt", "x509", "digest"].contains(&&*own.scheme));
+    let own = AclEntry { perms, scheme: "auth".into(), id: String::new() };
+    (has_name && !is_included).then(|| Acl([&acl.0[..], &[own]].concat()))
 }
 
 /// Sets the ACLs, children first: then a repeated command can still read the znodes that are left. Returns the number of

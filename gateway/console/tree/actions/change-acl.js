@@ -11,7 +11,7 @@ import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { checkbox, failure, muted, note, notify, notifyFailure } from "../../ui/parts.js";
 import { aclForm, protectionSwitch } from "../acl-form.js";
-import { isGranted, resolved } from "../identities.js";
+import { hasIdentity, isGranted, resolved } from "../identities.js";
 import { applyInSteps, readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
@@ -195,6 +195,25 @@ async function protect(path, entries, aversion, below, progress) {
   }
   if (below.hidden > 0)
     throw new Error(`you may not read ${format.count(below.hidden, "znode")} in there, so nothing is changed`);
+  // A caller whom the ACL leaves out could not look for newcomers, so it includes that caller until no znode is open.
+  let noneIsOpen = false;
+  if (hasIdentity() && !(isGranted(entries, "r") && isGranted(entries, "a"))) {
+    const withCaller = [...entries, { scheme: "auth", id: "", perms: "ra" }];
+    noneIsOpen = await protectInSteps(path, withCaller, aversion, below, progress);
+    [below, aversion] = [await readBelow(path), aversion + 1];
+  }
+  const exception = below.locks > 0 ? `, except ${format.count(below.locks, "read-only znode")} of locks` : "";
+  if (await protectInSteps(path, entries, aversion, below, progress)) notify(`${done}${exception}.`);
+  else if (noneIsOpen) notify(`${done}${exception}. Znodes that were created just now may still grant you access.`);
+  else notifyFailure(`${done}, but znodes that were created meanwhile may be open: check them, or protect it again.`);
+}
+
+/**
+ * Returns whether a last look has found no newcomer with another ACL.
+ * @param {string} path @param {Entries} entries @param {number} aversion @param {Below} below
+ * @param {(text: string) => void} progress
+ */
+async function protectInSteps(path, entries, aversion, below, progress) {
   await applyInSteps(changesOf(below.znodes, entries), progress);
   await setAcl(path, [...entries, PROTECTED, UNCHANGED], aversion);
   progress("Looking for znodes that were created meanwhile…");
@@ -203,11 +222,8 @@ async function protect(path, entries, aversion, below, progress) {
     if (!now) break;
     const newcomers = now.znodes.filter(({ stat }) => BigInt(stat.czxid) > BigInt(below.zxid));
     const changes = changesOf(newcomers, entries);
-    if (changes.length > 0) await applyInSteps(changes, progress);
-    else
-      return notify(
-        `${done}${below.locks > 0 ? `, except ${format.count(below.locks, "read-only znode")} of locks` : ""}.`,
-      );
+    if (changes.length === 0) return true;
+    await applyInSteps(changes, progress);
   }
-  return notifyFailure(`${done}, but znodes that were created meanwhile may be open: check them, or protect it again.`);
+  return false;
 }

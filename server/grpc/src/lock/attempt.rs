@@ -55,7 +55,10 @@ impl Wish {
         let path = path.map_err(|_| Error::new(Code::InvalidPath, "path: too long for the names of contenders"))?;
         let read_only = |entry: &AclEntry| AclEntry { perms: entry.perms.intersection(Perms::READ), ..entry.clone() };
         // With the entry of a protected subtree, no caller could delete the contender.
-        let entries = acl.iter().filter(|entry| !SubtreeEntry::Protected.is(entry));
+        let entries = acl.iter().filter(|entry| !SubtreeEntry::Protected.is(entry) && !SubtreeEntry::Inherit.is(entry));
+        // The subtree may have been protected since the directory was read.
+        let inherit = SubtreeEntry::Inherit.with(Perms::READ);
+        let entries = entries.chain([&inherit]);
         let (acl, mode) = (entries.map(read_only).collect(), CreateMode::EphemeralSequential);
         Ok(WriteOp::Create { path, data: self.data.clone(), acl, mode, parents: false })
     }

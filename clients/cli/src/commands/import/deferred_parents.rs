@@ -4,6 +4,7 @@
 //! descendants. Until then, they are *unfinished*.
 
 use std::collections::HashSet;
+use std::iter::successors;
 
 use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Identity, MultiReply, Perms, ReadResult, Reason};
 
@@ -19,6 +20,17 @@ pub(super) fn parents_with_acl(nodes: &[ImportedZnode]) -> HashSet<String> {
     let parents: HashSet<&str> = nodes.iter().filter_map(|node| Some(node.path.rsplit_once('/')?.0)).collect();
     let with_acl = nodes.iter().filter(|node| node.acl.is_some() && parents.contains(node.path.as_str()));
     with_acl.map(|node| node.path.clone()).collect()
+}
+
+/// Returns the znodes without an ACL that have an ancestor with one, each after the nearest such ancestor. In a protected
+/// subtree, these *heirs* get the ACL that the ancestor has while it is unfinished.
+pub(super) fn heirs(nodes: &[ImportedZnode]) -> Vec<(String, String)> {
+    let with_acl = parents_with_acl(nodes);
+    let heirs = nodes.iter().filter(|node| node.acl.is_none() && !with_acl.is_empty()).filter_map(|node| {
+        let mut ancestors = successors(parent_of(&node.path), |path| parent_of(path));
+        Some((ancestors.find(|path| with_acl.contains(*path))?.to_owned(), node.path.clone()))
+    });
+    heirs.collect()
 }
 
 /// The caller who imports.
@@ -92,6 +104,21 @@ impl Importer<'_> {
         };
         let is_complete = znode.data == node.data && node.acl.as_ref() == Some(&found.acl);
         Ok(is_as_created && !is_complete && znode.stat.version == 0 && znode.stat.aversion == 0)
+    }
+}
+
+/// Gives an [heir](heirs) the final ACL of its unfinished ancestor, if it has inherited the present one.
+pub(super) async fn finish_heir(client: &Client, ancestor: &ImportedZnode, heir: &str) -> Result<(), Error> {
+    let reads = client.multi_read().add(client.acl(&ancestor.path)).add(client.acl(heir));
+    let results = reads.consistency(Consistency::Linearizable).send().await?.results;
+    let [Ok(ReadResult::Acl(present)), Ok(ReadResult::Acl(found))] = &results[..] else { return Ok(()) };
+    let acl = ancestor.acl.as_ref().map(for_descendants).unwrap_or_default();
+    if found.acl != for_descendants(&present.acl) || found.acl == Acl::open() || found.acl == acl {
+        return Ok(());
+    }
+    match client.set_acl(heir, acl).await {
+        Err(error) if error.reason() != Reason::NoNode => Err(error),
+        _ => Ok(()),
     }
 }
 
