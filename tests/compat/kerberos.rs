@@ -6,6 +6,7 @@
 //! | `jaas.conf` | the logins of all servers and clients |
 //! | `clients`, `Renewal.java`, `login.py`, `login.c` | ZooKeeper's clients, and the names that they get |
 //! | `refusals` | tickets that a server must refuse, and what its log says |
+//! | `manual` | the steps in the manual |
 //! | `grants` | a server with an auth file |
 //! | `zkcli` | `zkCli.sh`, with Quorate and with ZooKeeper |
 //! | `following` | a ZooKeeper ensemble with Kerberos between its servers |
@@ -13,6 +14,7 @@
 mod clients;
 mod following;
 mod grants;
+mod manual;
 mod realm;
 mod refusals;
 mod zkcli;

@@ -1,6 +1,7 @@
 //! `Acceptor`: an exchange at the server, which never talks to the KDC. Only its beginning reads and writes files.
 
 use crate::context::Context;
+use crate::values::Name;
 use crate::{Credentials, Error, NO_PROTECTION};
 
 /// Waits for the next token of a client whose ticket is valid.
@@ -17,7 +18,13 @@ impl Acceptor {
     /// If it is no valid ticket for this server, or was seen before.
     pub fn begin(server: &Credentials, ticket: &[u8]) -> Result<(Acceptor, Vec<u8>), Error> {
         let mut context = Context::new();
-        let (client, proof) = context.accept(server, ticket)?;
+        let (client, proof) = match context.accept(server, ticket) {
+            Err(error @ Error::WrongKey(_)) => {
+                context = Context::new();
+                accept_any_version(&mut context, server, ticket).ok_or(error)?
+            }
+            accepted => accepted?,
+        };
         let mut acceptor = Acceptor { context, client, has_offered: false };
         let answer = if proof.is_empty() { acceptor.offer()? } else { proof };
         Ok((acceptor, answer))
@@ -48,4 +55,12 @@ impl Acceptor {
         self.has_offered = true;
         self.context.wrap(&NO_PROTECTION)
     }
+}
+
+/// Accepts a ticket whose key is in the keytab under another version number, as Java does. Keytabs for Active Directory
+/// often have such numbers. The library ignores them only if it may try all principals, so the principal is checked here.
+fn accept_any_version(context: &mut Context, server: &Credentials, ticket: &[u8]) -> Option<(String, Vec<u8>)> {
+    let (principal, keytab) = server.only_for.as_ref()?;
+    let accepted = context.accept(&Credentials::of_server(None, keytab.as_deref()).ok()?, ticket).ok()?;
+    (context.server().ok()? == Name::new(principal).ok()?.to_text().ok()?).then_some(accepted)
 }

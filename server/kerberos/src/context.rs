@@ -37,6 +37,14 @@ impl Context {
         Ok((client.to_text()?, proof.to_vec()))
     }
 
+    /// The principal in the keytab whose key has opened the ticket.
+    pub(crate) fn server(&self) -> Result<String, Error> {
+        let (inquire, mut name) = (Library::loaded().inquire_context, Name::none());
+        // SAFETY: the handle is of a context, or null, which is an error.
+        check(|minor| unsafe { inquire(minor, self.0, None, &mut name.0, None, None, None, None, None) })?;
+        name.to_text()
+    }
+
     /// Without a proof of the server, returns the ticket for it. With one, verifies it, and returns no bytes.
     pub(crate) fn initiate(&mut self, client: &Credentials, server: &str, proof: &[u8]) -> Result<Vec<u8>, Error> {
         let (initiate, name, input) = (Library::loaded().init_sec_context, Name::new(server)?, Bytes::new(proof));

@@ -18,6 +18,8 @@ const LIFETIME: u32 = u32::MAX;
 /// A keytab and a ticket cache are named by a path, or as `TYPE:NAME`. `None` is the default of the host.
 pub struct Credentials {
     pub(crate) handle: Handle,
+    /// Of a server with one principal: that principal, and its keytab.
+    pub(crate) only_for: Option<(String, Option<String>)>,
     _cache: Option<MemoryCache>,
 }
 
@@ -31,7 +33,8 @@ impl Credentials {
     /// If the keytab has no such key.
     pub fn of_server(principal: Option<&str>, keytab: Option<&str>) -> Result<Credentials, Error> {
         let handle = acquire(principal, ACCEPT, &[(c"keytab", keytab)])?;
-        Ok(Credentials { handle, _cache: None })
+        let only_for = principal.map(|principal| (principal.to_owned(), keytab.map(str::to_owned)));
+        Ok(Credentials { handle, only_for, _cache: None })
     }
 
     /// New tickets of a client, which no other program sees. Without a principal, it is the first one in the keytab.
@@ -41,7 +44,7 @@ impl Credentials {
     pub fn from_keytab(principal: Option<&str>, keytab: Option<&str>) -> Result<Credentials, Error> {
         let cache = MemoryCache::new();
         let handle = acquire(principal, INITIATE, &[(c"client_keytab", keytab), (c"ccache", Some(&cache.name))])?;
-        Credentials { handle, _cache: Some(cache) }.with_valid_ticket()
+        Credentials { handle, only_for: None, _cache: Some(cache) }.with_valid_ticket()
     }
 
     /// The tickets that `kinit` has got for a client.
@@ -50,7 +53,7 @@ impl Credentials {
     /// If the cache has no valid ticket of this principal.
     pub fn from_cache(principal: Option<&str>, cache: Option<&str>) -> Result<Credentials, Error> {
         let handle = acquire(principal, INITIATE, &[(c"ccache", cache)])?;
-        Credentials { handle, _cache: None }.with_valid_ticket()
+        Credentials { handle, only_for: None, _cache: None }.with_valid_ticket()
     }
 
     /// The library looks for tickets only when it is asked about them.

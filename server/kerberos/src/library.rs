@@ -59,6 +59,7 @@ pub(crate) struct Library {
     pub(crate) release_cred: unsafe extern "C" fn(&mut u32, &mut Handle) -> u32,
     pub(crate) init_sec_context: InitSecContext,
     pub(crate) accept_sec_context: AcceptSecContext,
+    pub(crate) inquire_context: InquireContext,
     pub(crate) delete_sec_context: unsafe extern "C" fn(&mut u32, &mut Handle, Option<&mut Output>) -> u32,
     pub(crate) wrap: Wrap,
     pub(crate) unwrap: Unwrap,
@@ -123,6 +124,18 @@ type AcceptSecContext = unsafe extern "C" fn(
     delegated: Option<&mut Handle>,
 ) -> u32;
 
+type InquireContext = unsafe extern "C" fn(
+    minor: &mut u32,
+    context: Handle,
+    client: Option<&mut Handle>,
+    server: &mut Handle,
+    lifetime: Option<&mut u32>,
+    mechanism: Option<&mut *const Oid>,
+    flags: Option<&mut u32>,
+    is_initiator: Option<&mut c_int>,
+    is_complete: Option<&mut c_int>,
+) -> u32;
+
 type Wrap = unsafe extern "C" fn(
     minor: &mut u32,
     context: Handle,
@@ -177,6 +190,7 @@ impl Library {
                 release_cred: *loaded.get(c"gss_release_cred")?,
                 init_sec_context: *loaded.get(c"gss_init_sec_context")?,
                 accept_sec_context: *loaded.get(c"gss_accept_sec_context")?,
+                inquire_context: *loaded.get(c"gss_inquire_context")?,
                 delete_sec_context: *loaded.get(c"gss_delete_sec_context")?,
                 wrap: *loaded.get(c"gss_wrap")?,
                 unwrap: *loaded.get(c"gss_unwrap")?,

@@ -76,6 +76,22 @@ async fn wrong_tickets_are_refused_with_their_cause() {
 }
 
 #[tokio::test]
+async fn right_key_is_accepted_under_any_version_but_only_for_the_servers_principal() {
+    let Some(realm) = Realm::enter().await else { return };
+    realm.administer("ktadd -k REALM/zookeeper.keytab zookeeper/zk2.example.com").await;
+    // The keys stay the same, and their versions in the KDC rise.
+    for host in [HOST, "zk2.example.com"] {
+        realm.administer(&format!("modprinc -kvno 7 zookeeper/{host}")).await;
+    }
+    realm.kinit("alice").await;
+    let (server, ticket) = (realm.quorate(&[]), begin(HOST).1);
+    send(&mut connect(&server).await, &ticket).await.unwrap();
+    assert_eq!(send(&mut connect(&server).await, &ticket).await, Err(AUTH_FAILED), "a replay");
+    assert_eq!(send(&mut connect(&server).await, &begin("zk2.example.com").1).await, Err(AUTH_FAILED));
+    assert_contains(&realm.zkcli(server.address("zookeeper"), &[], "whoami").await, &["sasl: kafka/"]);
+}
+
+#[tokio::test]
 async fn expired_ticket_is_named_by_server_and_client() {
     let Some(realm) = Realm::enter().await else { return };
     let server = Server::start_with(realm.options_with_skew(1));
