@@ -6,6 +6,7 @@
 //! | `load`, `Load.java`, `load.py` | clients with registers, logs, locks and watches, and the check of their history |
 //! | `session` | a client for single requests |
 //! | `following`, `tls_client.py` | the copy of ZooKeeper's state: its content, TLS and SASL between servers, and the refusals |
+//! | `same_tree` | paths outside of ASCII, and ZooKeeper's own znodes after the way back |
 //! | `kills` | servers of both systems are killed in each phase |
 //! | `kafka`, `KafkaUser.java` | a broker with its clients |
 //! | `million` | a large state with many sessions |
@@ -19,6 +20,7 @@ mod kafka;
 mod kills;
 mod load;
 mod million;
+mod same_tree;
 mod session;
 
 use std::time::Duration;

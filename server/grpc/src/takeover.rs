@@ -87,7 +87,7 @@ fn describe(reply: Reply) -> Option<(v1::Takeover, u64)> {
         followed_zxid: takeover.followed.map(|zxid| zxid.0),
         digest: takeover
             .compared
-            .map(|Comparison { zxid, is_equal }| v1::DigestComparison { zxid: zxid.0, equal: is_equal }),
+            .map(|Comparison { zxid, is_equal, .. }| v1::DigestComparison { zxid: zxid.0, equal: is_equal }),
         zookeeper_leader: address,
         loading: state == SourceState::Loading,
         lag_ms,

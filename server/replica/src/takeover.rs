@@ -20,7 +20,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use quorate_tree::Tree;
-use quorate_types::takeover::{Phase, SourceState, Switch};
+use quorate_types::takeover::{Comparison, Phase, SourceState, Switch};
 use quorate_types::{
     Caller, Code, Epoch, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Restore, SessionId, Tag,
     Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep, TenantChange, TenantState, Update,
@@ -176,7 +176,10 @@ impl TakeoverControl {
     }
 
     fn status(&self, takeover: &Takeover, paused_ms: u64, cx: &Context) -> Reply {
-        Reply::Takeover(Box::new(TakeoverStatus { paused_ms, ..self.readiness.status(takeover, cx) }))
+        // The reply may travel to another server, and must not turn into a difference on the way.
+        let compared = takeover.compared.map(|compared| Comparison { needs_ascii: false, ..compared });
+        let status = self.readiness.status(&Takeover { compared, ..takeover.clone() }, cx);
+        Reply::Takeover(Box::new(TakeoverStatus { paused_ms, ..status }))
     }
 
     // ---- Phases ----------------------------------------------------------------------------------------------------

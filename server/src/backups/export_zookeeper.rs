@@ -1,6 +1,6 @@
 //! `quorate export-zookeeper`: writes the whole state as a snapshot from which ZooKeeper starts.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
@@ -9,11 +9,11 @@ use quorate_cli::{Failure, Printer};
 use quorate_client::{CallOptions, Client, Consistency};
 use quorate_jute::disk::snapshot::OPEN_ACL_ID;
 use quorate_jute::disk::{SnapshotEncoder, StoredZnode};
-use quorate_tree::{Tree, WalkItem, is_own_znode};
+use quorate_tree::{CONFIG, Tree, WalkItem, is_own_znode};
 use quorate_types::limits::DATA_BYTES_MAX;
 use quorate_types::takeover::Phase;
 use quorate_types::zookeeper::StoredStat;
-use quorate_types::{Acl, NodeKind, TenantState, Zxid};
+use quorate_types::{Acl, AclEntry, NodeKind, Perms, TenantState, Zxid};
 use serde::Serialize;
 
 use super::backup::receive;
@@ -129,6 +129,9 @@ impl ExportZookeeper {
             });
             out.write_all(&encoder.take())?;
         }
+        // ZooKeeper's followers add a missing one, but its leader does not. Its data is for ZooKeeper to fill in.
+        let (acl, stat) = (ids[&config_acl()], StoredStat { aversion: -1, ..StoredStat::default() });
+        encoder.put_znode(&StoredZnode { path: CONFIG.into(), data: Some(b""), acl, stat });
         out.write_all(&encoder.finish())?;
         out.flush()
     }
@@ -147,6 +150,11 @@ fn check_empty(dir: &Path) -> Result<(), Failure> {
     }
 }
 
+/// The ACL that ZooKeeper gives to its configuration.
+fn config_acl() -> Acl {
+    Acl::new(Acl::OPEN.entries().into_iter().map(|entry| AclEntry { perms: Perms::READ, ..entry }).collect())
+}
+
 /// The znodes that ZooKeeper gets, parents first.
 fn exported_znodes(tree: &mut Tree) -> impl Iterator<Item = WalkItem> {
     let view = tree.open_view();
@@ -157,7 +165,7 @@ fn exported_znodes(tree: &mut Tree) -> impl Iterator<Item = WalkItem> {
 /// Counts the znodes. Also returns their distinct ACLs, except the open one.
 fn survey(tree: &mut Tree, zxid: Zxid) -> (Summary, Vec<Acl>) {
     let mut summary = Summary { zxid: zxid.to_string(), sessions: tree.session_count() as u64, ..Summary::default() };
-    let (mut acls, mut known) = (Vec::new(), std::collections::HashSet::new());
+    let (mut acls, mut known) = (vec![config_acl()], HashSet::from([config_acl()]));
     for WalkItem { acl, kind, data, .. } in exported_znodes(tree) {
         summary.largest_data_bytes = summary.largest_data_bytes.max(data.map_or(0, |data| data.len()));
         summary.znodes += 1;

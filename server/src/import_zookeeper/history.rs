@@ -190,8 +190,8 @@ impl History {
         }
         let comparable = self.digest.filter(|(zxid, digest)| *zxid == self.last && digest.version == DIGEST_VERSION);
         if let Some((zxid, expected)) = comparable {
-            let found = self.state.digest();
-            if found != expected.value {
+            let digests @ [found, _] = self.state.digests();
+            if !digests.contains(&expected.value) {
                 self.doubts.push(format!(
                     "the imported znodes do not match ZooKeeper's digest at {zxid}: computed {found:x}, recorded {:x}",
                     expected.value

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use foldhash::fast::RandomState;
 use quorate_jute::disk::snapshot::OPEN_ACL_ID;
 use quorate_jute::disk::{Created, LogRecord, SnapshotPart, StoredZnode, Txn};
-use quorate_types::zookeeper::{StoredStat, owner};
+use quorate_types::zookeeper::{StoredStat, ascii_path, owner};
 use quorate_types::{Acl, AclEntry, NodeKind, SessionId, Zxid};
 
 /// The path of a znode, not validated.
@@ -222,12 +222,15 @@ impl State {
         zxids.max().unwrap_or(Zxid::ZERO)
     }
 
-    /// The digest of all znodes, as in ZooKeeper since 3.6 (`DigestCalculator`).
+    /// The digest of all znodes, as in ZooKeeper since 3.6 (`DigestCalculator`): with paths in UTF-8, and in ASCII.
     #[must_use]
-    pub fn digest(&self) -> u64 {
-        let term =
-            |(path, znode): (&Path, &Znode)| znode.stat.digest_term(path, znode.data.as_deref().unwrap_or_default());
-        self.znodes.iter().map(term).fold(0, u64::wrapping_add)
+    pub fn digests(&self) -> [u64; 2] {
+        self.znodes.iter().fold([0, 0], |[utf8, ascii], (path, Znode { stat, data, .. })| {
+            let data = data.as_deref().unwrap_or_default();
+            let term = stat.digest_term(path, data);
+            let in_ascii = ascii_path(path).map_or(term, |path| stat.digest_term(&path, data));
+            [utf8.wrapping_add(term), ascii.wrapping_add(in_ascii)]
+        })
     }
 }
 

@@ -17,6 +17,13 @@ use crate::digest::Digest;
 use crate::znode::{self, ZnodeId};
 use crate::{Tree, reserved};
 
+/// ZooKeeper's digest of the znodes, for both charsets in which its JVM may hash paths.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct ZookeeperDigest {
+    utf8: Digest,
+    ascii: Digest,
+}
+
 /// A txn of ZooKeeper does not fit the state.
 struct Misfit;
 
@@ -83,7 +90,9 @@ impl Tree {
                 // Watches resume by the zxids of the log.
                 changes.iter_mut().for_each(|change| change.zxid = zxid);
                 if let Some((theirs, ours)) = txn.digest.zip(self.zookeeper_digest) {
-                    takeover.compared = Some(Comparison { zxid: txn.zxid, is_equal: theirs == ours.0 as u64 });
+                    let [in_utf8, in_ascii] = [ours.utf8, ours.ascii].map(|ours| theirs == ours.0 as u64);
+                    let (is_equal, needs_ascii) = (in_utf8 || in_ascii, in_ascii && !in_utf8);
+                    takeover.compared = Some(Comparison { zxid: txn.zxid, is_equal, needs_ascii });
                 }
             }
         }
@@ -162,7 +171,7 @@ impl Tree {
 
     /// Sets the state of the takeover from a snapshot, before the first znode.
     pub(crate) fn load_takeover(&mut self, takeover: Takeover) {
-        self.zookeeper_digest = Some(Digest::default());
+        self.zookeeper_digest = Some(ZookeeperDigest::default());
         self.set_takeover(Some(takeover));
     }
 
@@ -180,7 +189,10 @@ impl Tree {
         if let Some(digest) = &mut self.zookeeper_digest {
             let znode = &self.slab[id];
             let stat = StoredStat::of(&znode.stat(), znode.kind(), znode.creations());
-            update(digest, stat.digest_term(path.as_bytes(), znode.bytes()).into());
+            let term = stat.digest_term(path.as_bytes(), znode.bytes());
+            update(&mut digest.utf8, term.into());
+            let in_ascii = zookeeper::ascii_path(path.as_bytes()).map(|path| stat.digest_term(&path, znode.bytes()));
+            update(&mut digest.ascii, in_ascii.unwrap_or(term).into());
         }
     }
 }

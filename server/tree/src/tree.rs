@@ -25,6 +25,7 @@ use crate::restore::ActiveRestore;
 use crate::sessions::{Session, Sessions};
 use crate::slab::Slab;
 use crate::stored_results::StoredResults;
+use crate::takeover::ZookeeperDigest;
 use crate::tenants::{TenantUsages, Tenants};
 use crate::timeline;
 use crate::view::Views;
@@ -60,7 +61,7 @@ pub struct Tree {
     pub(crate) timeline: Option<Timeline>,
     pub(crate) takeover: Option<Takeover>,
     /// The digest of the znodes as ZooKeeper computes it, in its lower half. Only while the state follows ZooKeeper's.
-    pub(crate) zookeeper_digest: Option<Digest>,
+    pub(crate) zookeeper_digest: Option<ZookeeperDigest>,
     pub(crate) sizes: Sizes,
     pub(crate) quotas: Quotas,
     pub(crate) tenants: Arc<Tenants>,

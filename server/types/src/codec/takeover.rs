@@ -49,7 +49,7 @@ pub fn put_takeover(out: &mut Vec<u8>, Takeover { phase, since, followed, compar
     out.put_u64_le(since.0);
     put_option_u64(out, followed.map(|zxid| zxid.0));
     put_option_u64(out, compared.map(|compared| compared.zxid.0));
-    out.extend(compared.map(|compared| u8::from(compared.is_equal)));
+    out.extend(compared.map(|compared| u8::from(compared.is_equal && !compared.needs_ascii)));
     put_servers(out, relaying.iter());
 }
 
@@ -60,7 +60,7 @@ pub fn read_takeover(reader: &mut Reader) -> Result<Takeover, DecodeError> {
         followed: reader.option_u64()?.map(Zxid),
         compared: match reader.option_u64()? {
             None => None,
-            Some(zxid) => Some(Comparison { zxid: Zxid(zxid), is_equal: reader.bool()? }),
+            Some(zxid) => Some(Comparison { zxid: Zxid(zxid), is_equal: reader.bool()?, needs_ascii: false }),
         },
         relaying: read_servers(reader)?,
     })
@@ -400,7 +400,7 @@ pub(crate) mod tests {
         ] {
             check(&request, put_request, read_request);
         }
-        let compared = Some(Comparison { zxid: Zxid(4), is_equal: true });
+        let compared = Some(Comparison { zxid: Zxid(4), is_equal: true, needs_ascii: false });
         let relaying = [ServerId(1), ServerId(2)].into();
         let takeover = Takeover { phase: Phase::Closing, since: Zxid(9), followed: Some(Zxid(5)), compared, relaying };
         check(&Takeover::new(Zxid(1)), put_takeover, read_takeover);
