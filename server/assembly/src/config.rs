@@ -126,6 +126,8 @@ pub struct Config {
     /// Memory of the watch history.
     pub history_bytes: usize,
     pub enforce_quotas: bool,
+    /// Hash of `backup_label`; 0 for none.
+    pub backup_label: u64,
     /// Interval at which empty containers and expired znodes are deleted; `None` for the default.
     pub expiry_interval_ms: Option<u64>,
     /// Txns between two snapshots. If this field or one of the next two is `None`, its value follows from the size of
@@ -214,6 +216,8 @@ impl Settings {
         let reason = "it must be at least twice watch_bytes";
         check("outbox_bytes", outbox_bytes_max, outbox_bytes_max >= 2 * watch_bytes_max, reason)?;
         let history_bytes = bytes_or(self.history_bytes, limits::HISTORY_BYTES);
+        let backup_label = self.backup_label.as_deref().filter(|label| !label.is_empty());
+        let backup_label = backup_label.map_or(0, |label| xxhash_rust::xxh3::xxh3_64(label.as_bytes()));
         let audit_writes = self.audit_writes.unwrap_or(false);
         check("audit_writes", audit_writes, !audit_writes || self.audit_log.is_some(), "it needs audit_log")?;
         let ensemble = Ensemble::of(&self)?;
@@ -312,6 +316,7 @@ impl Settings {
             memory_limit: self.memory_limit.map_or_else(|| memory::state_limit(history_bytes as u64), |size| size.0),
             history_bytes,
             enforce_quotas: self.enforce_quotas.unwrap_or(true),
+            backup_label,
             expiry_interval_ms,
             snapshot_records: self.snapshot_records,
             snapshot_bytes,

@@ -54,7 +54,7 @@ impl Api {
     pub fn new(handles: Arc<Handles>, config: Config, snapshots: SnapshotDir<RealDisk>) -> Api {
         let budget = Arc::new(MemoryBudget::new(config.receive_bytes_max));
         let (started, reflection, snapshots) =
-            (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots)));
+            (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots, config.backup_label)));
         let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
         Api { handles, config, budget, started, reflection, snapshots, opened_sessions, authentication: None }
     }

@@ -157,7 +157,7 @@ async fn restore(incoming: IncomingCall<'_>) -> Response<Body> {
         let step = Update::Restore(Restore::Begin { backup: Zxid::ZERO });
         check_caller(&step.into(), "restore_begin", &call, handles.audit.as_ref())?;
         let _permit = files.acquire_restore_permit()?;
-        super::restore::restore(handles, call, requests).await
+        super::restore::restore(handles, files.label, call, requests).await
     };
     incoming.collect(handler).await
 }

@@ -18,6 +18,8 @@ pub struct Config {
     pub web_origins: Vec<String>,
     /// Addresses from this server's settings, for members that have none in the replicated configuration.
     pub member_addresses: BTreeMap<ServerId, MemberAddress>,
+    /// Identifies the backups of this ensemble among those with the same cluster id; 0 for none.
+    pub backup_label: u64,
     /// Maximum size of a request message, beyond which the call fails with TOO_LARGE. It must be greater than the
     /// largest txn, to hold the largest multi.
     pub message_bytes_max: usize,
@@ -61,6 +63,7 @@ impl Default for Config {
             logins: Logins::default(),
             web_origins: Vec::new(),
             member_addresses: BTreeMap::new(),
+            backup_label: 0,
             message_bytes_max: 8 * 1024 * 1024,
             receive_timeout: Duration::from_secs(20),
             receive_bytes_max: 128 * 1024 * 1024,

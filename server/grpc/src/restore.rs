@@ -22,6 +22,7 @@ use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::options::Call;
 use super::route;
+use super::snapshot::LABEL_COUNT;
 
 /// Maximum time without data from the client. The leader has the same timeout.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,6 +34,8 @@ struct RestoreUpload {
     origin: Option<Arc<Origin>>,
     deadline_ms: u64,
     force_cluster: bool,
+    /// See [`crate::Config::backup_label`].
+    label: u64,
     /// `None` to restore the whole state.
     target: Option<RestoreTarget>,
     parser: SnapshotParser,
@@ -56,6 +59,7 @@ struct RestoreUpload {
 
 pub(super) async fn restore(
     handles: Arc<Handles>,
+    label: u64,
     call: Call,
     mut requests: Streaming<v1::RestoreRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
@@ -67,6 +71,7 @@ pub(super) async fn restore(
         origin: call.origin.audited(),
         deadline_ms: call.deadline_ms,
         force_cluster: false,
+        label,
         parser: SnapshotParser::default(),
         backup_zxid: Zxid::ZERO,
         id: None,
@@ -98,6 +103,12 @@ impl RestoreUpload {
         }
         self.parser.finish().map_err(damaged)?;
         let (Some(id), Some(footer)) = (self.id, self.footer.take()) else { return Err(refused("part", "missing")) };
+        let labels = [footer.counts[LABEL_COUNT], self.label];
+        if labels[0] != labels[1] && !labels.contains(&0) && !self.force_cluster {
+            let detail = "the backup is from an ensemble with another backup_label, such as another release of the Helm \
+                          chart; set `force_cluster` to restore it anyway";
+            return Err(refused("piece", detail));
+        }
         self.send_rest().await?;
         let digest = footer.digest.wrapping_sub(self.timeline_digest);
         let zxid = self.finish(id, digest).await?;

@@ -24,11 +24,16 @@ use super::route;
 /// Maximum concurrent downloads. Each keeps a file open and reads the disk until its client has everything.
 const DOWNLOADS_MAX: usize = 4;
 
+/// The count in the footer of a backup that has its label. Earlier releases write 0 there, and do not read it.
+pub(super) const LABEL_COUNT: usize = 1;
+
 type SnapshotFile = SnapshotCopy<<RealDisk as Disk>::File>;
 
 /// Snapshots on this server's disk, and the permits for backups and restores.
 pub(super) struct SnapshotFiles {
     dir: SnapshotDir<RealDisk>,
+    /// See [`crate::Config::backup_label`].
+    pub(super) label: u64,
     download_permits: Arc<Semaphore>,
     restore_permit: Arc<Semaphore>,
 }
@@ -49,9 +54,10 @@ enum Next {
 }
 
 impl SnapshotFiles {
-    pub(super) fn new(dir: SnapshotDir<RealDisk>) -> SnapshotFiles {
+    pub(super) fn new(dir: SnapshotDir<RealDisk>, label: u64) -> SnapshotFiles {
         SnapshotFiles {
             dir,
+            label,
             download_permits: Arc::new(Semaphore::new(DOWNLOADS_MAX)),
             restore_permit: Arc::new(Semaphore::new(1)),
         }
@@ -89,7 +95,8 @@ impl SnapshotFiles {
         };
         let dir = self.dir.clone();
         let open = move || if with_timeline { dir.copy(zxid) } else { dir.copy_changed(zxid, strip_timeline) };
-        let copy = run_blocking(inbox, zxid, open).await?;
+        let mut copy = run_blocking(inbox, zxid, open).await?;
+        copy.counts_mut()[LABEL_COUNT] = self.label;
         let digest = Bytes::copy_from_slice(&copy.footer().digest.to_be_bytes());
         let (bytes, znodes) = (copy.file_bytes(), copy.footer().counts[0]);
         let header = Some(route::reply_header(&published.header()));

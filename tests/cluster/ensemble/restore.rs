@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, SessionState, WatchEvent};
-use quorate_tests::harness::{Ensemble, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server};
 use tokio::sync::oneshot;
 
 use super::{WAIT_MAX, client, read};
@@ -161,4 +161,26 @@ async fn backup_of_another_ensemble_needs_force_cluster() {
     target.restore(stream::iter(pieces)).force_cluster().await.unwrap();
     assert!(exists(&target, "/theirs").await && !exists(&target, "/ours").await);
     assert_eq!(target.last_header().unwrap().cluster_id, cluster_id, "the restore changed the cluster id");
+}
+
+#[tokio::test]
+async fn backup_with_another_label_needs_force_cluster() {
+    let start = |label: &str| {
+        let arguments = vec![format!("--backup-label={label}")];
+        Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() })
+    };
+    let ensembles = ["a", "b", ""].map(start);
+    let [a, b, unlabelled] = ensembles.each_ref().map(|ensemble| client(ensemble, &[1, 2, 3]));
+    a.create("/of-a", "x").await.unwrap();
+    b.create("/of-b", "x").await.unwrap();
+    unlabelled.create("/of-none", "x").await.unwrap();
+    let pieces = take_backup(&a).await;
+    let refused = b.restore(stream::iter(pieces.clone())).await.unwrap_err();
+    assert!(refused.message().contains("another backup_label"), "{refused}");
+    assert!(exists(&b, "/of-b").await);
+    a.restore(stream::iter(pieces.clone())).await.unwrap();
+    a.restore(stream::iter(take_backup(&unlabelled).await)).await.unwrap();
+    unlabelled.restore(stream::iter(pieces.clone())).await.unwrap();
+    b.restore(stream::iter(pieces)).force_cluster().await.unwrap();
+    assert!(exists(&b, "/of-a").await);
 }

@@ -82,6 +82,10 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_CLUSTER_NAME", value_name = "NAME")]
     pub cluster_name: Option<String>,
 
+    /// Label for the backups of this ensemble; a restore refuses a backup with another label [default: none]
+    #[arg(long, env = "QUORATE_BACKUP_LABEL", value_name = "TEXT")]
+    pub backup_label: Option<String>,
+
     /// Accept an empty data directory as new, without looking for lost data or waiting for other servers with empty
     /// disks. For a single start: used at every start, it would hide a lost disk
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
@@ -302,6 +306,7 @@ impl Settings {
             peer: self.peer.or(other.peer),
             bind_retries: self.bind_retries.or(other.bind_retries),
             cluster_name: self.cluster_name.or(other.cluster_name),
+            backup_label: self.backup_label.or(other.backup_label),
             initialize: self.initialize.or(other.initialize),
             peer_tls_cert: self.peer_tls_cert.or(other.peer_tls_cert),
             peer_tls_key: self.peer_tls_key.or(other.peer_tls_key),

@@ -91,6 +91,7 @@ fn api_config(config: &Config) -> quorate_grpc::Config {
         digests: config.zookeeper.api.digests(),
         logins: config.zookeeper.api.logins.clone(),
         member_addresses: members.map(|(server, member)| (server, member.address.clone())).collect(),
+        backup_label: config.backup_label,
         web_origins: config.cors_origins.clone(),
         ..quorate_grpc::Config::for_txns(config.write_limits().txn_bytes)
     }

@@ -57,6 +57,11 @@ impl<F: DiskFile> SnapshotCopy<F> {
         &self.footer
     }
 
+    /// The counts for the footer of the copy.
+    pub fn counts_mut(&mut self) -> &mut [u64] {
+        &mut self.footer.counts
+    }
+
     /// Length of the copy.
     #[must_use]
     pub fn file_bytes(&self) -> u64 {
