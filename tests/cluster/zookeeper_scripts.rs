@@ -100,6 +100,19 @@ impl Drop for ZkServer {
 }
 
 #[test]
+fn port_in_use_is_replaced_with_a_warning() {
+    let (taken, [[port, ..]]) = (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), free_server_ports::<1>());
+    let taken_address = taken.local_addr().unwrap();
+    let server = ZkServer::new(&format!("clientPort={port}\nclientPortAddress=127.0.0.1"));
+    server.configure("admin.serverPort", &format!("admin.serverPort={}", taken_address.port()));
+    assert!(server.run("start").ends_with("STARTED\n"));
+    let log = fs::read_dir(server.home.path().join("logs")).unwrap().next().unwrap().unwrap();
+    let log = fs::read_to_string(log.path()).unwrap();
+    let warning = log.lines().find(|line| line.contains("WARN") && line.contains(&format!("in_use={taken_address}")));
+    assert!(warning.is_some(), "{log}");
+}
+
+#[test]
 fn zk_server_script_starts_restarts_and_stops_a_server() {
     let [[port, ..]] = free_server_ports::<1>();
     let server = ZkServer::new(&format!("clientPort={port}\nclientPortAddress=127.0.0.1\nforceSync=no"));

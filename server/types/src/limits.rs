@@ -69,9 +69,9 @@ pub const CHILDREN_PAGE_MAX: u32 = 10_000;
 /// or HTTP API.
 pub const PAGE_BYTES_MAX: usize = 1024 * 1024;
 
-/// Maximum bytes of the names in an unpaged listing, including one separator each: enough for a million children with
-/// usual names. ZooKeeper has no such limit, but its clients accept one megabyte by default.
-pub const CHILD_NAMES_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Maximum bytes of the names in an unpaged listing, including one separator each: the highest `jute.maxbuffer` that a
+/// server accepts. ZooKeeper has no such limit, but its clients accept one megabyte by default.
+pub const CHILD_NAMES_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Maximum number of ephemerals of a session: closing the session deletes them all in one txn.
 pub const EPHEMERALS_PER_SESSION_MAX: u32 = 100_000;

@@ -73,7 +73,7 @@ pub async fn bind_with_fallback(address: SocketAddr, port_fallback: bool, attemp
         return bind_with_retries(address, attempts).await;
     }
     match bind(address) {
-        Err(error) if error.kind() == ErrorKind::AddrInUse => bind(SocketAddr::new(address.ip(), 0)),
+        Err(error) if error.kind() == ErrorKind::AddrInUse => bind_free_port(address),
         bound => bound,
     }
 }
@@ -83,11 +83,20 @@ pub async fn bind_with_fallback(address: SocketAddr, port_fallback: bool, attemp
 pub fn listen_with_fallback(socket: TcpSocket, port_fallback: bool) -> std::io::Result<TcpListener> {
     let address = socket.local_addr()?;
     match listen(socket) {
-        Err(error) if port_fallback && error.kind() == ErrorKind::AddrInUse => {
-            listen(bind(SocketAddr::new(address.ip(), 0))?)
-        }
+        Err(error) if port_fallback && error.kind() == ErrorKind::AddrInUse => listen(bind_free_port(address)?),
         listener => listener,
     }
+}
+
+fn bind_free_port(in_use: SocketAddr) -> std::io::Result<TcpSocket> {
+    let socket = bind(SocketAddr::new(in_use.ip(), 0))?;
+    tracing::warn!(
+        %in_use,
+        instead = %socket.local_addr()?,
+        "port in use: listening on a free one, which changes at each start; free the port, or choose another with \
+         quorate.grpc or quorate.http in the zoo.cfg"
+    );
+    Ok(socket)
 }
 
 /// Lets the system close the connections of this listener when the host of a client has vanished. Otherwise that takes

@@ -116,6 +116,13 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             self.log_disconnection(reason);
             return Err(Disconnected);
         }
+        // The client receives only the code of bad arguments.
+        if let Err(error) = &response
+            && error.code() == Code::TooLarge
+            && self.allow_log(error.detail())
+        {
+            tracing::warn!(peer = %self.registration.peer(), %error, "request exceeds a limit");
+        }
         assert_eq!(tag.0, self.first_tag, "replies have the order of the requests");
         self.first_tag += 1;
         self.zxid = self.zxid.max(zxid);

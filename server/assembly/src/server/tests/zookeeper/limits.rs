@@ -64,12 +64,12 @@ async fn children_with_many_megabytes_of_names_are_listed() {
     let mut client = server.connect().await;
     assert_eq!(client.call(create("/c", 0)).await, "Path(\"/c\")");
     let prefix = format!("/c/{}-", "n".repeat(2_000));
-    for _ in 0..3 {
+    for _ in 0..13 {
         let created = client.call(Request::Multi(vec![create(&prefix, 2); 1_500])).await;
         assert_eq!(created.matches("Path").count(), 1_500);
     }
     let names = client.call(Request::GetChildren { path: "/c".into(), watch: true, with_stat: true }).await;
-    assert!(names.ends_with("cversion 4500") && names.len() > 9_000_000 && names.len() < CHILD_NAMES_BYTES_MAX);
+    assert!(names.ends_with("cversion 19500") && names.len() > 39_000_000 && names.len() < CHILD_NAMES_BYTES_MAX);
     // The long reply does not prevent later ones.
     assert_eq!(client.call(get("/c", false)).await, "Some(\"x\")");
     server.stop().await;
