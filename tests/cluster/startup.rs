@@ -173,7 +173,7 @@ async fn missing_founder_is_reported_and_initialize_starts_without_it() {
     let missing = format!("server 3 ({})", configuration.addresses[2]);
     let is_named = |status: u16, body: &str| status == 503 && body.contains(&missing) && !body.contains("server 2");
     let reason = wait_for_response(&first.rest(), "/readyz", is_named).await;
-    assert!(reason.contains("the ensemble has not started") && reason.contains("--initialize"), "{reason}");
+    assert!(reason.contains("this server has no data yet") && reason.contains("--initialize"), "{reason}");
     let refused = first.rest().put("/v1/znodes/a", "1").await.unwrap();
     let body = String::from_utf8_lossy(&refused.body);
     assert!(refused.status == 503 && body.contains(&missing), "{body}");

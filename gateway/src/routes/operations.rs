@@ -88,7 +88,7 @@ fn describe_unready(status: &Status) -> String {
     match header.role {
         Role::Looking => "it is looking for a leader and has no quorum".to_owned(),
         _ if status.members.iter().any(|member| member.amnesiac && member.server_id == header.server_id) => {
-            "it started without data, and its vote does not count until the leader starts a new epoch".to_owned()
+            "it may lack data, and its vote does not count until the leader starts a new epoch".to_owned()
         }
         // A server without an established leader serves no reads either.
         _ if *disk_full && *leader_id != 0 => {

@@ -94,7 +94,7 @@ async fn member_with_a_damaged_last_batch_does_not_vote_the_write_away() {
     ensemble.restart(behind);
     let has_elected_or_refused = async || {
         let ready = ensemble.server(behind).rest().get("/readyz").await.ok()?;
-        let cause = format!("server {damaged} started without data");
+        let cause = format!("server {damaged} may lack data");
         (ready.status.is_success() || String::from_utf8_lossy(&ready.body).contains(&cause)).then_some(())
     };
     ensemble.wait_for("the outcome of the election", has_elected_or_refused).await;

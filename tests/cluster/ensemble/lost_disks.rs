@@ -92,7 +92,7 @@ async fn loss_of_two_disks_is_reported_with_a_remedy_that_works() {
     lost.iter().for_each(|id| ensemble.wipe(*id));
     lost.iter().for_each(|id| ensemble.restart(*id));
 
-    let cause = format!("servers {} and {} started without data", lost[0], lost[1]);
+    let cause = format!("servers {} and {} may lack data", lost[0], lost[1]);
     for id in 1..=3 {
         let names_cause = async || {
             let response = ensemble.server(id).rest().get("/readyz").await.ok()?;

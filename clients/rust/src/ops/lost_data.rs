@@ -1,20 +1,21 @@
-//! Advice for an ensemble without a leader in which voters started without data. An empty disk does not show whether a
+//! Advice for an ensemble without a leader in which voters may lack data. An empty disk does not show whether a
 //! voter is new or has lost its data.
 
 use crate::{Member, MemberState, Membership};
 
 /// How to begin a new ensemble. `--initialize` is necessary even with an empty directory: without this flag, a server
 /// does not count as new if it finds its previous data in a renamed directory.
-const START_NEW_ENSEMBLE: &str = "start all servers once with --initialize and empty data directories";
+const START_NEW_ENSEMBLE: &str =
+    "start all servers once with --initialize and new data directories (keep the old ones)";
 
-/// Describes which voters started without data, and what to do. `None` if no voter did.
+/// Describes which voters may lack data, and what to do. `None` if no voter did.
 pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
     let voters = members.iter().filter(|member| member.membership == Some(Membership::Participant));
     let (lost, kept): (Vec<&Member>, Vec<&Member>) = voters.partition(|member| member.amnesiac);
     let cause = match &lost[..] {
         [] => return None,
-        [one] => format!("server {} started without data, and its vote does not count", one.server_id),
-        _ => format!("servers {} started without data, and their votes do not count", join_ids(&lost)),
+        [one] => format!("server {} may lack data, and its vote does not count", one.server_id),
+        _ => format!("servers {} may lack data, and their votes do not count", join_ids(&lost)),
     };
     if kept.is_empty() {
         return Some(format!(
@@ -36,7 +37,7 @@ pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
     let choice = if survivors.len() > 1 { "the one with the highest zxid of servers" } else { "server" };
     Some(format!(
         "{cause}, so there is no quorum. Bring a lost disk back; or stop all servers, run `quorate recover DATA_DIR` on \
-         the host of {choice} {}, and start the others with empty data directories",
+         the host of {choice} {}, and start the others with new data directories (keep the old ones)",
         join_ids(&survivors)
     ))
 }
@@ -86,7 +87,7 @@ mod tests {
     fn lost_majority_needs_the_data_of_a_survivor() {
         assert_eq!(describe(&[KEPT, STOPPED, KEPT]), None);
         let text = describe(&[LOST, LOST, KEPT]).unwrap();
-        assert!(text.starts_with("servers 1 and 2 started without data"), "{text}");
+        assert!(text.starts_with("servers 1 and 2 may lack data"), "{text}");
         assert!(text.contains("run `quorate recover DATA_DIR` on the host of server 3,"), "{text}");
     }
 
@@ -115,6 +116,6 @@ mod tests {
     #[test]
     fn ensemble_without_any_data_needs_a_backup() {
         let text = describe(&[LOST, LOST, LOST_AND_STOPPED]).unwrap();
-        assert!(text.starts_with("servers 1, 2 and 3 started without data") && text.contains("restore FILE"), "{text}");
+        assert!(text.starts_with("servers 1, 2 and 3 may lack data") && text.contains("restore FILE"), "{text}");
     }
 }

@@ -55,7 +55,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// If the server has no leader, names the voters that it cannot reach or that started without data, and what to do.
+    /// If the server has no leader, names the voters that it cannot reach or that may lack data, and what to do.
     /// `None` if the server has a leader, or if there are no such voters.
     #[must_use]
     pub fn missing_servers(&self) -> Option<String> {
@@ -71,13 +71,13 @@ impl Status {
             let remedy = match self.awaited_ids.iter().any(may_run) {
                 true => "Check whether the missing servers run, and the network to them",
                 false => {
-                    "Start the missing servers; or, if they are lost for good, restart a majority of the voters once \
-                     with --initialize"
+                    "Start the missing servers; or, only if the ensemble is new and they are lost for good, restart a \
+                     majority of the voters once with --initialize"
                 }
             };
             let awaited = self.format_servers(&self.awaited_ids);
             return Some(format!(
-                "the ensemble has not started: it waits for {awaited}, because a missing server may have data. {remedy}"
+                "this server has no data yet: it waits for {awaited}, because a missing server may have data. {remedy}"
             ));
         }
         if self.header.role != Role::Looking {

@@ -11,7 +11,8 @@ use quorate_zab::Zab;
 
 /// How to begin a new ensemble. `--initialize` is necessary even with an empty directory: without this flag, a server
 /// does not count as new if it finds its previous data in a renamed directory.
-const START_NEW_ENSEMBLE: &str = "start all servers once with --initialize and empty data directories";
+const START_NEW_ENSEMBLE: &str =
+    "start all servers once with --initialize and new data directories (keep the old ones)";
 
 pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Error {
     let members = zab.ensemble().members;
@@ -21,8 +22,8 @@ pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Er
     } else {
         let missing = describe_servers(&founders, addresses);
         format!(
-            "waiting for founding members: {missing}; start them, or restart a majority of the voters once with \
-             --initialize"
+            "this server has no data yet, and waits for {missing}: start them, or check the network to them; only if the \
+             ensemble is new, you can restart a majority of the voters once with --initialize"
         )
     };
     Error::new(Code::Unavailable, detail)
@@ -50,7 +51,7 @@ fn describe_servers(servers: &[ServerId], addresses: &BTreeMap<ServerId, String>
     servers.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-/// Describes which voters started without data, because they are new or have lost it, and how to recover. `None` if a
+/// Describes which voters may lack data, because they are new or have lost it, and how to recover. `None` if a
 /// majority of the voters has its data.
 fn describe_lost_data(members: &[MemberStatus]) -> Option<String> {
     let voters = members.iter().filter(|member| member.role == Some(MemberRole::Participant));
@@ -72,7 +73,7 @@ fn describe_lost_data(members: &[MemberStatus]) -> Option<String> {
             join_ids(&survivors)
         ),
     };
-    Some(format!("there is no quorum, because {noun} {} started without data: {recovery}", join_ids(&lost)))
+    Some(format!("there is no quorum, because {noun} {} may lack data: {recovery}", join_ids(&lost)))
 }
 
 /// Formats the ids of the members: "1", "1 and 2", "1, 2 and 3".
@@ -114,7 +115,7 @@ mod tests {
         members[2].is_amnesiac = true;
         let text = describe_lost_data(&members).unwrap();
         let recovery = "stop all servers, and `quorate recover` the data directory of server 2";
-        assert!(text.ends_with(&format!("servers 1 and 3 started without data: {recovery}")), "{text}");
+        assert!(text.ends_with(&format!("servers 1 and 3 may lack data: {recovery}")), "{text}");
         members.push(voter(4, false));
         let text = describe_lost_data(&members).unwrap();
         assert!(text.ends_with("with the highest zxid, of servers 2 and 4"), "{text}");
@@ -136,8 +137,9 @@ mod tests {
     #[test]
     fn earlier_backup_is_needed_if_all_voters_have_lost_their_data() {
         let text = describe_lost_data(&[voter(1, true), voter(2, true), voter(3, true)]).unwrap();
-        assert!(text.contains("servers 1, 2 and 3 started without data: start all servers once"), "{text}");
-        let recovery = "with --initialize and empty data directories, and `quorate restore` an earlier backup";
+        assert!(text.contains("servers 1, 2 and 3 may lack data: start all servers once"), "{text}");
+        let recovery =
+            "with --initialize and new data directories (keep the old ones), and `quorate restore` an earlier backup";
         assert!(text.ends_with(recovery), "{text}");
     }
 }

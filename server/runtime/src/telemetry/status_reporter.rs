@@ -139,7 +139,7 @@ impl StatusReporter {
     fn log_awaited(&self) {
         if !self.awaited.is_empty() {
             let awaited: Vec<u8> = self.awaited.iter().map(|server| server.0).collect();
-            tracing::info!(?awaited, "the ensemble has not started: waiting for founding members");
+            tracing::info!(?awaited, "this server has no data yet: waiting for the other voters");
         }
     }
 

@@ -32,7 +32,7 @@ fn describe(status: &Status, ensemble: &Ensemble, server_info: &ServerInfo) -> S
     };
     let names = |servers: &[ServerId]| servers.iter().map(name).collect::<Vec<_>>().join(", ");
     if !status.awaits.is_empty() {
-        return format!("the ensemble has not started: waiting for {}", names(&status.awaits));
+        return format!("this server has no data yet: waiting for {}", names(&status.awaits));
     }
     let has_leader = status.leader != ServerId::default();
     let state = match status.role {
@@ -88,7 +88,7 @@ mod tests {
         let status = |role, serving| Status { role, serving, leader: ServerId(1), ..Status::default() };
         check(status(Role::Looking, false), &ensemble, "no leader; no connection to server 2 (host2:7182)");
         let awaits = vec![ServerId(2), ServerId(3)];
-        let expected = "the ensemble has not started: waiting for server 2 (host2:7182), server 3";
+        let expected = "this server has no data yet: waiting for server 2 (host2:7182), server 3";
         check(Status { awaits, ..status(Role::Looking, false) }, &ensemble, expected);
         let unknown = Ensemble::default();
         check(status(Role::Leading, true), &unknown, "serving");
