@@ -237,6 +237,15 @@ impl Settings {
         } = self.zoo_cfg;
         let allow_remote_zookeeper = is_insecure || self.zoo_cfg.allow_remote;
         warnings.extend(warning);
+        match (&self.zookeeper.zookeeper_config, data_dirs.is_empty()) {
+            (Some(_), false) => warnings.push("zookeeper_config has no effect with a zoo.cfg as --config".to_owned()),
+            (None, true) if self.takeover.follows() => warnings.push(
+                "ZooKeeper's limits, four-letter words, logins, skipACL and enforceQuota are not known here, so clients \
+                 may be treated differently: set zookeeper_config to its zoo.cfg"
+                    .to_owned(),
+            ),
+            _ => {}
+        }
         if self.peer_tls_cert.is_none() && ensemble.as_ref().is_some_and(Ensemble::accepts_certificates_of_any_host) {
             warnings.extend(caller_warning);
         }

@@ -34,8 +34,13 @@ fn missing_data_dir(text: &str) -> Option<LocationError> {
     Some(LocationError::Unmounted { configured: data_dir, volume, remedy })
 }
 
-/// Returns the settings that the Java properties in `settings` specify. A property has no effect if `settings` also has
-/// the setting itself.
+/// Returns the settings that the Java properties and the `zookeeper_config` in `settings` specify. A key has no effect
+/// if `settings` also has the setting itself.
 pub(super) fn read_properties(settings: &Settings) -> Result<Settings, ConfigError> {
-    zoo_cfg::read_java(settings).map_err(ConfigError::Property)
+    let Some(path) = &settings.zookeeper.zookeeper_config else {
+        return zoo_cfg::read_java(settings).map_err(ConfigError::Property);
+    };
+    let bytes = quorate_text::read(path).map_err(|source| ConfigError::Unreadable { path: path.clone(), source })?;
+    zoo_cfg::read_client_rules(&zoo_cfg::decode(&bytes), settings)
+        .map_err(|message| ConfigError::Malformed { path: path.clone(), message })
 }

@@ -30,6 +30,27 @@ fn resolve_file(text: &str, arguments: &[&str]) -> Result<Config, String> {
 }
 
 #[test]
+fn zookeeper_config_gives_only_the_rules_for_clients() {
+    let zoo_cfg = write_file(
+        "dataDir=/missing\nclientPort=12181\nserver.1=a:2888:3888\nserver.2=b:2888:3888\nsslQuorum=true\n\
+         quorum.auth.enableSasl=true\nmaxClientCnxns=0\n4lw.commands.whitelist=ruok\nsessionRequireClientSASLAuth=true\n\
+         metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
+    );
+    let text = format!("zookeeper_config = {:?}\nzookeeper_words = ['mntr']", zoo_cfg.path());
+    let config = resolve_file(&text, &["-Dzookeeper.skipACL=yes"]).unwrap();
+    let (api, plain) = (&config.zookeeper.api, resolve(&[]).unwrap());
+    assert_eq!((api.connections_per_address_max, api.tick_ms, config.enforce_quotas), (0, 3_000, false));
+    assert!(api.skips_acls && api.words.allow("mntr") && !api.words.allow("ruok"));
+    assert_eq!(api.logins.required_schemes, ["sasl"]);
+    assert_eq!((config.zookeeper.plain_address, config.zookeeper.metrics), (plain.zookeeper.plain_address, None));
+    assert_eq!((config.data_dir, config.ensemble), (plain.data_dir, None));
+
+    let other = write_file("maxClientCnxns=0");
+    assert!(resolve(&["--zookeeper-config", other.path().to_str().unwrap()]).unwrap_err().contains("dataDir"));
+    assert!(resolve(&["--follow-zookeeper", "a:2888"]).unwrap().warnings[0].contains("set zookeeper_config"));
+}
+
+#[test]
 fn listens_on_loopback_by_default() {
     let config = resolve(&[]).unwrap();
     assert_eq!(config.http.to_string(), "127.0.0.1:7180");

@@ -46,6 +46,19 @@ const OWN_PREFIX: &str = "quorate.";
 /// Prefixes of the keys in a `dynamicConfigFile`, besides its version.
 const DYNAMIC_PREFIXES: [&str; 3] = ["server.", "group.", "weight."];
 
+/// Beginnings of the keys that concern only ZooKeeper's own processes, and would be translated or rejected. Quorate may
+/// run beside these processes, and has its own settings between servers.
+const PROCESS_PREFIXES: [&str; 8] = [
+    "admin.",
+    "electionPortBindRetry",
+    "initLimit",
+    "metricsProvider.",
+    "quorum.",
+    "ssl.quorum.",
+    "sslQuorum",
+    "syncLimit",
+];
+
 /// Parts of a `zoo.cfg` without a setting of their own.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ZooCfgExtras {
@@ -89,9 +102,7 @@ pub(super) fn is_zoo_cfg(path: &Path, text: &str) -> bool {
 /// Translates a `zoo.cfg`. `flags` are the settings from the flags and the environment. The file overrides their Java
 /// properties, as in ZooKeeper.
 pub(super) fn read(text: &str, flags: &Settings) -> Result<Settings, String> {
-    let mut properties = java_keys(&flags.property);
-    properties
-        .extend(properties::parse(text)?.into_iter().map(|(key, value)| (without_prefix(&key).to_owned(), value)));
+    let mut properties = all_keys(text, flags)?;
     let path_warning = flags.config.as_deref().and_then(|file| relative_paths::resolve(&mut properties, file));
     if let Some(path) = properties.get("dynamicConfigFile") {
         let bytes =
@@ -115,11 +126,35 @@ pub(super) fn read(text: &str, flags: &Settings) -> Result<Settings, String> {
 /// Translates the Java properties in `settings`, for a server without a `zoo.cfg`. A property has no effect if
 /// `settings` also has the setting itself.
 pub(super) fn read_java(settings: &Settings) -> Result<Settings, String> {
-    let mut properties = java_keys(&settings.property);
+    translate_part(java_keys(&settings.property), settings, Translation::into_java_settings)
+}
+
+/// Does the same as [`read_java`], and adds the rules for clients from the `zoo.cfg` of a ZooKeeper.
+pub(super) fn read_client_rules(text: &str, settings: &Settings) -> Result<Settings, String> {
+    let mut properties = all_keys(text, settings)?;
+    if !properties.contains_key("dataDir") {
+        return Err("dataDir is missing: zookeeper_config has to name the zoo.cfg of a ZooKeeper".to_owned());
+    }
+    properties.retain(|key, _| !PROCESS_PREFIXES.iter().any(|prefix| key.starts_with(prefix)));
+    translate_part(properties, settings, Translation::into_settings_with_zookeepers_defaults)
+}
+
+fn translate_part(
+    mut properties: Properties,
+    settings: &Settings,
+    translate: fn(Translation) -> Result<Settings, String>,
+) -> Result<Settings, String> {
     let quorate_settings = take_quorate_keys(&mut properties)?;
     let overriding = settings.clone().or(quorate_settings.clone());
-    let translation = Translation::of(properties, HttpAccess::Local, &overriding)?;
-    Ok(quorate_settings.or(translation.into_java_settings()?))
+    Ok(quorate_settings.or(translate(Translation::of(properties, HttpAccess::Local, &overriding)?)?))
+}
+
+/// Returns the keys of a `zoo.cfg`, and the Java properties in `flags` that it does not override.
+fn all_keys(text: &str, flags: &Settings) -> Result<Properties, String> {
+    let mut properties = java_keys(&flags.property);
+    properties
+        .extend(properties::parse(text)?.into_iter().map(|(key, value)| (without_prefix(&key).to_owned(), value)));
+    Ok(properties)
 }
 
 /// Returns the Java properties that configure the server, under their names in a `zoo.cfg`. The other properties

@@ -1,6 +1,7 @@
 //! Settings of the ZooKeeper API.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use clap::Args;
 use quorate_auth::Logins;
@@ -39,6 +40,11 @@ pub struct ZooKeeperSettings {
     /// (`metricsProvider.httpPort`) [default: none]
     #[arg(long, env = "QUORATE_ZOOKEEPER_METRICS", value_name = "ADDRESS:PORT")]
     pub zookeeper_metrics: Option<String>,
+
+    /// The `zoo.cfg` of a ZooKeeper that this server replaces. Its rules for clients apply here, too, unless a setting
+    /// overrides them; its addresses, directories and servers do not [default: none]
+    #[arg(long, env = "QUORATE_ZOOKEEPER_CONFIG", value_name = "FILE")]
+    pub zookeeper_config: Option<PathBuf>,
 
     /// ZooKeeper's tick in milliseconds, from which the default session timeouts follow (`tickTime`) [default: 2000]
     #[arg(long, env = "QUORATE_ZOOKEEPER_TICK_MS", value_name = "MS")]
@@ -129,6 +135,7 @@ impl ZooKeeperSettings {
             zookeeper: self.zookeeper.or(other.zookeeper),
             zookeeper_tls: self.zookeeper_tls.or(other.zookeeper_tls),
             zookeeper_metrics: self.zookeeper_metrics.or(other.zookeeper_metrics),
+            zookeeper_config: self.zookeeper_config.or(other.zookeeper_config),
             zookeeper_tick_ms: self.zookeeper_tick_ms.or(other.zookeeper_tick_ms),
             zookeeper_session_timeout_ms_min: self
                 .zookeeper_session_timeout_ms_min

@@ -110,10 +110,7 @@ impl Translation {
             Some(true) => own_server.filter(|_| id.is_some()).map(|own_server| join(&all_addresses(), own_server.port)),
             _ => None,
         };
-        if self.text("tickTime").is_none() {
-            self.properties.insert("tickTime".to_owned(), DEFAULT_TICK_TIME.to_string());
-        }
-        let settings = self.into_java_settings()?;
+        let settings = self.into_settings_with_zookeepers_defaults()?;
         let data_dirs = [Some(data_dir.clone()), log_dir.clone()].into_iter().flatten().collect();
         Ok(Settings {
             // Quorate keeps log and snapshots in one directory, on ZooKeeper's disk for the log, because writes wait
@@ -129,8 +126,6 @@ impl Translation {
                 zookeeper_tls: secure,
                 ..settings.zookeeper
             },
-            // Without `enforceQuota`, ZooKeeper does not enforce quotas.
-            enforce_quotas: settings.enforce_quotas.or(Some(false)),
             zoo_cfg: ZooCfgExtras {
                 allow_remote: true,
                 port_fallback: true,
@@ -141,6 +136,15 @@ impl Translation {
             },
             ..settings
         })
+    }
+
+    /// Does the same as [`Translation::into_java_settings`], for a `zoo.cfg`: missing keys count as in ZooKeeper.
+    pub(super) fn into_settings_with_zookeepers_defaults(mut self) -> Result<Settings, String> {
+        if self.text("tickTime").is_none() {
+            self.properties.insert("tickTime".to_owned(), DEFAULT_TICK_TIME.to_string());
+        }
+        let settings = self.into_java_settings()?;
+        Ok(Settings { enforce_quotas: settings.enforce_quotas.or(Some(false)), ..settings })
     }
 
     /// Translates the keys that need neither the data directory nor the list of servers.
