@@ -9,6 +9,7 @@
 //! | `same_tree` | paths outside of ASCII, and ZooKeeper's own znodes after the way back |
 //! | `kills` | servers of both systems are killed in each phase |
 //! | `kafka`, `KafkaUser.java` | a broker with its clients |
+//! | `manual` | the steps in the manual, as they are printed |
 //! | `million` | a large state with many sessions |
 //!
 //! The tests limit the pauses of clients, so they need a quiet machine: `tests/run` runs them one at a time. Those with
@@ -19,6 +20,7 @@ mod following;
 mod kafka;
 mod kills;
 mod load;
+mod manual;
 mod million;
 mod same_tree;
 mod session;

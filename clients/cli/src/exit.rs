@@ -55,7 +55,7 @@ pub enum Failure {
     /// The lock or leadership was lost.
     Lost(String),
     /// The command of `lock` or `elect` failed, was ended by a signal or could not be started; or a signal ended this
-    /// program while it waited for the lock or for leadership.
+    /// program while it waited for the lock, for leadership, or for a step of a takeover.
     Ended {
         /// Exit code, 1 to 255.
         code: u8,

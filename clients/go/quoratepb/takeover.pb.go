@@ -109,9 +109,10 @@ type Takeover struct {
 	Znodes uint64 `protobuf:"varint,8,opt,name=znodes,proto3" json:"znodes,omitempty"`
 	// Number of sessions.
 	Sessions uint64 `protobuf:"varint,9,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	// Number of sessions whose clients use ZooKeeper without a relay.
+	// Number of sessions whose clients use ZooKeeper without a relay. Those that may still return after a rehearsal are
+	// only in `obstacles`.
 	BypassingSessions uint64 `protobuf:"varint,10,opt,name=bypassing_sessions,json=bypassingSessions,proto3" json:"bypassing_sessions,omitempty"`
-	// The servers that relay clients.
+	// The servers that relay clients, and reach ZooKeeper.
 	Relays []*ServerRelays `protobuf:"bytes,11,rep,name=relays,proto3" json:"relays,omitempty"`
 	// Why TakeOver would be refused now, each with what to do.
 	Obstacles []string `protobuf:"bytes,12,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
@@ -451,7 +452,7 @@ type TakeOverRequest struct {
 	Rehearse bool `protobuf:"varint,1,opt,name=rehearse,proto3" json:"rehearse,omitempty"`
 	// Servers whose processes are stopped. Any other server that has relayed must confirm that its relays are closed.
 	StoppedServerIds []uint32 `protobuf:"varint,2,rep,packed,name=stopped_server_ids,json=stoppedServerIds,proto3" json:"stopped_server_ids,omitempty"`
-	// Take over although the digests differ, or clients may bypass the relays.
+	// Take over although the digests differ, clients may bypass the relays, or relays do not reach ZooKeeper.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Take over from a ZooKeeper that is lost for good. Its writes that were not followed yet are lost.
 	WithoutZookeeper bool `protobuf:"varint,4,opt,name=without_zookeeper,json=withoutZookeeper,proto3" json:"without_zookeeper,omitempty"`
@@ -684,7 +685,9 @@ func (x *ReturnToZooKeeperResponse) GetTakeover() *Takeover {
 
 // See TakeoverService.EndTakeover.
 type EndTakeoverRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// End although ZooKeeper may still run, or has late writes.
+	Force         bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -717,6 +720,13 @@ func (x *EndTakeoverRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use EndTakeoverRequest.ProtoReflect.Descriptor instead.
 func (*EndTakeoverRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_takeover_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *EndTakeoverRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 // See TakeoverService.EndTakeover.
@@ -820,8 +830,9 @@ const file_quorate_v1_takeover_proto_rawDesc = "" +
 	"\x18ReturnToZooKeeperRequest\"~\n" +
 	"\x19ReturnToZooKeeperResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x120\n" +
-	"\btakeover\x18\x02 \x01(\v2\x14.quorate.v1.TakeoverR\btakeover\"\x14\n" +
-	"\x12EndTakeoverRequest\"x\n" +
+	"\btakeover\x18\x02 \x01(\v2\x14.quorate.v1.TakeoverR\btakeover\"*\n" +
+	"\x12EndTakeoverRequest\x12\x14\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\"x\n" +
 	"\x13EndTakeoverResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x120\n" +
 	"\btakeover\x18\x02 \x01(\v2\x14.quorate.v1.TakeoverR\btakeover*\xbd\x01\n" +

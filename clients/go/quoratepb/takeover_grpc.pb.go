@@ -45,6 +45,7 @@ type TakeoverServiceClient interface {
 	// ZooKeeper must be stopped before.
 	ReturnToZooKeeper(ctx context.Context, in *ReturnToZooKeeperRequest, opts ...grpc.CallOption) (*ReturnToZooKeeperResponse, error)
 	// Gives up the way back: new sessions get random passwords, and the leader no longer looks for ZooKeeper.
+	// ZooKeeper must be stopped before, and must have no late writes.
 	EndTakeover(ctx context.Context, in *EndTakeoverRequest, opts ...grpc.CallOption) (*EndTakeoverResponse, error)
 }
 
@@ -114,6 +115,7 @@ type TakeoverServiceServer interface {
 	// ZooKeeper must be stopped before.
 	ReturnToZooKeeper(context.Context, *ReturnToZooKeeperRequest) (*ReturnToZooKeeperResponse, error)
 	// Gives up the way back: new sessions get random passwords, and the leader no longer looks for ZooKeeper.
+	// ZooKeeper must be stopped before, and must have no late writes.
 	EndTakeover(context.Context, *EndTakeoverRequest) (*EndTakeoverResponse, error)
 	mustEmbedUnimplementedTakeoverServiceServer()
 }

@@ -44,8 +44,17 @@ pub(crate) async fn livez() -> Response {
 pub(crate) async fn readyz(State(gateway): State<Gateway>) -> Result<Response, Problem> {
     // Probes have no token. In the metrics of the servers, a status request without a token looks like a client that
     // still needs one. Health checks are not counted.
-    let ready = if gateway.config.passes_tokens { check_health(&gateway).await } else { check_ready(&gateway).await };
-    ready.map(|()| plain_text("ready\n"))
+    if gateway.config.passes_tokens {
+        check_health(&gateway).await?;
+    } else {
+        check_ready(&gateway).await?;
+        // Only the health check knows of relays that do not reach ZooKeeper.
+        if let Ok(Ok(false)) = time::timeout(gateway.config.ready_timeout, gateway.client.is_serving()).await {
+            let detail = "the server does not serve all clients; during a takeover, `quorate takeover status` says why";
+            return Err(Problem::new(Reason::Unavailable, detail));
+        }
+    }
+    Ok(plain_text("ready\n"))
 }
 
 /// Returns an error with the reason if the server behind the gateway does not accept writes.

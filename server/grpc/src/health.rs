@@ -1,5 +1,6 @@
 //! `grpc.health.v1`, for load balancers and Kubernetes. A server is SERVING while it can serve writes and is not
 //! amnesiac. Writes need a quorum and disk space. An amnesiac server may have lost records that it had acknowledged.
+//! While a server relays clients to ZooKeeper, it also has to reach ZooKeeper.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +54,7 @@ struct Health {
 
 impl Health {
     fn status(Handles { published, clock, .. }: &Handles) -> ServingStatus {
-        if published.is_serving() && !published.is_stalled(clock) {
+        if published.is_serving() && !published.is_stalled(clock) && !published.has_failing_relays() {
             ServingStatus::Serving
         } else {
             ServingStatus::NotServing

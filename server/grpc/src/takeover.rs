@@ -38,7 +38,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         }
         "EndTakeover" => {
             call.request(
-                |v1::EndTakeoverRequest {}| parsed(TakeoverRequest::End),
+                |v1::EndTakeoverRequest { force }| parsed(TakeoverRequest::End { is_forced: force }),
                 |reply, _, header| Some(v1::EndTakeoverResponse { header, takeover: Some(describe(reply)?.0) }),
             )
             .await

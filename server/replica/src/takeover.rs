@@ -78,9 +78,13 @@ impl TakeoverControl {
         request: Request<Box<TakeoverRequest>>,
         cx: &mut Context,
     ) -> Option<(TakeoverRequest, Arc<Caller>)> {
-        let (op, request) = request.split();
+        let (mut op, request) = request.split();
         let Serving::Following(leader) = cx.agreement.serving() else { return Some((*op, request.caller)) };
-        if !cx.agreement.zab.features_of(leader).contains(Features::TAKEOVER) {
+        let features = cx.agreement.zab.features_of(leader);
+        if !features.contains(Features::TAKEOVER_CHECKS) {
+            op.remove_checks();
+        }
+        if !features.contains(Features::TAKEOVER) {
             cx.answer(outbox, tag, Err(unsupported()));
         } else if cx.ask_leader(outbox, tag, &request.with(LeaderOp::Takeover(op))) {
             cx.forwarded.insert((outbox, tag), 0);
@@ -113,8 +117,7 @@ impl TakeoverControl {
             TakeoverRequest::Status => return Ok(Some(self.status(takeover, 0, cx))),
             TakeoverRequest::Switch(switch) => self.plan_switch(switch, takeover, cx),
             TakeoverRequest::Back => self.plan_return(takeover, cx),
-            TakeoverRequest::End if takeover.phase.decides() => Ok(Goal::Begin(Phase::Ended, Epoch(0))),
-            TakeoverRequest::End => Err(wrong_phase(takeover.phase)),
+            TakeoverRequest::End { is_forced } => self.plan_end(is_forced, takeover, cx),
             report => {
                 self.on_report(requester, report, takeover, cx);
                 return Ok(Some(Reply::Checked));
@@ -161,9 +164,22 @@ impl TakeoverControl {
         Err(Error::new(Code::ServersNotReady, refusal))
     }
 
+    fn plan_end(&self, is_forced: bool, takeover: &Takeover, cx: &Context) -> Result<Goal, Error> {
+        let warnings = match takeover.phase {
+            Phase::Following | Phase::Closing | Phase::Returning => return Err(wrong_phase(takeover.phase)),
+            Phase::Leading if !is_forced => self.readiness.warnings(cx),
+            Phase::Leading | Phase::Ended => return Ok(Goal::Begin(Phase::Ended, Epoch(0))),
+        };
+        if warnings.is_empty() {
+            return Ok(Goal::Begin(Phase::Ended, Epoch(0)));
+        }
+        let refusal = format!("{}. `--force` ends the takeover anyway, and for good", warnings.join("; "));
+        Err(Error::new(Code::ServersNotReady, refusal))
+    }
+
     fn on_report(&mut self, requester: Requester, report: TakeoverRequest, takeover: &Takeover, cx: &Context) {
         match (report, &mut self.command) {
-            (TakeoverRequest::Relays(report), _) => self.readiness.on_relays(&report, cx),
+            (TakeoverRequest::Relays(report), _) => self.readiness.on_relays(report, cx),
             // A former leader may report until it has closed its connection.
             (TakeoverRequest::Source(source), _) if requester.local().is_some() => self.readiness.on_source(source, cx),
             (TakeoverRequest::Sentinel { closing }, Some(Command { goal: Goal::Switch(_, progress), .. }))
@@ -197,7 +213,7 @@ impl TakeoverControl {
             return;
         };
         if takeover.phase != Phase::Following {
-            self.readiness.on_relays_closed();
+            self.readiness.on_relays_closed(cx);
         }
         let Some(Command { requester, began_ms, goal }) = &mut self.command else {
             let has_returned = || self.readiness.source(cx).epoch > takeover.since.epoch();

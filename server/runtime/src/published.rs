@@ -47,6 +47,7 @@ pub struct Published {
     /// Whether `tenants` has any content. If not, calls need not lock it.
     has_tenants: AtomicBool,
     takeover: watch::Sender<TakeoverView>,
+    has_failing_relays: AtomicBool,
     /// Why this server cannot connect to each of the others. Under its own id: why they cannot connect to it.
     connection_failures: RwLock<BTreeMap<ServerId, ConnectionFailure>>,
 }
@@ -60,6 +61,7 @@ impl Published {
             tenants: Registry::default(),
             has_tenants: AtomicBool::new(false),
             takeover: watch::Sender::new(TakeoverView::WITHOUT_TAKEOVER),
+            has_failing_relays: AtomicBool::new(false),
             connection_failures: RwLock::default(),
         }
     }
@@ -102,6 +104,15 @@ impl Published {
 
     pub fn takeover(&self) -> watch::Receiver<TakeoverView> {
         self.takeover.subscribe()
+    }
+
+    pub fn set_failing_relays(&self, are_failing: bool) {
+        self.has_failing_relays.store(are_failing, Ordering::Relaxed);
+    }
+
+    /// Whether this server should relay its clients to ZooKeeper, and cannot.
+    pub fn has_failing_relays(&self) -> bool {
+        self.has_failing_relays.load(Ordering::Relaxed)
     }
 
     pub fn set_connection_failure(&self, server: ServerId, failure: Option<ConnectionFailure>) {

@@ -24,9 +24,10 @@ Examples:
   quorate export-zookeeper /var/lib/zookeeper-new --dry-run
   quorate export-zookeeper /var/lib/zookeeper-new --keep-lifetimes
 
-For the way back after a takeover: run `quorate takeover --back`, then this
-command on each ZooKeeper host, as ZooKeeper's user. Start ZooKeeper with this
-dataDir, a copy of its file `myid` in it, and an empty dataLogDir.
+For the way back after a takeover: try this command with --dry-run on each
+ZooKeeper host, as ZooKeeper's user. Run `quorate takeover --back`, then the
+same command without --dry-run. Start ZooKeeper with this dataDir, a copy of its
+file `myid` in it, and an empty dataLogDir.
 
 The snapshot has all znodes with their stats and ACLs, and all sessions. Like a
 backup, it needs every permission on /, which all clients have by default.";
@@ -72,6 +73,7 @@ impl ExportZookeeper {
     pub(super) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let dir = self.dir.join(SUBDIRECTORY);
         check_empty(&dir)?;
+        check_writable(&dir)?;
         // The server must have applied the beginning of the way back.
         let latest = CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() };
         let (_, mut tree) = receive(client.snapshot().options(latest), &mut io::sink(), "the state").await?;
@@ -90,7 +92,12 @@ impl ExportZookeeper {
             PartialFile::write(&file, false, write).await?;
             summary.file = Some(file.display().to_string());
         }
-        summary.print(printer)
+        summary.print(printer)?;
+        if self.dry_run && !self.keep_lifetimes && !self.drop_lifetimes && !printer.is_json() {
+            printer
+                .line("note      add --keep-lifetimes or --drop-lifetimes, in case a container is created meanwhile")?;
+        }
+        Ok(())
     }
 
     fn check(&self, tree: &Tree, summary: &Summary) -> Result<(), Failure> {
@@ -153,6 +160,13 @@ fn check_empty(dir: &Path) -> Result<(), Failure> {
 /// The ACL that ZooKeeper gives to its configuration.
 fn config_acl() -> Acl {
     Acl::new(Acl::OPEN.entries().into_iter().map(|entry| AclEntry { perms: Perms::READ, ..entry }).collect())
+}
+
+/// Lets a dry run fail as the export would, which is made while clients wait.
+fn check_writable(dir: &Path) -> Result<(), Failure> {
+    let existing = dir.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new("."));
+    rustix::fs::access(existing, rustix::fs::Access::WRITE_OK)
+        .map_err(|error| Failure::io(&format!("cannot write in {}", existing.display()), &error.into()))
 }
 
 /// The znodes that ZooKeeper gets, parents first.

@@ -1,5 +1,7 @@
 //! `TakeoverConfig`: where ZooKeeper runs, and how this server logs in there.
 
+use std::net::SocketAddr;
+
 use quorate_auth::SaslLogin;
 use quorate_peers::PeerTlsFiles;
 
@@ -15,6 +17,9 @@ pub struct TakeoverConfig {
     /// ZooKeeper's addresses for clients without TLS.
     pub relay: Vec<String>,
     pub relay_tls: Vec<String>,
+    /// This server's own addresses for the clients of `relay` and of `relay_tls`.
+    pub listener: Option<SocketAddr>,
+    pub tls_listener: Option<SocketAddr>,
 }
 
 impl TakeoverConfig {

@@ -3,6 +3,7 @@
 //!
 //! Invariant: this server confirms that its relays are closed only when none can pass another byte.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,11 +14,12 @@ use quorate_runtime::takeover_view::TakeoverView;
 use quorate_types::takeover::Phase;
 use quorate_types::{LocalOp, ServerId, TakeoverRequest, TakeoverStep, Update};
 use tokio::sync::{Semaphore, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::call;
 use super::metrics::TakeoverMetrics;
 use super::relay::{OpenRelays, Relay, Targets};
+use super::relay_check::RelayCheck;
 use crate::TakeoverConfig;
 
 /// Pause after a request has failed, usually for the lack of a leader.
@@ -58,6 +60,9 @@ enum Position {
 pub(super) struct GateKeeper {
     position: watch::Sender<Position>,
     targets: Arc<Targets>,
+    /// `None` if no client can arrive that would be relayed.
+    check: Option<RelayCheck>,
+    published: Arc<Published>,
     inbox: Inbox,
     views: watch::Receiver<TakeoverView>,
     server: ServerId,
@@ -84,14 +89,15 @@ impl Gate {
     pub(super) fn new(
         config: &TakeoverConfig,
         inbox: Inbox,
-        published: &Published,
+        published: Arc<Published>,
         permits: Arc<Semaphore>,
         metrics: TakeoverMetrics,
     ) -> (Gate, GateKeeper) {
         let (position, gate) = watch::channel(Position::Wait);
         let targets = Arc::new(Targets::new(config, permits, metrics.relays.clone()));
         let (server, views) = (published.header().server, published.takeover());
-        (Gate(gate), GateKeeper { position, targets, inbox, views, server, metrics, has_caught_up: false })
+        let (check, has_caught_up) = (RelayCheck::of(config), false);
+        (Gate(gate), GateKeeper { position, targets, check, published, inbox, views, server, metrics, has_caught_up })
     }
 
     /// A gate that lets all clients be served.
@@ -139,6 +145,7 @@ impl GateKeeper {
                 has_caught_up = self.fulfil(&duty, relays) => has_caught_up,
             };
             self.has_caught_up |= has_caught_up;
+            self.published.set_failing_relays(false);
         }
     }
 
@@ -188,11 +195,7 @@ impl GateKeeper {
         let response = match (duty, relays) {
             (Duty::CatchUp, _) => call(&self.inbox, LocalOp::Sync).await,
             (Duty::Request(step), _) => call(&self.inbox, Update::Takeover(step.clone())).await,
-            (_, Some(relays)) => loop {
-                // The next report has the open sessions again.
-                let _ = call(&self.inbox, TakeoverRequest::Relays(relays.report(self.server))).await;
-                sleep(Duration::from_millis(RELAY_REPORT_MS)).await;
-            },
+            (_, Some(relays)) => match self.report(&relays).await {},
             (_, None) => std::future::pending().await,
         };
         if response.is_err() {
@@ -200,5 +203,29 @@ impl GateKeeper {
         }
         // The reply to a step comes when this server has applied it, and so everything before it.
         response.is_ok()
+    }
+
+    /// Tells the leader about the open relays, and whether they reach ZooKeeper.
+    async fn report(&self, relays: &OpenRelays) -> Infallible {
+        let Some(check) = &self.check else { return std::future::pending().await };
+        let (sender, mut problem) = watch::channel(None);
+        let checking = check.repeat(|found| {
+            self.published.set_failing_relays(found.is_some());
+            sender.send_replace(found);
+        });
+        let reporting = async {
+            // Relays that are listed have been checked.
+            let _ = problem.changed().await;
+            loop {
+                let report = relays.report(self.server, problem.borrow_and_update().clone());
+                // The next report has the open sessions again.
+                let _ = call(&self.inbox, TakeoverRequest::Relays(report)).await;
+                let _ = timeout(Duration::from_millis(RELAY_REPORT_MS), problem.changed()).await;
+            }
+        };
+        tokio::select! {
+            never = checking => never,
+            never = reporting => never,
+        }
     }
 }

@@ -21,6 +21,7 @@ mod observer;
 mod problem;
 mod protocol;
 mod relay;
+mod relay_check;
 pub mod state;
 mod translation;
 
@@ -59,7 +60,7 @@ pub fn start(
         let (inbox, views, metrics) = (inbox.clone(), published.takeover(), metrics.clone());
         Observer::start(config.clone(), inbox, views, *clock, metrics, tasks.token(), stop.clone())?;
     }
-    let (gate, keeper) = Gate::new(config, inbox.clone(), published, permits, metrics);
+    let (gate, keeper) = Gate::new(config, inbox.clone(), Arc::clone(published), permits, metrics);
     tasks.spawn(stop.clone().run_until_cancelled_owned(keeper.run()));
     Ok(gate)
 }

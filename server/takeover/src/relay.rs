@@ -138,12 +138,12 @@ impl OpenRelays {
         self.all.wait().await;
     }
 
-    pub(super) fn report(&self, server: ServerId) -> RelayReport {
+    pub(super) fn report(&self, server: ServerId, problem: Option<String>) -> RelayReport {
         let mut relayed = self.sessions.lock();
         let sessions = relayed.keys().copied().collect();
         relayed.retain(|_, relays| *relays > 0);
         let relays = Relays { server, connections: self.all.len() as u32, encrypted: self.encrypted.len() as u32 };
-        RelayReport { relays, sessions }
+        RelayReport { relays, sessions, problem }
     }
 }
 

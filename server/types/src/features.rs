@@ -58,6 +58,9 @@ impl Features {
     /// A server answers the queries of other members for its figures and its load.
     pub const QUERIES: Features = Features(1 << 14);
 
+    /// A leader accepts a forced end of a takeover, and reports of relays that do not reach ZooKeeper.
+    pub const TAKEOVER_CHECKS: Features = Features(1 << 15);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -71,6 +74,7 @@ impl Features {
             | Features::TAKEOVER.0
             | Features::LOW_DISKS.0
             | Features::QUERIES.0
+            | Features::TAKEOVER_CHECKS.0
             | Features::EXPIRY_NOTICES.0
             | Features::LOG_LOANS.0,
     );

@@ -6,7 +6,7 @@ use quorate_client::{Consistency, Reason, WatchEvent};
 use quorate_jute::{Acl, Request};
 use quorate_tests::harness::zookeeper::create_flags::{CONTAINER, EPHEMERAL, PERSISTENT, PERSISTENT_SEQUENTIAL, TTL};
 use quorate_tests::harness::zookeeper::{OPEN_ACL, ZooKeeperOptions};
-use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions, quorate_command};
+use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions, free_address, quorate_command, send_signal};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
@@ -137,6 +137,8 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
 
     // On the way back, ZooKeeper's old data must not replace the state.
     fleet.stop_zookeeper().await;
+    let refusal = fleet.refusal(&["takeover", "--end"]).await;
+    assert!(refusal.contains("late write") && !refusal.contains("still run"), "{refusal}");
     fleet.takeover(&["--back"]).await;
     let dir = fleet.zookeeper[0].data_dir();
     assert!(fleet.refusal(&["export-zookeeper", dir.to_str().unwrap()]).await.contains("has files"));
@@ -184,9 +186,25 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
     let mut fleet = Fleet::start(FleetOptions { arguments, ..FleetOptions::default() }).await;
     let mut session = Session::open(fleet.relay_address(0)).await;
     fleet.wait_for_status("the relay", |status| status["relayed_connections"] == 1).await;
-    fleet.takeover(&["--rehearse"]).await;
+
+    // The servers finish a rehearsal whose command is interrupted.
+    let leader = fleet.zookeeper[fleet.zookeeper_leader().await].pid();
+    send_signal(leader, "STOP");
+    let mut rehearsal = fleet.command(&["takeover", "--rehearse", "--abort-after", "30s"]);
+    let rehearsal = rehearsal.stderr(Stdio::piped()).spawn().unwrap();
+    fleet.wait_for_status("the relays to close", |status| status["phase"] == "closing").await;
+    send_signal(rehearsal.id().unwrap(), "INT");
+    let interrupted = rehearsal.wait_with_output().await.unwrap();
+    send_signal(leader, "CONT");
+    assert_eq!(interrupted.status.code(), Some(130));
+    assert!(String::from_utf8_lossy(&interrupted.stderr).contains("the servers finish a step"), "{interrupted:?}");
+
+    // A session that has left its relay looks like one that its client has given up.
+    let status = fleet.wait_for_status("the relays to open", |status| status["phase"] == "following").await;
+    assert_eq!(status["bypassing_sessions"], 0);
     session.resume_when_closed(fleet.zookeeper[0].address()).await;
-    assert!(fleet.refusal(&["takeover"]).await.contains("1 session bypasses Quorate"));
+    let refusal = fleet.refusal(&["takeover"]).await;
+    assert!(refusal.contains(&format!("1 session has not returned: {:#x}.", session.id())), "{refusal}");
     session.call(Request::CloseSession).await;
     fleet.wait_until_ready().await;
 
@@ -199,13 +217,44 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap().lines().map(with_address).collect::<String>())
             .unwrap();
     }
+    let has_no_relays = |status: &Value| status["obstacles"].to_string().matches("cannot relay").count() == 3;
+    assert_eq!(fleet.wait_for_status("failing relays", has_no_relays).await["relaying_servers"], serde_json::json!([]));
     fleet.start_zookeeper().await;
     fleet.wait_for_status("the addresses of ZooKeeper", |status| only_obstacle_names(status, "Curator")).await;
+    assert_eq!(fleet.quorate.server(1).rest().get("/readyz").await.unwrap().status, 200);
     assert_eq!(fleet.takeover(&["--force"]).await["phase"], "leading");
 
     assert!(fleet.refusal(&["tenant", "create", "shop"]).await.contains("`quorate takeover --end` first"));
-    fleet.takeover(&["--end"]).await;
+    assert!(fleet.refusal(&["takeover", "--end"]).await.contains("ZooKeeper still runs"));
+    // A follower has to pass `force` on.
+    let follower = fleet.quorate.client(&[fleet.quorate.leader().await % 3 + 1]).build();
+    follower.force_end_of_takeover().await.unwrap();
+    assert_eq!(fleet.takeover(&["--end", "--force"]).await["phase"], "ended");
     fleet.output(&["tenant", "create", "shop"]).await;
+}
+
+#[tokio::test]
+async fn server_with_a_mistyped_relay_is_not_ready() {
+    let (other, own) = (Server::start(), free_address());
+    for (target, expected) in [
+        (free_address().to_string(), "does not listen: start ZooKeeper there, or correct relay_zookeeper"),
+        // A name that the check of the settings does not know.
+        (format!("127.1:{}", own.port()), "is this server's own address"),
+        (other.address("zookeeper").to_owned(), "is a server of Quorate"),
+    ] {
+        let arguments =
+            split(&format!("--follow-zookeeper {} --zookeeper {own} --relay-zookeeper {target}", free_address()));
+        let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+        let (mut command, deadline) = (Command::from(quorate_command()), Instant::now() + Duration::from_secs(30));
+        command.args(["--server", server.address("grpc"), "takeover", "status"]);
+        while let status = String::from_utf8(command.output().await.unwrap().stdout).unwrap()
+            && !status.contains(&format!("not ready  server 1 cannot relay its clients: {target} {expected}"))
+        {
+            assert!(Instant::now() < deadline, "expected {expected:?}:\n{status}");
+            sleep(Duration::from_millis(100)).await;
+        }
+        assert_eq!(server.rest().get("/readyz").await.unwrap().status, 503);
+    }
 }
 
 #[tokio::test]

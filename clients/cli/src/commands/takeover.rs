@@ -5,12 +5,14 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, ValueEnum};
 use quorate_client::Client;
 use quorate_client::proto::{self, TakeoverPhase};
+use rustix::process::Signal;
 use serde::Serialize;
 
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
 use crate::printer::Printer;
+use crate::signals;
 use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -18,7 +20,8 @@ Examples:
   quorate takeover status       the phase, and what stands in the way
   quorate takeover --rehearse   closes the relays, and opens them again
   quorate takeover              serves ZooKeeper's clients from now on
-  quorate takeover --back       stops writes until ZooKeeper runs with an export
+  quorate takeover --back       stops writes until ZooKeeper runs with an export;
+                                try `export-zookeeper --dry-run` before
   quorate takeover --end        gives up the way back
 
 The servers need the settings follow_zookeeper and relay_zookeeper, and all
@@ -49,8 +52,9 @@ pub struct Takeover {
     #[arg(long, value_name = "TIME", value_parser = duration::parse, group = "switch")]
     abort_after: Option<Duration>,
 
-    /// Take over although the digests differ, or clients may bypass Quorate
-    #[arg(long, group = "switch")]
+    /// Take over although the digests differ, clients may bypass Quorate, or relays fail. With `--end`: although
+    /// ZooKeeper may still run, or has late writes
+    #[arg(long, conflicts_with_all = ["show", "back"])]
     force: bool,
 
     /// Take over from a ZooKeeper that is lost for good; writes that were not followed yet are lost
@@ -61,7 +65,7 @@ pub struct Takeover {
     #[arg(long)]
     back: bool,
 
-    /// Give up the way back: new sessions get random passwords instead of ZooKeeper's
+    /// Give up the way back, once ZooKeeper is stopped: new sessions get random passwords instead of ZooKeeper's
     #[arg(long)]
     end: bool,
 }
@@ -94,12 +98,33 @@ struct TakeoverDocument<'a> {
 
 impl Takeover {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let (takeover, paused) = if self.show.is_some() {
+        let (takeover, paused) = tokio::select! {
+            // The handler is set before the request is sent.
+            biased;
+            Ok(()) = tokio::signal::ctrl_c(), if self.show.is_none() => {
+                let message = Some(INTERRUPTED.to_owned());
+                return Err(Failure::Ended { code: signals::exit_code(Signal::INT), message });
+            }
+            outcome = self.call(client) => outcome?,
+        };
+        let document = TakeoverDocument::new(&takeover, paused);
+        match (printer.is_json(), self.show) {
+            (true, _) => printer.json(&document),
+            (false, Some(Show::Status)) => {
+                document.lines(takeover.phase()).iter().try_for_each(|line| printer.line(line))
+            }
+            (false, None) => printer.line(&document.outcome(takeover.phase())),
+        }
+    }
+
+    /// Also returns the pause of a switch.
+    async fn call(&self, client: &Client) -> Result<(proto::Takeover, Option<Duration>), Failure> {
+        Ok(if self.show.is_some() {
             (client.takeover().await?, None)
         } else if self.back {
             (client.return_to_zookeeper().await?, None)
         } else if self.end {
-            (client.end_takeover().await?, None)
+            (if self.force { client.force_end_of_takeover() } else { client.end_takeover() }.await?, None)
         } else {
             let abort_after = self.abort_after.unwrap_or_default();
             let options = proto::TakeOverRequest {
@@ -111,15 +136,7 @@ impl Takeover {
             };
             let (takeover, paused) = client.take_over(options).timeout(abort_after + CALL_TIMEOUT).await?;
             (takeover, Some(paused))
-        };
-        let document = TakeoverDocument::new(&takeover, paused);
-        match (printer.is_json(), self.show) {
-            (true, _) => printer.json(&document),
-            (false, Some(Show::Status)) => {
-                document.lines(takeover.phase()).iter().try_for_each(|line| printer.line(line))
-            }
-            (false, None) => printer.line(&document.outcome(takeover.phase())),
-        }
+        })
     }
 }
 
@@ -185,7 +202,7 @@ impl TakeoverDocument<'_> {
                     count_of(self.late_writes, "write")
                 );
                 rows.extend((self.late_writes > 0).then_some(("late", late)));
-                rows.push(("next", "`quorate takeover --end` gives up the way back; `--back` begins it".to_owned()));
+                rows.push(("next", WHILE_LEADING.to_owned()));
                 rows
             }
             TakeoverPhase::Returning => vec![
@@ -222,6 +239,12 @@ impl TakeoverDocument<'_> {
         rows
     }
 }
+
+const INTERRUPTED: &str = "interrupted, but the servers finish a step that they have received: `quorate takeover \
+                           status` shows whether they have made it";
+
+const WHILE_LEADING: &str = "`quorate takeover --end` gives up the way back. `--back` begins it, and stops writes: try \
+                             `quorate export-zookeeper DIR --dry-run` before";
 
 const RETURN: &str =
     "Run `quorate export-zookeeper DIR` on each ZooKeeper host, and start ZooKeeper with this dataDir.";

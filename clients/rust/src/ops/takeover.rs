@@ -27,9 +27,14 @@ impl Client {
         Rpc::new(self, v1::ReturnToZooKeeperRequest {})
     }
 
-    /// Gives up the way back to ZooKeeper. Needs the scope `cluster:admin`.
+    /// Gives up the way back to ZooKeeper, which must be stopped and have no late writes. Needs the scope `cluster:admin`.
     pub fn end_takeover(&self) -> Rpc<v1::EndTakeoverRequest> {
-        Rpc::new(self, v1::EndTakeoverRequest {})
+        Rpc::new(self, v1::EndTakeoverRequest { force: false })
+    }
+
+    /// Does the same as [`Client::end_takeover`], although ZooKeeper may still run or has late writes.
+    pub fn force_end_of_takeover(&self) -> Rpc<v1::EndTakeoverRequest> {
+        Rpc::new(self, v1::EndTakeoverRequest { force: true })
     }
 }
 

@@ -104,18 +104,19 @@ impl TakeoverSettings {
             principal: self.follow_zookeeper_principal,
             relay: addresses("relay_zookeeper", self.relay_zookeeper)?,
             relay_tls: addresses("relay_zookeeper_tls", self.relay_zookeeper_tls)?,
+            ..TakeoverConfig::default()
         };
         let reason =
             "the other settings of a takeover need it: list the first port of each line `server.N` of ZooKeeper";
         check("follow_zookeeper", "missing", !config.follow.is_empty() || config == TakeoverConfig::default(), reason)?;
-        let own = [api.plain_address, api.encrypted.as_ref().map(|encrypted| encrypted.address)];
+        let (listener, tls_listener) = (api.plain_address, api.encrypted.as_ref().map(|encrypted| encrypted.address));
         for (setting, targets) in [("relay_zookeeper", &config.relay), ("relay_zookeeper_tls", &config.relay_tls)] {
             for target in targets {
-                let is_own = own.iter().flatten().any(|own| leads_to(target, *own));
+                let is_own = [listener, tls_listener].iter().flatten().any(|own| leads_to(target, *own));
                 check(setting, target, !is_own, "that is this server's own address: name ZooKeeper's new clientPort")?;
             }
         }
-        Ok(config)
+        Ok(TakeoverConfig { listener, tls_listener, ..config })
     }
 }
 

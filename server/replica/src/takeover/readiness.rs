@@ -27,10 +27,29 @@ const LISTED_MAX: usize = 10;
 pub(super) struct Readiness {
     /// Each report with the time of its arrival.
     source: Option<(Source, u64)>,
-    relays: BTreeMap<ServerId, (Relays, u64)>,
+    /// Without their sessions.
+    relays: BTreeMap<ServerId, (RelayReport, u64)>,
     /// Until when a session can exist without a client that bypasses the relays: a new one until its first report, and
     /// a relayed one until it would have expired.
     explained_until_ms: BTreeMap<SessionId, u64>,
+    /// The same times from before the relays were closed. Until then, such a session may also have no client at all.
+    awaited_until_ms: BTreeMap<SessionId, u64>,
+}
+
+/// Sessions that no relay has reported.
+struct Unexplained {
+    /// How many of the `candidates` have no relay. Each relay with TLS explains one of them, but does not know which.
+    count: usize,
+    candidates: Vec<SessionId>,
+}
+
+impl Unexplained {
+    /// `one` and `several` follow the number.
+    fn describe(&self, one: &str, several: &str) -> Option<String> {
+        let (count, ids) = (self.count, list(self.candidates.iter()));
+        let among = if count < self.candidates.len() { ", among" } else { ":" };
+        (count > 0).then(|| format!("{count} {}{among} {ids}", if count == 1 { one } else { several }))
+    }
 }
 
 impl Readiness {
@@ -38,11 +57,11 @@ impl Readiness {
         self.source = Some((source, cx.now_ms()));
     }
 
-    pub(super) fn on_relays(&mut self, report: &RelayReport, cx: &Context) {
-        self.relays.insert(report.relays.server, (report.relays, cx.now_ms()));
-        for session in report.sessions.iter().filter_map(|id| cx.tree.session(*id)) {
+    pub(super) fn on_relays(&mut self, mut report: RelayReport, cx: &Context) {
+        for session in core::mem::take(&mut report.sessions).into_iter().filter_map(|id| cx.tree.session(id)) {
             self.explained_until_ms.insert(session.id, cx.now_ms() + u64::from(session.timeout_ms) + EXPIRY_DELAY_MS);
         }
+        self.relays.insert(report.relays.server, (report, cx.now_ms()));
     }
 
     pub(super) fn on_session_changed(&mut self, id: SessionId, cx: &Context) {
@@ -53,9 +72,12 @@ impl Readiness {
     }
 
     /// Clients choose a server again, which may be one of ZooKeeper's: only new reports explain their sessions.
-    pub(super) fn on_relays_closed(&mut self) {
+    pub(super) fn on_relays_closed(&mut self, cx: &Context) {
         self.relays.clear();
-        self.explained_until_ms.clear();
+        if !self.explained_until_ms.is_empty() {
+            self.awaited_until_ms.append(&mut self.explained_until_ms);
+            self.awaited_until_ms.retain(|_, until_ms| cx.now_ms() < *until_ms);
+        }
     }
 
     pub(super) fn on_state_loaded(&mut self, tree: &Tree) {
@@ -77,8 +99,8 @@ impl Readiness {
             source: self.source(cx),
             znodes: cx.tree.znode_count() as u64,
             sessions: cx.tree.session_count() as u64,
-            bypassing: if is_following { self.bypassing(cx).0 as u64 } else { 0 },
-            relays: if is_following { self.recent_relays(cx).collect() } else { Vec::new() },
+            bypassing: if is_following { self.unexplained(cx).0.count as u64 } else { 0 },
+            relays: if is_following { self.working_relays(cx).collect() } else { Vec::new() },
             obstacles: if is_following { self.obstacles(&Switch::default(), takeover, cx) } else { Vec::new() },
             paused_ms: 0,
         }
@@ -87,15 +109,8 @@ impl Readiness {
     /// Why the switch must not begin, each with what to do.
     pub(super) fn obstacles(&self, switch: &Switch, takeover: &Takeover, cx: &Context) -> Vec<String> {
         let mut obstacles = Vec::from_iter(self.flaw_of_source(switch, cx).or_else(|| flaw_of_copy(switch, takeover)));
-        let (count, unexplained) = self.bypassing(cx);
-        if count > 0 && !switch.is_forced && !switch.is_without_zookeeper {
-            let (subject, ids) =
-                (if count == 1 { "session bypasses" } else { "sessions bypass" }, list(unexplained.iter()));
-            let among = if count < unexplained.len() { ", among" } else { ":" };
-            obstacles.push(format!(
-                "{count} {subject} Quorate{among} {ids}. Their clients connect to ZooKeeper directly, or have not \
-                 reconnected yet: lead them through Quorate"
-            ));
+        if !switch.is_forced && !switch.is_without_zookeeper {
+            obstacles.extend(self.flaws_of_relays(cx));
         }
         if self.source(cx).announces_addresses && !switch.is_forced {
             obstacles.push(
@@ -117,6 +132,52 @@ impl Readiness {
         obstacles
     }
 
+    /// What the end of the takeover would hide for good, each with what to do.
+    pub(super) fn warnings(&self, cx: &Context) -> Vec<String> {
+        let Source { state, address, problem, late_writes, .. } = self.source(cx);
+        let running = match state {
+            SourceState::Absent => None,
+            // The operator has removed the setting, so this leader does not look for ZooKeeper.
+            SourceState::Disconnected if !cx.config.follows_zookeeper => None,
+            SourceState::Disconnected => Some(format!("{}: stop it, and try again", may_still_run(&problem))),
+            SourceState::Loading | SourceState::Live => Some(format!("ZooKeeper still runs, at {address}: stop it")),
+        };
+        let late = (late_writes > 0).then(|| {
+            let writes = if late_writes == 1 { "write" } else { "writes" };
+            format!(
+                "ZooKeeper has {late_writes} late {writes}, which Quorate lacks: find the clients by the sessions in \
+                 the log of server {}, and copy the data that you need",
+                cx.config.server
+            )
+        });
+        running.into_iter().chain(late).collect()
+    }
+
+    /// Why not all clients are known to be relayed.
+    fn flaws_of_relays(&self, cx: &Context) -> Vec<String> {
+        let failing = |RelayReport { relays, problem, .. }: &RelayReport| {
+            Some(format!("server {} cannot relay its clients: {}", relays.server, problem.as_ref()?))
+        };
+        let mut flaws: Vec<String> = self.recent_reports(cx).filter_map(failing).collect();
+        let (bypassing, awaited) = self.unexplained(cx);
+        flaws.extend(bypassing.describe("session bypasses Quorate", "sessions bypass Quorate").map(|sessions| {
+            format!(
+                "{sessions}. Their clients connect to ZooKeeper directly, or have not reconnected yet: lead them \
+                 through Quorate"
+            )
+        }));
+        flaws.extend(awaited.describe("session has not returned", "sessions have not returned").map(|sessions| {
+            let last_ms = awaited.candidates.iter().filter_map(|id| self.awaited_until_ms.get(id)).max();
+            let seconds = last_ms.map_or(0, |last_ms| (last_ms - cx.now_ms()).div_ceil(1_000));
+            format!(
+                "{sessions}. Since the relays were closed, their clients have not reconnected, have opened new \
+                 sessions, or have gone to ZooKeeper directly: wait, at most {seconds} s. Sessions without a client \
+                 expire by then"
+            )
+        }));
+        flaws
+    }
+
     fn flaw_of_source(&self, switch: &Switch, cx: &Context) -> Option<String> {
         let Source { state, address, lag_ms, problem, .. } = self.source(cx);
         match (state, switch.is_without_zookeeper) {
@@ -132,18 +193,27 @@ impl Readiness {
         }
     }
 
-    fn recent_relays(&self, cx: &Context) -> impl Iterator<Item = Relays> {
+    fn recent_reports(&self, cx: &Context) -> impl Iterator<Item = &RelayReport> {
         let now_ms = cx.now_ms();
-        self.relays.values().filter(move |(_, at_ms)| now_ms < at_ms + REPORT_VALID_MS).map(|(relays, _)| *relays)
+        self.relays.values().filter(move |(_, at_ms)| now_ms < at_ms + REPORT_VALID_MS).map(|(report, _)| report)
     }
 
-    /// The number of sessions that bypass the relays, and the sessions that may be among them. Each relay with TLS
-    /// explains one of those, but does not know which.
-    fn bypassing(&self, cx: &Context) -> (usize, Vec<SessionId>) {
-        let is_explained = |id: &SessionId| self.explained_until_ms.get(id).is_some_and(|until| cx.now_ms() < *until);
-        let unexplained: Vec<_> = cx.tree.sessions().map(|session| session.id).filter(|id| !is_explained(id)).collect();
-        let encrypted: usize = self.recent_relays(cx).map(|relays| relays.encrypted as usize).sum();
-        (unexplained.len().saturating_sub(encrypted), unexplained)
+    fn working_relays(&self, cx: &Context) -> impl Iterator<Item = Relays> {
+        self.recent_reports(cx).filter(|report| report.problem.is_none()).map(|report| report.relays)
+    }
+
+    /// The sessions that bypass the relays, and those that have not returned since the relays were closed.
+    fn unexplained(&self, cx: &Context) -> (Unexplained, Unexplained) {
+        let is_in = |until_ms: &BTreeMap<_, u64>, id| until_ms.get(&id).is_some_and(|until| cx.now_ms() < *until);
+        let ids = cx.tree.sessions().map(|session| session.id).filter(|id| !is_in(&self.explained_until_ms, *id));
+        let (awaited, bypassing) = ids.partition(|id| is_in(&self.awaited_until_ms, *id));
+        let mut encrypted: usize = self.recent_reports(cx).map(|report| report.relays.encrypted as usize).sum();
+        let mut without_encrypted = |candidates: Vec<SessionId>| {
+            let explained = encrypted.min(candidates.len());
+            encrypted -= explained;
+            Unexplained { count: candidates.len() - explained, candidates }
+        };
+        (without_encrypted(bypassing), without_encrypted(awaited))
     }
 }
 

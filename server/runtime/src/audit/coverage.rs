@@ -65,7 +65,7 @@ pub(super) fn action(op: &Op) -> &'static str {
         Op::Leader(LeaderOp::Takeover(request)) if request.is_command() => match &**request {
             TakeoverRequest::Switch(switch) if switch.rehearses => "rehearse_takeover",
             TakeoverRequest::Back => "return_to_zookeeper",
-            TakeoverRequest::End => "end_takeover",
+            TakeoverRequest::End { .. } => "end_takeover",
             _ => "take_over",
         },
         op => op_name(op_index(op)),

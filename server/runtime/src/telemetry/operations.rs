@@ -96,7 +96,10 @@ pub(crate) fn op_index(op: &Op) -> usize {
         Op::Leader(LeaderOp::Sessions(_)) => 29,
         Op::EndSession(_) => 30,
         Op::Leader(LeaderOp::Takeover(request)) => match **request {
-            TakeoverRequest::Status | TakeoverRequest::Switch(_) | TakeoverRequest::Back | TakeoverRequest::End => 31,
+            TakeoverRequest::Status
+            | TakeoverRequest::Switch(_)
+            | TakeoverRequest::Back
+            | TakeoverRequest::End { .. } => 31,
             TakeoverRequest::Source(_) | TakeoverRequest::Sentinel { .. } | TakeoverRequest::Relays(_) => 32,
         },
         Op::Reconfigure(_) => 20,

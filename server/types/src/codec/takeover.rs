@@ -36,6 +36,8 @@ const END: u8 = 4;
 const SOURCE: u8 = 5;
 const SENTINEL: u8 = 6;
 const RELAYS: u8 = 7;
+const FORCED_END: u8 = 8;
+const FAILING_RELAYS: u8 = 9;
 
 /// Minimum length of a text: its length prefix.
 const TEXT_BYTES_MIN: usize = 4;
@@ -224,7 +226,7 @@ pub(super) fn put_request(out: &mut Vec<u8>, request: &TakeoverRequest) {
             put_servers(out, stopped.iter());
         }
         TakeoverRequest::Back => out.put_u8(BACK),
-        TakeoverRequest::End => out.put_u8(END),
+        TakeoverRequest::End { is_forced } => out.put_u8(if *is_forced { FORCED_END } else { END }),
         TakeoverRequest::Source(source) => {
             out.put_u8(SOURCE);
             put_source(out, source);
@@ -233,11 +235,12 @@ pub(super) fn put_request(out: &mut Vec<u8>, request: &TakeoverRequest) {
             out.put_u8(SENTINEL);
             out.put_u64_le(closing.0);
         }
-        TakeoverRequest::Relays(RelayReport { relays, sessions }) => {
-            out.put_u8(RELAYS);
+        TakeoverRequest::Relays(RelayReport { relays, sessions, problem }) => {
+            out.put_u8(if problem.is_some() { FAILING_RELAYS } else { RELAYS });
             put_relays(out, *relays);
             out.put_u32_le(sessions.len() as u32);
             sessions.iter().for_each(|session| out.put_u64_le(session.0));
+            problem.iter().for_each(|problem| put_text(out, problem));
         }
     }
 }
@@ -253,12 +256,13 @@ pub(super) fn read_request(reader: &mut Reader) -> Result<TakeoverRequest, Decod
             stopped: read_servers(reader)?,
         }),
         BACK => TakeoverRequest::Back,
-        END => TakeoverRequest::End,
+        kind @ (END | FORCED_END) => TakeoverRequest::End { is_forced: kind == FORCED_END },
         SOURCE => TakeoverRequest::Source(read_source(reader)?),
         SENTINEL => TakeoverRequest::Sentinel { closing: reader.zxid()? },
-        RELAYS => TakeoverRequest::Relays(RelayReport {
+        kind @ (RELAYS | FAILING_RELAYS) => TakeoverRequest::Relays(RelayReport {
             relays: read_relays(reader)?,
             sessions: (0..reader.count(8)?).map(|_| reader.u64().map(SessionId)).collect::<Result<_, _>>()?,
+            problem: (kind == FAILING_RELAYS).then(|| reader.text()).transpose()?,
         }),
         _ => return Err(DecodeError::Invalid("request about a takeover")),
     })
@@ -389,16 +393,22 @@ pub(crate) mod tests {
         let source = Source { announces_addresses: true, ..source };
         let relays = Relays { server: ServerId(2), connections: 5, encrypted: 1 };
         let switch = Switch { is_forced: true, stopped: vec![ServerId(3)], abort_after_ms: 9, ..Switch::default() };
-        for request in [
+        for mut request in [
             TakeoverRequest::Status,
             TakeoverRequest::Switch(switch),
             TakeoverRequest::Back,
-            TakeoverRequest::End,
+            TakeoverRequest::End { is_forced: false },
+            TakeoverRequest::End { is_forced: true },
             TakeoverRequest::Source(source.clone()),
             TakeoverRequest::Sentinel { closing: Zxid(6) },
-            TakeoverRequest::Relays(RelayReport { relays, sessions: vec![SessionId(1), SessionId(2)] }),
+            TakeoverRequest::Relays(RelayReport { relays, sessions: vec![SessionId(1), SessionId(2)], problem: None }),
+            TakeoverRequest::Relays(RelayReport { relays, sessions: vec![], problem: Some("closed".into()) }),
         ] {
             check(&request, put_request, read_request);
+            request.remove_checks();
+            let mut out = Vec::new();
+            put_request(&mut out, &request);
+            assert!(out[0] <= RELAYS, "released leaders cannot decode {request:?}");
         }
         let compared = Some(Comparison { zxid: Zxid(4), is_equal: true, needs_ascii: false });
         let relaying = [ServerId(1), ServerId(2)].into();

@@ -15,7 +15,10 @@ pub enum TakeoverRequest {
     /// Stops all writes, so that ZooKeeper can be started with an export of the state.
     Back,
     /// Gives up the way back.
-    End,
+    End {
+        /// Accepts a ZooKeeper that may still run, or has late writes.
+        is_forced: bool,
+    },
     /// From the leader's connection with ZooKeeper.
     Source(Source),
     /// From the leader's connection with ZooKeeper: the sentinel has returned, and the state contains it.
@@ -31,7 +34,16 @@ impl TakeoverRequest {
     /// Whether an operator asks for another phase.
     #[must_use]
     pub fn is_command(&self) -> bool {
-        matches!(self, TakeoverRequest::Switch(_) | TakeoverRequest::Back | TakeoverRequest::End)
+        matches!(self, TakeoverRequest::Switch(_) | TakeoverRequest::Back | TakeoverRequest::End { .. })
+    }
+
+    /// Removes what a leader without [`crate::Features::TAKEOVER_CHECKS`] cannot decode. It makes no such checks.
+    pub fn remove_checks(&mut self) {
+        match self {
+            TakeoverRequest::End { is_forced } => *is_forced = false,
+            TakeoverRequest::Relays(report) => report.problem = None,
+            _ => {}
+        }
     }
 }
 
@@ -41,7 +53,7 @@ pub struct Switch {
     pub rehearses: bool,
     /// Servers whose processes are stopped, so that they have no relays.
     pub stopped: Vec<ServerId>,
-    /// Accepts different digests, and clients that bypass the relays, or may.
+    /// Accepts different digests, clients that bypass the relays or may, and relays that do not reach ZooKeeper.
     pub is_forced: bool,
     /// Sends no sentinel, because ZooKeeper is lost. So are its txns that were not followed yet.
     pub is_without_zookeeper: bool,
@@ -102,6 +114,8 @@ pub struct RelayReport {
     pub relays: Relays,
     /// The sessions that were relayed since the last report.
     pub sessions: Vec<SessionId>,
+    /// Why the relays do not reach ZooKeeper.
+    pub problem: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,7 +126,7 @@ pub struct TakeoverStatus {
     pub sessions: u64,
     /// Number of sessions whose clients use ZooKeeper without a relay.
     pub bypassing: u64,
-    /// The recent reports, by server.
+    /// The recent reports without a problem, by server.
     pub relays: Vec<Relays>,
     /// Why a switch would be refused now, each with what to do.
     pub obstacles: Vec<String>,
