@@ -20,7 +20,7 @@ Examples:
   quorate takeover status       the phase, and what stands in the way
   quorate takeover --rehearse   closes the relays, and opens them again
   quorate takeover              serves ZooKeeper's clients from now on
-  quorate takeover --back       stops writes until ZooKeeper runs with an export;
+  quorate takeover --back       stops writes until ZooKeeper has an export;
                                 try `export-zookeeper --dry-run` before
   quorate takeover --end        gives up the way back
 
