@@ -14,6 +14,9 @@ HELM = Path(__file__).parent
 CHART = HELM / "quorate"
 MANIFESTS = HELM.parent / "kubernetes"
 
+RELEASE = "eccdc6f0"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+
 ON = {"enabled": True}
 VALUES = {
     "default": {},
@@ -30,11 +33,35 @@ VALUES = {
         "env": {"QUORATE_FOLLOW_ZOOKEEPER": "a:2888,b:2888"},
         "secrets": ["zookeeper.example"],
     },
+    "platform": {
+        "backups": ON | {"podLabels": {"mesh": "off"}, "podAnnotations": {"mesh": "off"}},
+        "image": {"pullPolicy": "Always"},
+        "terminationGracePeriodSeconds": 2_000_000,
+        "nodeSelector": {"disk": "ssd"},
+        "tolerations": [{"key": "dedicated", "operator": "Exists"}],
+        "priorityClassName": "high",
+        "affinity": {"podAntiAffinity": {REQUIRED: [{"topologyKey": "rack", "labelSelector": {}}]}},
+        "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}],
+        "userFromPlatform": True,
+        "podSecurityContext": {"supplementalGroups": [7]},
+        "securityContext": {"readOnlyRootFilesystem": False},
+        "commonLabels": {"team": "red"},
+        "podLabels": {"tier": "data", "app.kubernetes.io/name": "ignored"},
+        "podAnnotations": {"mesh": "on"},
+        "envFrom": [{"secretRef": {"name": "settings"}}],
+        "initContainers": [{"name": "first", "image": "first"}],
+        "extraContainers": [{"name": "beside", "image": "beside"}],
+        "extraVolumes": [{"name": "more", "emptyDir": {}}],
+        "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
+        "service": {"type": "LoadBalancer", "annotations": {"internal": "true"}},
+        "serviceAccount": {"annotations": {"role": "servers"}},
+        "networkPolicy": {"clients": [{"namespaceSelector": {"matchLabels": {"team": "red"}}}]},
+    },
 }
 
 
-def helm(values, *arguments):
-    command = ["helm", *arguments, CHART, "--values", "-"]
+def helm(values, *arguments, chart=CHART):
+    command = ["helm", *arguments, chart, "--values", "-"]
     return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
 
 
@@ -43,8 +70,8 @@ def by_name(text):
     return {f"{manifest['kind']}/{manifest['metadata']['name']}": manifest for manifest in yaml.safe_load_all(text)}
 
 
-def render(values, release="quorate"):
-    result = helm(values, "template", release)
+def render(values, release="quorate", chart=CHART):
+    result = helm(values, "template", release, chart=chart)
     assert result.returncode == 0, result.stderr
     return by_name(result.stdout)
 
@@ -78,7 +105,8 @@ def test_selectors_and_ports_match(manifests):
     selectors = [service["selector"] for service in services] + [policy["podSelector"]["matchLabels"]]
     kinds = ("StatefulSet", "PodDisruptionBudget", "PodMonitor")
     selectors += [each["spec"]["selector"]["matchLabels"] for each in manifests.values() if each["kind"] in kinds]
-    assert all(selector == pod["metadata"]["labels"] for selector in selectors)
+    assert all(selector == selectors[0] for selector in selectors)
+    assert selectors[0].items() <= pod["metadata"]["labels"].items()
     ports = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
     assert {port["port"] for rule in policy["ingress"] for port in rule["ports"]} == set(ports)
     assert all(ports[port["name"]] == port["port"] for service in services for port in service["ports"])
@@ -111,8 +139,96 @@ def test_variables_of_the_user_replace_those_of_the_chart():
 def test_alerts_are_those_of_the_repository_and_recognize_the_job():
     manifests = render({"monitoring": ON}, release="shop")
     rules = yaml.safe_load((HELM.parents[1] / "observability/rules.yaml").read_text())
-    assert manifests["PrometheusRule/shop-quorate"]["spec"] == rules
+    assert manifests["PrometheusRule/shop-quorate"]["spec"] == rules, "run packaging/helm/write-manifests"
     assert "PodMonitor/shop-quorate" in manifests
+    assert {"StatefulSet/zk", "PodMonitor/zk-quorate"} <= render({"monitoring": ON, "fullnameOverride": "zk"}).keys()
+
+
+def test_values_for_the_platform_reach_the_pods():
+    values = VALUES["platform"]
+    manifests = render(values)
+    server = server_pod(manifests)
+    backup = manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+    for pod in server["spec"], backup["spec"]:
+        assert all(pod[field] == values[field] for field in ("nodeSelector", "tolerations", "priorityClassName"))
+        assert set(pod["securityContext"]) == {
+            "runAsNonRoot",
+            "fsGroupChangePolicy",
+            "seccompProfile",
+            "supplementalGroups",
+        }
+        assert pod["containers"][0]["imagePullPolicy"] == "Always"
+        security = pod["containers"][0]["securityContext"]
+        assert (security["readOnlyRootFilesystem"], security["capabilities"]) == (False, {"drop": ["ALL"]})
+    selector = manifests["StatefulSet/quorate"]["spec"]["selector"]
+    labels = selector["matchLabels"] | {"team": "red", "tier": "data"}
+    assert server["metadata"] == {"labels": labels, "annotations": {"mesh": "on"}}
+    assert backup["metadata"]["labels"]["mesh"] == backup["metadata"]["annotations"]["mesh"] == "off"
+    pod = server["spec"]
+    assert [term["topologyKey"] for term in pod["affinity"]["podAntiAffinity"][REQUIRED]] == [
+        "rack",
+        "kubernetes.io/hostname",
+    ]
+    assert pod["topologySpreadConstraints"][0]["labelSelector"] == selector
+    assert pod["terminationGracePeriodSeconds"] == 2_000_000
+    assert [each["name"] for each in pod["initContainers"] + pod["containers"]] == ["first", "quorate", "beside"]
+    assert pod["containers"][0]["envFrom"] == values["envFrom"]
+    assert pod["volumes"][-1]["name"] == pod["containers"][0]["volumeMounts"][-1]["name"] == "more"
+
+
+def test_values_for_the_platform_reach_the_other_resources():
+    values = VALUES["platform"]
+    manifests = render(values | {"monitoring": ON})
+    assert all(manifest["metadata"]["labels"]["team"] == "red" for manifest in manifests.values())
+    assert manifests["Service/quorate"]["spec"]["type"] == "LoadBalancer"
+    assert manifests["Service/quorate"]["metadata"]["annotations"] == values["service"]["annotations"]
+    assert manifests["ServiceAccount/quorate"]["metadata"]["annotations"] == values["serviceAccount"]["annotations"]
+    assert manifests["NetworkPolicy/quorate"]["spec"]["ingress"][1]["from"][1:] == values["networkPolicy"]["clients"]
+    assert "NetworkPolicy/quorate" not in render({"networkPolicy": {"enabled": False}})
+
+
+def test_copy_of_the_chart_works_as_a_subchart(tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/quorate", symlinks=True)
+    dependency = {"name": "quorate", "version": "*", "condition": "quorate.enabled"}
+    parent = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [dependency]}
+    (tmp_path / "Chart.yaml").write_text(json.dumps(parent))
+    values = {"monitoring": ON}
+    assert render({"quorate": ON | values}, chart=tmp_path) == render(values)
+
+
+@pytest.mark.parametrize("length", [37, 38, 44, 45, 53])
+def test_long_names_fit_and_differ(length):
+    one, other = (render(VALUES["all"], release="x" * (length - 1) + end) for end in "ab")
+    assert not one.keys() & other.keys()
+    for kind, name in (key.split("/") for key in one):
+        assert len(name) <= (52 if kind in ("StatefulSet", "CronJob") else 63)
+        assert "quorate" in name or kind == "CronJob"
+
+
+@pytest.fixture(scope="module")
+def released():
+    """The chart of the last release."""
+    sources = subprocess.check_output([HELM.parents[1] / "tests/released/checkout", "source", RELEASE], text=True)
+    return Path(sources.strip()) / "packaging/helm/quorate"
+
+
+@pytest.mark.parametrize(("release", "values"), [("quorate", VALUES["all"]), ("x" * 37, VALUES["all"]), ("x" * 44, {})])
+def test_upgrade_keeps_names_and_immutable_fields(released, release, values):
+    def lasting(chart):
+        manifests = render(values, release, chart)
+        [spec] = [manifest["spec"] for manifest in manifests.values() if manifest["kind"] == "StatefulSet"]
+        pod = spec.pop("template")["spec"]
+        claims = [each["spec"] for each in manifests.values() if each["kind"] == "PersistentVolumeClaim"]
+        return set(manifests), spec, claims, pod["volumes"], pod["securityContext"]
+
+    assert lasting(CHART) == lasting(released)
+
+
+def test_defaults_of_the_release_give_the_same(released, tmp_path):
+    """`helm upgrade --reuse-values` uses them."""
+    shutil.copytree(CHART, tmp_path, dirs_exist_ok=True)
+    shutil.copy(released / "values.yaml", tmp_path)
+    assert render(VALUES["all"], chart=tmp_path) == render(VALUES["all"])
 
 
 def test_two_releases_share_no_resource():

@@ -1,5 +1,7 @@
 # The values of the chart, with their defaults. See docs/kubernetes.md.
 
+# Name of the resources. Empty: from the name of the release. Another name means another ensemble, with new volumes.
+fullnameOverride: ""
 # Number of servers. Pods join and leave the ensemble when it changes.
 replicas: 3
 # Each server needs a node of its own. Turn this off for kind and minikube.
@@ -9,6 +11,8 @@ image:
   repository: quorate
   # Empty: the version of the chart.
   tag: ""
+  # Empty: the default of Kubernetes.
+  pullPolicy: ""
   # Names of secrets for the registry.
   pullSecrets: []
 
@@ -52,6 +56,8 @@ backups:
   schedule: "0 3 * * *"
   # Number of backups that stay.
   keep: 14
+  podLabels: {}
+  podAnnotations: {}
   storage:
     size: 20Gi
     className: ""
@@ -60,3 +66,47 @@ backups:
 env: {}
 # Names of further secrets, which the servers find in /secrets/NAME.
 secrets: []
+
+# Lets `helm upgrade` restart servers although others are down.
+updateWithPodsDown: false
+# The longest time that a pod waits to be removed from the ensemble, or until the quorum can do without it.
+terminationGracePeriodSeconds: 300
+
+# For the pods of servers and of backups.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+# Leaves user and groups to the platform, as OpenShift demands. Otherwise they are 1000.
+userFromPlatform: false
+# These fields replace those of the chart, in the pod and in the container.
+podSecurityContext: {}
+securityContext: {}
+
+# For the pods of servers. `separateNodes` adds to the affinity.
+affinity: {}
+# A constraint without a labelSelector counts the servers of this release.
+topologySpreadConstraints: []
+podLabels: {}
+podAnnotations: {}
+envFrom: []
+initContainers: []
+extraContainers: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# For all resources and pods.
+commonLabels: {}
+
+# The service for clients.
+service:
+  # Empty: ClusterIP.
+  type: ""
+  annotations: {}
+
+serviceAccount:
+  annotations: {}
+
+networkPolicy:
+  enabled: true
+  # Further sources of clients, as in `from` of a network policy.
+  clients: []

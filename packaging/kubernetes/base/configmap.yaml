@@ -10,10 +10,11 @@ data:
     # Keeps the members of the ensemble equal to the pods 1 to `replicas` of the stateful set. Runs in each pod.
     #
     #   membership start COMMAND..    runs the server, and adjusts the members beside it
-    #   membership stop               before the server is stopped: waits until a pod above `replicas` is no member
+    #   membership stop               before the server is stopped: waits until a pod above `replicas` is no member,
+    #                                 and until the quorum can do without this server
     #
     # Only `replicas` decides, so a pod that is restarted, evicted or lost stays a member. All pods try the same
-    # change of one version of the configuration, and one succeeds. With QUORATE_MEMBER, the script changes nothing.
+    # change of one version of the configuration, and one succeeds. With QUORATE_MEMBER, the script changes no member.
     set -uo pipefail
 
     set_name=${HOSTNAME%-*}
@@ -21,8 +22,8 @@ data:
     interval_seconds=3
     # The last known `replicas`.
     record=/data/replicas
-    # How long a pod that is to stop waits for an API that fails. The stateful set may have been deleted.
-    api_outage_seconds=20
+    # How long a pod that is to stop waits for the API or for a leader. The stateful set may have been deleted.
+    outage_seconds=20
 
     address_of() {
         echo "$set_name-$1.$set_name-servers:7182"
@@ -54,7 +55,8 @@ data:
     }
 
     # Sets `version`, and for each pod that is a member `states[ID]`: `voter`, `observer`, `candidate` for an
-    # observer that is up to date, or `foreign` at another address. Fails without a leader, and during a change.
+    # observer that is up to date, or `foreign` at another address. Sets `quorum`, and `others` and `others_up` to the
+    # numbers of the other voters, and of those among them that can vote now. Fails without a leader, and during a change.
     read_members() {
         local json member id
         if ! json=$(quorate members --output json 2>&1); then
@@ -62,12 +64,16 @@ data:
             logged=$json
             return 1
         fi
-        [[ $json =~ \"version\":\"([^\"]+)\",\"pending_version\":null.*\"leader_id\":[0-9] ]] || return 1
-        version=${BASH_REMATCH[1]}
+        [[ $json =~ \"version\":\"([^\"]+)\",\"pending_version\":null,\"quorum\":([0-9]+).*\"leader_id\":[0-9] ]] || return 1
+        version=${BASH_REMATCH[1]} quorum=${BASH_REMATCH[2]} others=0 others_up=0
         states=()
         while read -r member; do
             id=${member%%,*}
             id=${id##*:}
+            if ((id != QUORATE_SERVER_ID)) && [[ $member == *'"membership":"participant"'* ]]; then
+                ((others += 1))
+                if [[ $member =~ \"(leading|following)\".*\"synchronizing\":false,\"amnesiac\":false ]]; then ((others_up += 1)); fi
+            fi
             if [[ $member =~ \"peer\":\"([^\"]+) && ${BASH_REMATCH[1]} != "$(address_of "$id")" ]]; then
                 states[id]=foreign
                 continue
@@ -99,8 +105,17 @@ data:
         quorate reconfig --if-version "$version" "${changes[@]}" > /dev/null
     }
 
+    # In a cluster with IPv6, probes and services use the pod's address of that family. `[::]` also accepts IPv4.
+    listen_on_ipv6() {
+        local name
+        for name in "${!QUORATE_@}"; do
+            if [[ ${!name} =~ ^0\.0\.0\.0:([0-9]+)$ ]]; then export "$name=[::]:${BASH_REMATCH[1]}"; fi
+        done
+    }
+
     start() {
         local replicas id members=()
+        if [[ ${POD_IP:-} == *:* ]]; then listen_on_ipv6; fi
         if [ -n "${QUORATE_MEMBER:-}" ]; then exec "$@"; fi
         # The first process of a container ignores signals for which it has no handler.
         trap exit TERM
@@ -110,16 +125,34 @@ data:
         QUORATE_MEMBER=$(IFS=,; echo "${members[*]}") exec "$@"
     }
 
-    # The server keeps running meanwhile, because its removal may need its vote.
+    # Waiting helps only while another voter is down: one or two servers never have a quorum without this one.
+    quorum_needs_this_server() {
+        ((others_up < quorum && others_up < others))
+    }
+
+    # The server keeps running meanwhile, because its removal may need its vote. The log of the pod is that of process 1.
     stop() {
-        local replicas answered=$SECONDS
-        if [ -n "${QUORATE_MEMBER:-}" ]; then return; fi
-        while ((SECONDS < answered + api_outage_seconds)); do
-            if replicas=$(ask_for_replicas); then
-                ((replicas > 0 && QUORATE_SERVER_ID > replicas)) || return 0
-                answered=$SECONDS
+        local replicas is_leaving has_told='' deadline=$((SECONDS + outage_seconds))
+        if [ -n "${QUORATE_MEMBER:-}" ] && read_members && ! quorum_needs_this_server; then return; fi
+        while ((SECONDS < deadline)); do
+            replicas=$(ask_for_replicas)
+            [ "$replicas" != 0 ] || return 0
+            # Without an answer of the API, the pod may be above `replicas`.
+            is_leaving=$((QUORATE_SERVER_ID > ${replicas:-0}))
+            if [ -n "${QUORATE_MEMBER:-}" ]; then is_leaving=0; fi
+            if read_members; then
+                if ((is_leaving)) && [ "${states[QUORATE_SERVER_ID]:-foreign}" != foreign ]; then
+                    :
+                elif ! quorum_needs_this_server; then
+                    return
+                elif [ -z "$has_told" ]; then
+                    echo "membership: the quorum needs this server: it stops when the other voters are back" > /proc/1/fd/2
+                    has_told=yes
+                fi
+                if [ -n "$replicas" ]; then deadline=$((SECONDS + outage_seconds)); fi
+            elif [ -n "$replicas" ] && ((is_leaving)); then
+                deadline=$((SECONDS + outage_seconds))
             fi
-            if read_members && [ "${states[QUORATE_SERVER_ID]:-foreign}" = foreign ]; then return; fi
             sleep 1
         done
     }

@@ -3,8 +3,9 @@
 apiVersion: v1
 kind: Service
 metadata:
+  labels:
+    app.kubernetes.io/name: quorate
   name: quorate
-  labels: {app.kubernetes.io/name: quorate}
 spec:
   selector: {app.kubernetes.io/name: quorate}
   ports:
@@ -16,8 +17,9 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  labels:
+    app.kubernetes.io/name: quorate
   name: quorate-servers
-  labels: {app.kubernetes.io/name: quorate}
 spec:
   selector: {app.kubernetes.io/name: quorate}
   clusterIP: None

@@ -2,8 +2,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    quorate/pod-checksum: 7f6fc0fcfd2e88f1
+  labels:
+    app.kubernetes.io/name: quorate
   name: quorate
-  labels: {app.kubernetes.io/name: quorate}
 spec:
   replicas: 3
   selector:
@@ -16,28 +19,43 @@ spec:
   # Nothing in the template depends on `replicas`, so scaling restarts no server.
   template:
     metadata:
-      labels: {app.kubernetes.io/name: quorate}
+      labels:
+        app.kubernetes.io/name: quorate
     spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-          - topologyKey: kubernetes.io/hostname
-            labelSelector:
-              matchLabels: {app.kubernetes.io/name: quorate}
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: quorate
+            topologyKey: kubernetes.io/hostname
       serviceAccountName: quorate
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      # Time for a pod to leave the ensemble. A pod that stays a member stops at once.
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      # The longest time that a pod waits to be removed from the ensemble, or until the quorum can do without it.
       terminationGracePeriodSeconds: 300
       containers:
       - name: quorate
         image: quorate:0.1.3
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 500m
+            memory: 1Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
         command: [bash, /chart/membership, start, /docker-entrypoint.sh]
         args: [quorate, serve]
         lifecycle:
@@ -48,6 +66,9 @@ spec:
         - name: QUORATE_SERVER_ID
           valueFrom:
             fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+        - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+        - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        - {name: QUORATE_BACKUP_LABEL, value: "$(POD_NAMESPACE)/quorate"}
         - {name: QUORATE_DATA_DIR, value: "/data/quorate"}
         - {name: QUORATE_GRPC, value: "0.0.0.0:7181"}
         - {name: QUORATE_HEALTH, value: "0.0.0.0:7183"}
@@ -55,6 +76,7 @@ spec:
         - {name: QUORATE_INSECURE, value: "true"}
         - {name: QUORATE_PEER, value: "0.0.0.0:7182"}
         - {name: QUORATE_ZOOKEEPER, value: "0.0.0.0:2181"}
+        - {name: QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS, value: "0"}
         ports:
         - {name: zookeeper, containerPort: 2181}
         - {name: http, containerPort: 7180}
@@ -73,16 +95,6 @@ spec:
         readinessProbe:
           httpGet: {path: /readyz, port: health}
           periodSeconds: 2
-        resources:
-          limits:
-            memory: 1Gi
-          requests:
-            cpu: 500m
-            memory: 1Gi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities: {drop: [ALL]}
         volumeMounts:
         - {name: data, mountPath: /data}
         - {name: chart, mountPath: /chart, readOnly: true}

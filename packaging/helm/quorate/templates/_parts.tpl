@@ -1,17 +1,50 @@
-{{/* Parts that several templates share. */}}
+{{/*
+Parts that several templates share. `helm upgrade --reuse-values` takes the defaults of the installed chart, so each
+template has to work without the values that were added later.
+*/}}
 
-{{/* Name of the resources. It contains "quorate", by which the alerts recognize the job of Prometheus. */}}
+{{/* Takes a name and an ending. The name of a stateful set or a cron job may have 52 characters. */}}
+{{- define "quorate.shortened" -}}
+{{ first . | trunc (sub 43 (len (last .)) | int) | trimSuffix "-" }}-{{ first . | sha256sum | trunc 8 }}{{ last . }}
+{{- end }}
+
+{{/* Name of the resources. A longer one works with some pod templates, and then has to stay, because it names volumes. */}}
 {{- define "quorate.name" -}}
-{{ .Release.Name }}{{ if not (contains "quorate" .Release.Name) }}-quorate{{ end }}
+{{- $name := printf "%s%s" .Release.Name (contains "quorate" .Release.Name | ternary "" "-quorate") -}}
+{{- if .Values.fullnameOverride -}}
+{{ .Values.fullnameOverride }}
+{{- else if or (le (len $name) 52) (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{ $name }}
+{{- else -}}
+{{ include "quorate.shortened" (list $name "-quorate") }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.backupName" -}}
+{{- $name := include "quorate.name" . -}}
+{{ if le (len $name) 45 }}{{ $name }}-backup{{ else }}{{ include "quorate.shortened" (list $name "-backup") }}{{ end }}
+{{- end }}
+
+{{/* Takes a map of fields, and prints those that are not empty, each after a line break. */}}
+{{- define "quorate.optional" -}}
+{{- range $field, $value := . }}
+{{- if $value }}
+{{ dict $field $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the context, a name, labels and annotations. Of two labels with one key, that of the resource counts. */}}
+{{- define "quorate.metadata" -}}
+{{- $labels := merge (dict) (index . 2 | default dict) ((first .).Values.commonLabels | default dict) -}}
+{{- $fields := dict "name" (index . 1) "labels" $labels "annotations" (index . 3) -}}
+metadata:
+  {{- include "quorate.optional" $fields | trim | nindent 2 }}
 {{- end }}
 
 {{/* Labels of the servers. Kubernetes refuses to change the selector of a stateful set. */}}
 {{- define "quorate.labels" -}}
 {app.kubernetes.io/name: {{ include "quorate.name" . }}}
-{{- end }}
-
-{{- define "quorate.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
 {{- define "quorate.zookeeperPort" -}}
@@ -27,20 +60,23 @@ imagePullSecrets:
 - name: {{ quote . }}
 {{- end }}
 {{- end }}
+{{- include "quorate.optional" (pick .Values "nodeSelector" "tolerations" "priorityClassName") }}
+{{- $security := fromYaml "{runAsNonRoot: true, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}" }}
+{{- if not .Values.userFromPlatform }}
+{{- $security = merge $security (dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000) }}
+{{- end }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+  {{- mergeOverwrite $security (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 {{- end }}
 
-{{- define "quorate.containerSecurity" -}}
+{{- define "quorate.containerSettings" -}}
+image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- include "quorate.optional" (dict "imagePullPolicy" .Values.image.pullPolicy) }}
+resources:
+  {{- toYaml .Values.resources | nindent 2 }}
+{{- $security := fromYaml "{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}" }}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+  {{- mergeOverwrite $security (.Values.securityContext | default dict) | toYaml | nindent 2 }}
 {{- end }}
 
 {{/* Takes `storage` or `backups.storage`. */}}

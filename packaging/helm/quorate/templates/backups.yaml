@@ -2,17 +2,14 @@
 {{- $name := include "quorate.name" . -}}
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata:
-  name: {{ $name }}-backups
-  # The backups stay when the release is uninstalled.
-  annotations: {helm.sh/resource-policy: keep}
+# The backups stay when the release is uninstalled.
+{{ include "quorate.metadata" (list . (printf "%s-backups" $name) nil (dict "helm.sh/resource-policy" "keep")) }}
 spec:
   {{- include "quorate.claim" .Values.backups.storage | nindent 2 }}
 ---
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: {{ $name }}-backup
+{{ include "quorate.metadata" (list . (include "quorate.backupName" .) nil nil) }}
 spec:
   schedule: {{ quote .Values.backups.schedule }}
   concurrencyPolicy: Forbid
@@ -21,15 +18,15 @@ spec:
       # A job that hangs would prevent all later ones.
       activeDeadlineSeconds: 3600
       template:
-        metadata:
-          labels: {app.kubernetes.io/name: {{ $name }}-backup, quorate-client: "true"}
+        {{- $labels := dict "app.kubernetes.io/name" (printf "%s-backup" $name) "quorate-client" "true" }}
+        {{- $labels = merge $labels (.Values.backups.podLabels | default dict) }}
+        {{- include "quorate.metadata" (list . "" $labels .Values.backups.podAnnotations) | nindent 8 }}
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           {{- include "quorate.podSettings" . | nindent 10 }}
           containers:
           - name: backup
-            image: {{ include "quorate.image" . }}
             args: [quorate, backup, --keep, {{ quote .Values.backups.keep }}, /backups]
             env:
             - {name: QUORATE_SERVER, value: "{{ if .Values.tls.enabled }}https://{{ end }}{{ $name }}:7181"}
@@ -37,9 +34,7 @@ spec:
             {{- include "quorate.env" (include "quorate.clientVariables" . | fromYaml) | trim | nindent 12 }}
             {{- end }}
             # The verification loads the backup, which takes as much memory as in a server.
-            resources:
-              {{- toYaml .Values.resources | nindent 14 }}
-            {{- include "quorate.containerSecurity" . | nindent 12 }}
+            {{- include "quorate.containerSettings" . | nindent 12 }}
             volumeMounts:
             - {name: backups, mountPath: /backups}
             {{- if .Values.tls.enabled }}

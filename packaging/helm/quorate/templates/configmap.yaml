@@ -4,8 +4,7 @@
 # The files in /chart of each server.
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ include "quorate.name" . }}
+{{ include "quorate.metadata" (list . (include "quorate.name" .) nil nil) }}
 data:
   membership: |
     {{- .Files.Get "files/membership" | trim | nindent 4 | replace "\n    \n" "\n\n" }}

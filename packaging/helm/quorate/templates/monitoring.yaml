@@ -1,10 +1,11 @@
 {{- if .Values.monitoring.enabled -}}
+{{- /* The alerts recognize the job of Prometheus by the word "quorate". */ -}}
+{{- $name := include "quorate.name" . -}}
+{{- $name = contains "quorate" $name | ternary $name (printf "%s-quorate" $name) -}}
 # The job of Prometheus is NAMESPACE/NAME. Pods are scraped also while they are not ready.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{ toJson .Values.monitoring.labels }}
+{{ include "quorate.metadata" (list . $name .Values.monitoring.labels nil) }}
 spec:
   selector:
     matchLabels: {{ include "quorate.labels" . }}
@@ -18,9 +19,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{ toJson .Values.monitoring.labels }}
+{{ include "quorate.metadata" (list . $name .Values.monitoring.labels nil) }}
 spec:
   {{- .Files.Get "files/rules.yaml" | nindent 2 }}
 {{- end }}

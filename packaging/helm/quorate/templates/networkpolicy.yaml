@@ -1,8 +1,8 @@
+{{- if ne (toString (.Values.networkPolicy).enabled) "false" -}}
 # Works only if the network plug-in of the cluster enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "quorate.name" . }}
+{{ include "quorate.metadata" (list . (include "quorate.name" .) nil nil) }}
 spec:
   podSelector:
     matchLabels: {{ include "quorate.labels" . }}
@@ -18,6 +18,9 @@ spec:
   - from:
     - podSelector:
         matchLabels: {quorate-client: "true"}
+    {{- with (.Values.networkPolicy).clients }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     ports:
     - port: zookeeper
     - port: http
@@ -25,3 +28,4 @@ spec:
   # Probes and metrics
   - ports:
     - port: health
+{{- end }}

@@ -1,7 +1,6 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "quorate.name" . }}
+{{ include "quorate.metadata" (list . (include "quorate.name" .) nil nil) }}
 spec:
   maxUnavailable: 1
   selector:

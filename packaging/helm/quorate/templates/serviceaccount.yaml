@@ -2,13 +2,11 @@
 # The pods may read `replicas` of their stateful set, and nothing else.
 apiVersion: v1
 kind: ServiceAccount
-metadata:
-  name: {{ $name }}
+{{ include "quorate.metadata" (list . $name nil (.Values.serviceAccount).annotations) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata:
-  name: {{ $name }}
+{{ include "quorate.metadata" (list . $name nil nil) }}
 rules:
 - apiGroups: [apps]
   resources: [statefulsets/scale]
@@ -17,8 +15,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata:
-  name: {{ $name }}
+{{ include "quorate.metadata" (list . $name nil nil) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
 - {kind: ServiceAccount, name: {{ $name }}}

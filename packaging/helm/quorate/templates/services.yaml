@@ -1,22 +1,25 @@
+{{- $name := include "quorate.name" . -}}
+{{- $labels := include "quorate.labels" . | fromYaml -}}
+{{- /* A service mesh would take the protocol from the name of the port. */ -}}
+{{- $opaque := ternary ", appProtocol: tcp" "" .Values.tls.enabled -}}
 # For clients.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{ include "quorate.labels" . }}
+{{ include "quorate.metadata" (list . $name $labels (.Values.service).annotations) }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector: {{ include "quorate.labels" . }}
   ports:
   - {name: zookeeper, port: {{ include "quorate.zookeeperPort" . }}}
-  - {name: http, port: 7180}
-  - {name: grpc, port: 7181}
+  - {name: http, port: 7180{{ $opaque }}}
+  - {name: grpc, port: 7181{{ $opaque }}}
 ---
 # Names of the single servers, such as quorate-1.quorate-servers. Servers need these names before they are ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "quorate.name" . }}-servers
-  labels: {{ include "quorate.labels" . }}
+{{ include "quorate.metadata" (list . (printf "%s-servers" $name) $labels nil) }}
 spec:
   selector: {{ include "quorate.labels" . }}
   clusterIP: None

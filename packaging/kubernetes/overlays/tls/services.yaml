@@ -3,12 +3,13 @@
 apiVersion: v1
 kind: Service
 metadata:
+  labels:
+    app.kubernetes.io/name: quorate
   name: quorate
-  labels: {app.kubernetes.io/name: quorate}
 spec:
   $patch: replace
   selector: {app.kubernetes.io/name: quorate}
   ports:
   - {name: zookeeper, port: 2281}
-  - {name: http, port: 7180}
-  - {name: grpc, port: 7181}
+  - {name: http, port: 7180, appProtocol: tcp}
+  - {name: grpc, port: 7181, appProtocol: tcp}

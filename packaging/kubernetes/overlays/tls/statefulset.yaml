@@ -2,8 +2,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    quorate/pod-checksum: 5f65905723505847
+  labels:
+    app.kubernetes.io/name: quorate
   name: quorate
-  labels: {app.kubernetes.io/name: quorate}
 spec:
   $patch: replace
   replicas: 3
@@ -17,28 +20,43 @@ spec:
   # Nothing in the template depends on `replicas`, so scaling restarts no server.
   template:
     metadata:
-      labels: {app.kubernetes.io/name: quorate}
+      labels:
+        app.kubernetes.io/name: quorate
     spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-          - topologyKey: kubernetes.io/hostname
-            labelSelector:
-              matchLabels: {app.kubernetes.io/name: quorate}
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: quorate
+            topologyKey: kubernetes.io/hostname
       serviceAccountName: quorate
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      # Time for a pod to leave the ensemble. A pod that stays a member stops at once.
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      # The longest time that a pod waits to be removed from the ensemble, or until the quorum can do without it.
       terminationGracePeriodSeconds: 300
       containers:
       - name: quorate
         image: quorate:0.1.3
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 500m
+            memory: 1Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
         command: [bash, /chart/membership, start, /docker-entrypoint.sh]
         args: [quorate, serve]
         lifecycle:
@@ -49,6 +67,9 @@ spec:
         - name: QUORATE_SERVER_ID
           valueFrom:
             fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+        - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+        - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        - {name: QUORATE_BACKUP_LABEL, value: "$(POD_NAMESPACE)/quorate"}
         - {name: QUORATE_CA, value: "/tls/ca.crt"}
         - {name: QUORATE_CERT, value: "/tls/tls.crt"}
         - {name: QUORATE_DATA_DIR, value: "/data/quorate"}
@@ -65,6 +86,7 @@ spec:
         - {name: QUORATE_TLS_CLIENT_CA, value: "/tls/ca.crt"}
         - {name: QUORATE_TLS_KEY, value: "/tls/tls.key"}
         - {name: QUORATE_ZOOKEEPER, value: "none"}
+        - {name: QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS, value: "0"}
         - {name: QUORATE_ZOOKEEPER_TLS, value: "0.0.0.0:2281"}
         ports:
         - {name: zookeeper, containerPort: 2281}
@@ -84,16 +106,6 @@ spec:
         readinessProbe:
           httpGet: {path: /readyz, port: health}
           periodSeconds: 2
-        resources:
-          limits:
-            memory: 1Gi
-          requests:
-            cpu: 500m
-            memory: 1Gi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities: {drop: [ALL]}
         volumeMounts:
         - {name: data, mountPath: /data}
         - {name: chart, mountPath: /chart, readOnly: true}
