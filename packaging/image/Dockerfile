@@ -21,18 +21,20 @@ ENV ZOO_CONF_DIR=/conf \
     ZOOCFGDIR=/conf \
     KRB5RCACHEDIR=/dev/shm \
     PATH=/opt/quorate/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-# Health checks of existing containers call nc and wget. The group root can write to the directories, because containers
-# that run as any other user are in this group.
+# Health checks of existing containers call nc and wget. A new volume gets the mode of its directory here, and has to
+# work with any `--user`.
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends ca-certificates libgssapi-krb5-2 netcat-openbsd wget \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 1000 zookeeper \
     && useradd --uid 1000 --gid zookeeper --home-dir /data --no-create-home zookeeper \
-    && install --directory --owner zookeeper --group root --mode 775 /conf /data /datalog /logs
+    && install --directory --owner zookeeper --group root --mode 775 /conf \
+    && install --directory --owner zookeeper --group root --mode 777 /data /datalog /logs
 COPY --from=build /quorate /opt/quorate/bin/
 COPY bin /opt/quorate/bin
 COPY packaging/image/docker-entrypoint.sh /
+COPY --chown=zookeeper packaging/image/zookeeper-env.sh /conf/
 WORKDIR /opt/quorate
 VOLUME ["/data", "/datalog", "/logs"]
 # ZooKeeper's ports, then those of `quorate serve`.

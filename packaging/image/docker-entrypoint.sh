@@ -6,13 +6,17 @@
 # zoo.cfg.
 set -euo pipefail
 
-# Servers do not run as root. Volumes may belong to root, or to the user of another image.
+# Servers do not run as root, unless the container has no capability to change its user. Volumes may belong to root, or
+# to the user of another image.
+as_zookeeper=(setpriv --reuid zookeeper --regid zookeeper --init-groups)
 case "$* " in
     "zkServer.sh "* | "quorate " | "quorate serve "* | "quorate import-zookeeper "*)
-        if [ "$(id -u)" = 0 ]; then
-            chown zookeeper "$ZOO_CONF_DIR" || true
+        if [ "$(id -u)" = 0 ] && "${as_zookeeper[@]}" true 2> /dev/null; then
+            if [ -w "$ZOO_CONF_DIR" ]; then chown zookeeper "$ZOO_CONF_DIR" || true; fi
             find "$ZOO_DATA_DIR" "$ZOO_DATA_LOG_DIR" "$ZOO_LOG_DIR" ! -user zookeeper -exec chown zookeeper {} + || true
-            exec setpriv --reuid zookeeper --regid zookeeper --init-groups "$0" "$@"
+            exec "${as_zookeeper[@]}" "$0" "$@"
+        elif [ "$(id -u)" = 0 ]; then
+            echo "The server runs as root, because the container may not change its user. Start it with --user 1000:1000."
         fi
         ;;
 esac
@@ -63,9 +67,22 @@ print_zoo_cfg() {
 }
 
 if [ "${1:-}" != quorate ]; then
-    if ! [ -f "$ZOO_CONF_DIR/zoo.cfg" ]; then
-        print_zoo_cfg > "$ZOO_CONF_DIR/zoo.cfg"
-        if [ "${1:-}" = zkServer.sh ] && ! grep --quiet '^quorate\.grpc=' "$ZOO_CONF_DIR/zoo.cfg"; then
+    config=$ZOO_CONF_DIR/zoo.cfg
+    if ! [ -f "$config" ] && ! [ -w "$ZOO_CONF_DIR" ]; then
+        # The commands of `docker exec` find this file through zookeeper-env.sh.
+        config=$ZOO_DATA_DIR/zoo.generated.cfg
+        export ZOOCFG=${ZOOCFG:-$config}
+        if [ -w "$ZOO_DATA_DIR" ]; then rm -f "$config"; fi
+    fi
+    if ! [ -w "$ZOO_DATA_DIR" ] && { [ "$config" != "$ZOO_CONF_DIR/zoo.cfg" ] || ! [ -f "$ZOO_DATA_DIR/myid" ]; }; then
+        # Clients need neither file.
+        if [ "${1:-}" != zkServer.sh ]; then exec "$@"; fi
+        echo "user $(id -u) cannot write to $ZOO_DATA_DIR: mount a volume there that belongs to this user" >&2
+        exit 1
+    fi
+    if ! [ -f "$config" ]; then
+        print_zoo_cfg > "$config"
+        if [ "${1:-}" = zkServer.sh ] && ! grep --quiet '^quorate\.grpc=' "$config"; then
             echo "The HTTP and gRPC APIs listen on the container's loopback only. QUORATE_INSECURE=true opens them to a" \
                 "trusted network, QUORATE_TLS_* to clients with certificates."
         fi
