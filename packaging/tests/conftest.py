@@ -1,86 +1,70 @@
 """Fixtures for the tests of packages. `packaging/check` prepares the directory QUORATE_PACKAGES_WORK."""
 
-import json
 import os
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from containers import Container, Network, enter
+from containers import Image, build, run, start_docker
 
 WORK = Path(os.environ["QUORATE_PACKAGES_WORK"])
 REPOSITORY = Path(__file__).parents[2]
+PROGRAM = WORK / "program/quorate"
 
 
-class Image:
-    """A root file system that a Dockerfile describes, and containers with it."""
-
-    def __init__(self, name: str, network: Network, directory: Path) -> None:
-        self.network = network
-        self.directory = directory
-        self.layers = [WORK / "base", WORK / name / "upper"]
-        self.settings = json.loads((WORK / name / "image.json").read_text())
-        self.containers: list[Container] = []
-
-    def start(
-        self,
-        name: str,
-        environment: Mapping[str, object] | None = None,
-        command: Sequence[str] = (),
-        *,
-        entrypoint: Sequence[str] | None = None,
-        user: str = "",
-        volumes: Mapping[Path, str] | None = None,
-        read_only: bool = False,
-    ) -> Container:
-        """Starts a container. Volumes that do not exist are created, and belong to root."""
-        for source in volumes or {}:
-            source.mkdir(parents=True, exist_ok=True)
-        self.network.add(name)
-        directory = self.directory / name
-        shutil.rmtree(directory, ignore_errors=True)
-        (directory / "upper/etc").mkdir(parents=True)
-        (directory / "upper/etc/hosts").write_text(self.network.hosts_file())
-        variables = self.settings["environment"] | {key: str(value) for key, value in (environment or {}).items()}
-        line = enter(
-            self.layers,
-            directory,
-            [*(entrypoint or self.settings.get("entrypoint", [])), *(command or self.settings["cmd"])],
-            environment=variables,
-            working_dir=self.settings["working_dir"],
-            user=user,
-            host=name.split(".")[0],
-            volumes=volumes,
-            read_only=read_only,
-        )
-        container = Container(name, self.network.addresses[name], line, variables, directory / "log")
-        self.containers.append(container)
-        return container
-
-    def remove_containers(self) -> None:
-        for container in self.containers:
-            container.kill()
-        shutil.rmtree(self.directory, ignore_errors=True)
+def build_image(tag: str, sources: Path, program: Path) -> None:
+    """Builds the image of a checkout. A compiled program takes the place of the stage that would compile one."""
+    context = WORK / "context"
+    shutil.rmtree(context, ignore_errors=True)
+    for directory in "bin", "packaging/image":
+        shutil.copytree(sources / directory, context / directory)
+    shutil.copy(program, context / "quorate")
+    last_stage = (sources / "packaging/image/Dockerfile").read_text().rsplit("\nFROM ", 1)[1]
+    build(tag, f"FROM scratch AS build\nCOPY quorate /\nFROM {last_stage}", context)
 
 
 @pytest.fixture(scope="session")
-def network() -> Network:
-    return Network()
+def docker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Docker, with a base image of Debian that needs no registry."""
+    if not Path("/run/outer-network").exists():
+        pytest.exit("run these tests with packaging/check: outside of its namespaces, they would change this machine")
+    # The caller's own Docker is left alone.
+    for name in [name for name in os.environ if name.startswith("DOCKER_")]:
+        del os.environ[name]
+    directory = tmp_path_factory.mktemp("docker")
+    os.environ.update(DOCKER_CONFIG=str(directory), DOCKER_BUILDKIT="0")
+    run("ip", "link", "set", "lo", "up")
+    daemons = start_docker(directory, WORK / "docker", WORK / "base.tar")
+    yield
+    daemons.stop()
+
+
+@pytest.fixture(scope="session")
+def image_tag(docker: None) -> str:
+    tag = f"quorate:{run(PROGRAM, '--version').split()[1]}"
+    build_image(tag, REPOSITORY, PROGRAM)
+    return tag
+
+
+@pytest.fixture(scope="session")
+def debian_tag(docker: None) -> str:
+    build("host", Path(__file__).with_name("debian.Dockerfile").read_text(), WORK / "packages")
+    return "host"
 
 
 @pytest.fixture
-def image(network: Network, tmp_path: Path) -> Iterator[Image]:
+def image(image_tag: str) -> Iterator[Image]:
     """The container image."""
-    image = Image("image", network, tmp_path / "containers")
+    image = Image(image_tag)
     yield image
     image.remove_containers()
 
 
 @pytest.fixture
-def debian(network: Network, tmp_path: Path) -> Iterator[Image]:
+def debian(debian_tag: str) -> Iterator[Image]:
     """A host on which the Debian package is installed."""
-    debian = Image("debian", network, tmp_path / "containers")
+    debian = Image(debian_tag)
     yield debian
     debian.remove_containers()

@@ -1,152 +1,135 @@
-"""Containers without a container engine: a root file system of layers, with namespaces of its own."""
+"""Docker in the namespaces of `isolate`, its images and its containers."""
 
-import os
+import json
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-# Mounts the layers and runs a command in them, as the first process of its namespaces.
-ENTER = """
-set -e
-mount -t overlay overlay -o "lowerdir=$LAYERS,upperdir=$DIR/upper,workdir=$DIR/work" "$DIR/merged"
-mount -t proc proc "$DIR/merged/proc"
-mount --rbind /dev "$DIR/merged/dev"
-for volume in $VOLUMES; do
-    mkdir -p "$DIR/merged/${volume#*:}"
-    mount --bind "${volume%%:*}" "$DIR/merged/${volume#*:}"
-done
-if [ "$READ_ONLY" ]; then mount -o remount,bind,ro "$DIR/merged"; fi
-if [ "$HOST" ]; then hostname "$HOST"; fi
-exec chroot $CHROOT_OPTIONS "$DIR/merged" env --ignore-environment --chdir="$WORKING_DIR" "$@"
-"""
+NETWORK = "tests"
+BASE = "debian:12-slim"
 
 
-def enter(
-    layers: Sequence[Path],
-    directory: Path,
-    command: Sequence[str],
-    *,
-    environment: Mapping[str, str],
-    working_dir: str = "/",
-    user: str = "",
-    host: str = "",
-    volumes: Mapping[Path, str] | None = None,
-    read_only: bool = False,
-) -> list[str]:
-    """Returns the command line that runs a command in a container. Changed files are kept in `directory`.
-
-    The layers are ordered from the lowest to the highest.
-    """
-    for name in "upper", "work", "merged":
-        (directory / name).mkdir(parents=True, exist_ok=True)
-    settings = {
-        "LAYERS": ":".join(str(layer) for layer in reversed(layers)),
-        "DIR": str(directory),
-        "WORKING_DIR": working_dir,
-        "HOST": host,
-        "VOLUMES": " ".join(f"{source}:{target}" for source, target in (volumes or {}).items()),
-        "READ_ONLY": "yes" if read_only else "",
-        "CHROOT_OPTIONS": f"--userspec={user}" if user else "",
-    }
-    assignments = [f"{name}={value}" for name, value in settings.items()]
-    variables = [f"{name}={value}" for name, value in environment.items()]
-    namespaces = ["unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child"]
-    return ["env", *assignments, *namespaces, "sh", "-c", ENTER, "sh", *variables, *command]
+def run(*command: str | Path, stdin: str = "", seconds: float = 600) -> str:
+    """Returns the output of a command that has to succeed."""
+    result = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=seconds, check=False)
+    assert result.returncode == 0, f"{command} failed: {result.stdout}{result.stderr}"
+    return result.stdout
 
 
-class Network:
-    """A bridge in this process's network namespace, to which containers are connected."""
-
-    BRIDGE = "10.0.0.1"
-
-    def __init__(self) -> None:
-        self.addresses: dict[str, str] = {}
-        ip("link", "add", "containers", "type", "bridge")
-        ip("address", "add", f"{self.BRIDGE}/24", "dev", "containers")
-        ip("link", "set", "containers", "up")
-
-    def add(self, *names: str) -> None:
-        """Creates a network namespace with an address for each new name."""
-        for name in names:
-            if name in self.addresses:
-                continue
-            number = len(self.addresses) + 2
-            self.addresses[name] = f"10.0.0.{number}"
-            ip("netns", "add", name)
-            ip("link", "add", f"host{number}", "type", "veth", "peer", "name", "eth0", "netns", name)
-            ip("link", "set", f"host{number}", "master", "containers", "up")
-            ip("-n", name, "address", "add", f"{self.addresses[name]}/24", "dev", "eth0")
-            ip("-n", name, "link", "set", "eth0", "up")
-            ip("-n", name, "link", "set", "lo", "up")
-
-    def hosts_file(self) -> str:
-        names = [f"{address} {name}\n" for name, address in self.addresses.items()]
-        return "127.0.0.1 localhost\n" + "".join(names)
+def wait_until(condition: Callable[[], object], seconds: float = 180) -> None:
+    """Waits until a function returns a true value. It may fail meanwhile."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            assert condition()
+            return
+        except (AssertionError, OSError):
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(0.5)
 
 
-def ip(*arguments: str) -> None:
-    subprocess.run(["ip", *arguments], check=True)
+class Daemons:
+    """Processes whose files and logs are in one directory."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.processes: list[subprocess.Popen[bytes]] = []
+
+    def start(self, *command: str | Path) -> None:
+        with (self.directory / f"{command[0]}.log").open("w") as log:
+            self.processes.append(subprocess.Popen(command, cwd=self.directory, stdout=log, stderr=log))
+
+    def stop(self) -> None:
+        for process in reversed(self.processes):
+            process.kill()
+            process.wait()
+
+
+def start_docker(directory: Path, images: Path, base: Path) -> Daemons:
+    """Starts Docker, with the archive `base` as the image of Debian. `images` keeps the layers for the next run."""
+    daemons = Daemons(directory)
+    (directory / "daemon.json").write_text("{}")
+    options = ["--config-file=daemon.json", "--exec-opt=native.cgroupdriver=cgroupfs", "--iptables=false"]
+    daemons.start("dockerd", f"--data-root={images}", *options)
+    wait_until(lambda: run("docker", "system", "prune", "--force", "--volumes"), seconds=60)
+    run("docker", "network", "create", NETWORK)
+    if not run("docker", "images", "--quiet", BASE):
+        run("docker", "import", base, BASE)
+    # Builds need the packages of Debian. The first container with the host's network makes the file that names it.
+    run("docker", "run", "--rm", "--network=host", BASE, "true")
+    run("mount", "--bind", "/run/outer-network", "/run/docker/netns/default")
+    return daemons
+
+
+def build(tag: str, dockerfile: str, context: Path) -> None:
+    run("docker", "build", "--network=host", f"--tag={tag}", "--file=-", context, stdin=dockerfile)
 
 
 class Container:
-    """A running command in a container of a network."""
+    def __init__(self, name: str) -> None:
+        self.name = name
 
-    def __init__(self, host: str, address: str, line: Sequence[str], environment: Mapping[str, str], log: Path) -> None:
-        self.address = address
-        self.environment = environment
-        self.log = log
-        with log.open("w") as output:
-            self.process = subprocess.Popen(
-                ["ip", "netns", "exec", host, *line], stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT
-            )
+    @property
+    def address(self) -> str:
+        return self._inspect()["NetworkSettings"]["Networks"][NETWORK]["IPAddress"]
 
     @property
     def output(self) -> str:
-        return self.log.read_text()
+        return subprocess.check_output(["docker", "logs", self.name], stderr=subprocess.STDOUT, text=True)
 
     def run(self, *command: str) -> str:
-        """Runs another command in the container, as `docker exec` does, and returns its output."""
-        variables = [f"{name}={value}" for name, value in self.environment.items()]
-        enter = ["nsenter", f"--target={self._first_process()}", "--all", "--root", "--wd"]
-        line = [*enter, "env", "--ignore-environment", *variables, *command]
-        result = subprocess.run(line, capture_output=True, text=True, timeout=30, check=False)
-        assert result.returncode == 0, f"{command} failed: {result.stdout}{result.stderr}"
-        return result.stdout
+        return run("docker", "exec", self.name, *command, seconds=60)
 
-    def wait_for(self, text: str, seconds: float = 30) -> None:
+    def wait_for(self, text: str) -> None:
         """Waits until the container has printed a text."""
-        deadline = time.monotonic() + seconds
-        while text not in self.output:
-            assert self.process.poll() is None, f"the container has ended: {self.output}"
-            assert time.monotonic() < deadline, f"{text!r} is missing after {seconds} s: {self.output}"
-            time.sleep(0.05)
+        wait_until(lambda: text in self.output or not self._inspect()["State"]["Running"], seconds=30)
+        assert text in self.output
 
-    def stop(self, seconds: float = 10) -> int:
-        """Sends SIGTERM, as `docker stop` does, and returns the exit status."""
-        if self.process.poll() is None:
-            os.kill(self._first_process(), 15)
-        return self.process.wait(seconds)
+    def wait(self) -> int:
+        """Returns the exit status."""
+        return int(run("docker", "wait", self.name, seconds=30))
 
-    def kill(self) -> None:
-        for child in self._children():
-            os.kill(child, 9)
-        self.process.kill()
-        self.process.wait()
+    def stop(self) -> int:
+        """Returns the exit status, which is not 0 if the container ignores SIGTERM for 10 s."""
+        run("docker", "stop", self.name)
+        return self.wait()
 
-    def _children(self) -> list[int]:
-        """Returns the id of the container's first process, or an empty list if that process is not running."""
-        pid = self.process.pid
-        if self.process.poll() is not None:
-            return []
-        return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+    def remove(self) -> None:
+        run("docker", "rm", "--force", "--volumes", self.name)
 
-    def _first_process(self) -> int:
-        """Waits until the container's first process has changed its root directory, and returns its id."""
-        deadline = time.monotonic() + 10
-        while time.monotonic() < deadline:
-            for child in self._children():
-                if not Path(f"/proc/{child}/root").samefile("/"):
-                    return child
-            time.sleep(0.01)
-        raise AssertionError(f"the container has not started: {self.output}")
+    def _inspect(self) -> dict:
+        return json.loads(run("docker", "container", "inspect", self.name))[0]
+
+
+class Image:
+    """An image, and the containers of one test."""
+
+    def __init__(self, tag: str) -> None:
+        self.tag = tag
+        self.containers: dict[str, Container] = {}
+
+    def start(
+        self,
+        name: str,
+        environment: Mapping[str, object] | None = None,
+        command: Sequence[str] = (),
+        *,
+        volumes: Mapping[Path, str] | None = None,
+        options: Sequence[str] = (),
+    ) -> Container:
+        """Starts a container, in place of an earlier one with this name. New volumes belong to root."""
+        if name in self.containers:
+            self.containers.pop(name).remove()
+        settings = [f"--name={name}", f"--hostname={name}", f"--network={NETWORK}", *options]
+        settings += [f"--env={key}={value}" for key, value in (environment or {}).items()]
+        settings += [f"--volume={source}:{target}" for source, target in (volumes or {}).items()]
+        run("docker", "run", "--detach", *settings, self.tag, *command)
+        self.containers[name] = Container(name)
+        return self.containers[name]
+
+    def remove_containers(self) -> None:
+        for name, container in self.containers.items():
+            print(f"== {name}\n{container.output}")
+            container.remove()

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from string import Template
 
-from conftest import REPOSITORY, WORK, Image
-from containers import Container
+from conftest import REPOSITORY, WORK
+from containers import Container, Image, run
 
 UNITS = "/usr/lib/systemd/system"
 
@@ -19,11 +19,11 @@ exec setpriv --reuid quorate --regid quorate --init-groups --no-new-privs --boun
 """
 
 
-def read_service(name: str) -> tuple[dict[str, str], list[str]]:
+def read_service(debian: Image, name: str) -> tuple[dict[str, str], list[str]]:
     """Returns the variables of a service, and a command line that runs it as its unit describes it."""
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.optionxform = str  # type: ignore[assignment,method-assign]
-    unit.read_string((WORK / f"debian/upper{UNITS}/{name}.service").read_text())
+    unit.read_string(run("docker", "run", "--rm", debian.tag, "cat", f"{UNITS}/{name}.service"))
     service = unit["Service"]
     assert (service["User"], service["StateDirectory"]) == ("quorate", name)
     variables = dict(assignment.split("=", 1) for assignment in service["Environment"].split())
@@ -32,9 +32,9 @@ def read_service(name: str) -> tuple[dict[str, str], list[str]]:
 
 
 def start_service(debian: Image, data: Path, environment: Mapping[str, str] | None = None) -> Container:
-    variables, command = read_service("quorate")
+    variables, command = read_service(debian, "quorate")
     volumes = {data: "/var/lib/quorate", data.with_name("backups"): "/var/lib/quorate-backup"}
-    return debian.start("host", variables | dict(environment or {}), command, volumes=volumes, read_only=True)
+    return debian.start("host", variables | dict(environment or {}), command, volumes=volumes, options=["--read-only"])
 
 
 def test_lintian_accepts_the_package() -> None:
@@ -53,7 +53,7 @@ def test_systemd_accepts_the_units_and_none_is_enabled(debian: Image) -> None:
 def test_backup_service_writes_a_backup(debian: Image, tmp_path: Path) -> None:
     server = start_service(debian, tmp_path / "data")
     server.wait_for(" serves")
-    server.run(*read_service("quorate-backup")[1])
+    server.run(*read_service(debian, "quorate-backup")[1])
     [backup] = (tmp_path / "backups").iterdir()
     server.run("quorate", "snapshot", "inspect", f"/var/lib/quorate-backup/{backup.name}")
 
@@ -79,7 +79,7 @@ def test_service_keeps_data_through_restart_and_removal(debian: Image, tmp_path:
     server = start_service(debian, tmp_path / "data")
     server.wait_for(" serves")
     server.run("quorate", "create", "/color", "red")
-    assert server.stop(seconds=10) == 0
+    assert server.stop() == 0
 
     server = start_service(debian, tmp_path / "data")
     server.wait_for(" serves")

@@ -1,8 +1,10 @@
 """The container image, used as ZooKeeper's official image is."""
 
+import re
 import shutil
 import subprocess
 import sys
+import uuid
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -11,8 +13,8 @@ import pytest
 import yaml
 from kazoo.client import KazooClient
 
-from conftest import REPOSITORY, Image
-from containers import Container
+from conftest import REPOSITORY
+from containers import Container, Image
 
 IMAGE = REPOSITORY / "packaging/image"
 ZOOKEEPER_DATA = REPOSITORY / "tests/cluster/zookeeper_import/recorded/3.9.5/plain/version-2"
@@ -20,7 +22,6 @@ ZOOKEEPER_DATA = REPOSITORY / "tests/cluster/zookeeper_import/recorded/3.9.5/pla
 
 def start_services(image: Image, services: Mapping[str, Any], volumes: Path) -> list[Container]:
     """Starts the services of a compose file."""
-    image.network.add(*services)
     containers = []
     for name, service in services.items():
         paths = {volumes / source: target for source, target in (v.split(":") for v in service.get("volumes", []))}
@@ -42,7 +43,7 @@ def fetch(container: Container, url: str) -> str:
 def test_linters_accept_the_image() -> None:
     hadolint = Path(sys.executable).with_name("hadolint")
     subprocess.run([hadolint, IMAGE / "Dockerfile"], check=True)
-    subprocess.run(["shellcheck", IMAGE / "docker-entrypoint.sh"], check=True)
+    subprocess.run(["shellcheck", *IMAGE.glob("*.sh")], check=True)
 
 
 def test_servers_of_the_compose_file_form_an_ensemble(image: Image, tmp_path: Path) -> None:
@@ -55,7 +56,7 @@ def test_servers_of_the_compose_file_form_an_ensemble(image: Image, tmp_path: Pa
     modes = [server.run("zkServer.sh", "status").splitlines()[-1] for server in servers]
     assert sorted(modes) == ["Mode: follower", "Mode: follower", "Mode: leader"]
     assert "Mode: " in servers[0].run("sh", "-c", "echo srvr | nc localhost 2181")
-    assert [server.stop(seconds=10) for server in servers] == [0, 0, 0]
+    assert [server.stop() for server in servers] == [0, 0, 0]
 
     # `docker compose down` and `up`: new containers with the same volumes.
     for server in start_services(image, services, tmp_path):
@@ -89,7 +90,7 @@ def test_variables_of_the_official_image_are_used(image: Image) -> None:
         "ZOO_CFG_EXTRA": "clientPort=2182 maxSessionTimeout=90000",
     }
     # An id without a name, as `docker run --user 5000` and OpenShift assign it.
-    server = image.start("one", variables, user="5000:0")
+    server = image.start("one", variables, options=["--user=5000"])
     server.wait_for(" serves")
     assert server.run("sh", "-c", "echo ruok | nc localhost 2182") == "imok"
     assert "maxSessionTimeout=90000" in server.run("sh", "-c", "echo conf | nc localhost 2182")
@@ -103,6 +104,46 @@ def test_variables_of_the_official_image_are_used(image: Image) -> None:
         "clientPort=2182",
         "maxSessionTimeout=90000",
     ]
+
+
+@pytest.mark.parametrize("command", ["zkServer.sh start-foreground", "quorate serve"])
+@pytest.mark.parametrize(
+    ("options", "user"),
+    [
+        ("--read-only", 1000),
+        ("--user=54321:54321", 54321),
+        ("--cap-drop=ALL", 0),
+        ("--read-only --user=54321:54321 --cap-drop=ALL --security-opt=no-new-privileges", 54321),
+    ],
+)
+def test_restricted_container_keeps_its_data(image: Image, command: str, options: str, user: int) -> None:
+    variables = {"QUORATE_INSECURE": "true", "QUORATE_ZOOKEEPER": "0.0.0.0:2181"} if "serve" in command.split() else {}
+    volumes = [f"--volume={uuid.uuid4().hex}:{target}" for target in ("/data", "/datalog")]
+    for start in "first", "second":
+        server = image.start("restricted", variables, command.split(), options=[*options.split(), *volumes])
+        client = connect(server)
+        client.create(f"/{start}")
+        assert client.exists("/first")
+        client.stop()
+        assert f"Uid:\t{user}\t" in server.run("cat", "/proc/1/status")
+        assert variables or "Mode: standalone" in server.run("zkServer.sh", "status")
+        assert not re.search("denied|not permitted|Read-only", server.output)
+        assert server.stop() == 0
+
+
+def test_read_only_container_uses_changed_variables(image: Image, tmp_path: Path) -> None:
+    volumes = {tmp_path / "data": "/data", tmp_path / "datalog": "/datalog"}
+    for port in 2182, 2183:
+        server = image.start("changed", {"ZOO_PORT": port}, volumes=volumes, options=["--read-only"])
+        connect(server, port).stop()
+
+
+def test_volume_of_another_user_stops_servers_and_no_clients(image: Image, tmp_path: Path) -> None:
+    settings = {"volumes": {tmp_path: "/data"}, "options": ["--user=54321:54321"]}
+    server = image.start("foreign", **settings)
+    assert server.wait() == 1
+    assert "user 54321 cannot write to /data" in server.output
+    assert image.start("client", command=["true"], **settings).wait() == 0
 
 
 def test_variables_of_a_kubernetes_service_are_ignored(image: Image) -> None:
@@ -184,9 +225,9 @@ def test_data_in_volumes_of_zookeeper_is_imported(image: Image, tmp_path: Path) 
     volumes = {data: "/data", log: "/datalog"}
     server = image.start("moving", volumes=volumes)
     # Exit status 78 is for an invalid configuration. The error message contains the command that imports the data.
-    assert server.process.wait(30) == 78
+    assert server.wait() == 78
     command = server.output.split("import it: `")[1].split("`")[0].split()
-    assert image.start("moving", command=command, volumes=volumes).process.wait(30) == 0
+    assert image.start("moving", command=command, volumes=volumes).wait() == 0
     client = connect(image.start("moving", volumes=volumes))
     assert len(client.get_children("/")) > 1
     client.stop()
