@@ -189,19 +189,19 @@ fn child_names_are_limited_by_bytes() {
         ensemble.must(create(&format!("/short/{i}")));
     }
     assert_eq!(names(&ensemble, "/short").map(|names| names.len()), Ok(count));
-    let long = "n".repeat(PATH_BYTES_MAX - "/l/0000".len());
-    let fitting = CHILD_NAMES_BYTES_MAX / (long.len() + "0000".len() + 1);
+    let long = "n".repeat(PATH_BYTES_MAX - "/l/00000".len());
+    let fitting = CHILD_NAMES_BYTES_MAX / (long.len() + "00000".len() + 1);
     ensemble.must(create("/l"));
     for i in 0..fitting {
-        ensemble.must(create(&format!("/l/{i:04}{long}")));
+        ensemble.must(create(&format!("/l/{i:05}{long}")));
     }
     assert_eq!(names(&ensemble, "/l").map(|names| names.len()), Ok(fitting));
-    ensemble.must(create(&format!("/l/last{long}")));
+    ensemble.must(create(&format!("/l/extra{long}")));
     assert_eq!(names(&ensemble, "/l"), Err(Code::TooLarge));
     let slices = (0..).take_while(|_| !ensemble.leader.collect_child_names(&to_path("/l"), fitting)).count();
     assert!(slices > 10, "long names count as several, but there were {slices} slices");
     assert_eq!(names(&ensemble, "/l"), Err(Code::TooLarge));
-    ensemble.must(delete(&format!("/l/last{long}")));
+    ensemble.must(delete(&format!("/l/extra{long}")));
     assert_eq!(names(&ensemble, "/l").map(|names| names.len()), Ok(fitting));
 }
 
