@@ -79,8 +79,9 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
             metadata);
     var created = new Streams.Stream(this, Hpack.encode(headers));
     stream = created;
-    if (!connection.add(created)) {
-      onEnd(Status.UNAVAILABLE.withDescription("the connection was closed"));
+    Status refusal = connection.add(created);
+    if (refusal != null) {
+      onEnd(refusal);
     }
   }
 

@@ -34,6 +34,9 @@ import org.slf4j.LoggerFactory;
 public final class Http2Connection extends Channel {
   private static final Logger log = LoggerFactory.getLogger(Http2Connection.class);
 
+  private static final Status CLOSED =
+      Status.UNAVAILABLE.withDescription("the connection was closed");
+
   private final String host;
   private final int port;
   private final @Nullable SSLContext tls;
@@ -43,8 +46,8 @@ public final class Http2Connection extends Channel {
   private final FrameWriter writer = new FrameWriter();
   private final Streams streams = new Streams(writer);
 
-  /** Is complete when the connection takes no new streams. */
-  private final CompletableFuture<Void> retired = new CompletableFuture<>();
+  /** Is complete when the connection takes no new streams, with the reason. */
+  private final CompletableFuture<Status> retired = new CompletableFuture<>();
 
   /** Both are null until the socket is connected. */
   private @Nullable Wire wire;
@@ -111,7 +114,7 @@ public final class Http2Connection extends Channel {
 
   /** Closes the socket. The network thread then ends all calls. */
   public synchronized void close() {
-    retired.complete(null);
+    retired.complete(CLOSED);
     try {
       socket.close();
     } catch (IOException e) {
@@ -122,16 +125,16 @@ public final class Http2Connection extends Channel {
     }
   }
 
-  /** Adds the stream of a new call. Returns false if the connection takes none. */
-  synchronized boolean add(Stream stream) {
+  /** Adds the stream of a new call. Returns null, or why the connection takes none. */
+  synchronized @Nullable Status add(Stream stream) {
     if (!isOpen()) {
-      return false;
+      return retired.join();
     }
     streams.add(stream);
     if (!streams.hasIds()) {
-      retired.complete(null);
+      retired.complete(CLOSED);
     }
-    return true;
+    return null;
   }
 
   /** Sends a message; null stands for the end of the stream. */
@@ -200,14 +203,13 @@ public final class Http2Connection extends Channel {
     Status end;
     try (Selector selector = Selector.open()) {
       serve(route, selector);
-      end = Status.UNAVAILABLE.withDescription("the connection was closed");
+      end = CLOSED;
     } catch (IOException | RuntimeException | Error e) {
       boolean isOwnClose = !socket.isOpen() && e.getMessage() == null;
-      end =
-          Status.UNAVAILABLE
-              .withDescription(isOwnClose ? "the connection was closed" : e.toString())
-              .withCause(e);
+      end = (isOwnClose ? CLOSED : Status.UNAVAILABLE.withDescription(e.toString())).withCause(e);
     }
+    // Connecting may fail before the first call has started.
+    retired.complete(end);
     close();
     endStreamsAbove(0, end);
   }
@@ -272,10 +274,9 @@ public final class Http2Connection extends Channel {
       hasOutput = updateState(frame, stream);
     }
     if (frame.type() == Frames.GOAWAY) {
-      retired.complete(null);
-      int lastId = frame.payload().getInt() & Integer.MAX_VALUE;
-      endStreamsAbove(
-          lastId, Status.UNAVAILABLE.withDescription("the server closes the connection"));
+      Status end = Status.UNAVAILABLE.withDescription("the server closes the connection");
+      retired.complete(end);
+      endStreamsAbove(frame.payload().getInt() & Integer.MAX_VALUE, end);
     } else if (stream != null) {
       pass(frame, stream.call);
     }

@@ -126,6 +126,18 @@ class Http2ConnectionTest {
   }
 
   @Test
+  void callAfterAFailedConnectGetsItsCause() throws Exception {
+    connection.close();
+    var cause = new IOException("no route");
+    Route failing =
+        socket -> {
+          throw cause;
+        };
+    connection = Http2Connection.open("localhost", 1, failing, null, Runnable::run);
+    assertEquals(cause, new Call(0, 1).status.get().getCause());
+  }
+
+  @Test
   void idleConnectionAnswersPings() throws IOException {
     byte[] payload = {1, 2, 3, 4, 5, 6, 7, 8};
     peer.send(Frames.PING, 0, 0, payload);
