@@ -136,6 +136,12 @@ def test_variables_of_the_user_replace_those_of_the_chart():
     assert [variable["value"] for variable in variables if variable["name"] in env] == ["false", "2000000"]
 
 
+def test_limit_of_connections_in_a_file_of_the_user_applies():
+    limit = "QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS"
+    assert limit in str(server_pod(render({})))
+    assert limit not in str(server_pod(render({"env": {"QUORATE_ZOOKEEPER_CONFIG": "/zookeeper/zoo.cfg"}})))
+
+
 def test_alerts_are_those_of_the_repository_and_recognize_the_job():
     manifests = render({"monitoring": ON}, release="shop")
     rules = yaml.safe_load((HELM.parents[1] / "observability/rules.yaml").read_text())

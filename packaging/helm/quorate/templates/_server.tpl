@@ -8,8 +8,10 @@ QUORATE_HTTP: 0.0.0.0:7180
 QUORATE_GRPC: 0.0.0.0:7181
 QUORATE_HEALTH: 0.0.0.0:7183
 QUORATE_BACKUP_LABEL: $(POD_NAMESPACE)/{{ $name }}
+{{- if not (or .Values.envFrom (pick .Values.env "QUORATE_CONFIG" "QUORATE_ZOOKEEPER_CONFIG")) }}
 # Behind a sidecar or a load balancer, all clients have one address.
 QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS: "0"
+{{- end }}
 {{- if .Values.tls.enabled }}
 QUORATE_ZOOKEEPER: none
 QUORATE_ZOOKEEPER_TLS: 0.0.0.0:2281
