@@ -51,6 +51,19 @@ fn zookeeper_config_gives_only_the_rules_for_clients() {
 }
 
 #[test]
+fn zookeeper_config_leaves_own_certificates_alone() {
+    let zoo_cfg = write_file("dataDir=/missing\nssl.keyStore.location=/its.jks\nssl.trustStore.location=/its-ca.jks");
+    let own = "--zookeeper-tls 127.0.0.1:2281 --tls-cert c.pem --tls-key k.pem --server-id 1 --member 1=127.0.0.1:7182 \
+               -Dzookeeper.sslQuorum=true -Dzookeeper.ssl.quorum.keyStore.location=/peer.pem \
+               -Dzookeeper.ssl.quorum.trustStore.location=/ca.pem";
+    let own: Vec<&str> = own.split(' ').collect();
+    let plain = resolve(&own).unwrap();
+    let config = resolve(&[&own[..], &["--zookeeper-config", zoo_cfg.path().to_str().unwrap()]].concat()).unwrap();
+    assert!(format!("{:?}", plain.ensemble).contains("/peer.pem"));
+    assert_eq!((config.ensemble, config.zookeeper.encrypted), (plain.ensemble, plain.zookeeper.encrypted));
+}
+
+#[test]
 fn listens_on_loopback_by_default() {
     let config = resolve(&[]).unwrap();
     assert_eq!(config.http.to_string(), "127.0.0.1:7180");

@@ -102,7 +102,8 @@ pub(super) fn is_zoo_cfg(path: &Path, text: &str) -> bool {
 /// Translates a `zoo.cfg`. `flags` are the settings from the flags and the environment. The file overrides their Java
 /// properties, as in ZooKeeper.
 pub(super) fn read(text: &str, flags: &Settings) -> Result<Settings, String> {
-    let mut properties = all_keys(text, flags)?;
+    let mut properties = java_keys(&flags.property);
+    properties.extend(file_keys(text)?);
     let path_warning = flags.config.as_deref().and_then(|file| relative_paths::resolve(&mut properties, file));
     if let Some(path) = properties.get("dynamicConfigFile") {
         let bytes =
@@ -131,11 +132,15 @@ pub(super) fn read_java(settings: &Settings) -> Result<Settings, String> {
 
 /// Does the same as [`read_java`], and adds the rules for clients from the `zoo.cfg` of a ZooKeeper.
 pub(super) fn read_client_rules(text: &str, settings: &Settings) -> Result<Settings, String> {
-    let mut properties = all_keys(text, settings)?;
-    if !properties.contains_key("dataDir") {
+    let mut rules = file_keys(text)?;
+    if !rules.contains_key("dataDir") {
         return Err("dataDir is missing: zookeeper_config has to name the zoo.cfg of a ZooKeeper".to_owned());
     }
-    properties.retain(|key, _| !PROCESS_PREFIXES.iter().any(|prefix| key.starts_with(prefix)));
+    rules.retain(|key, _| !PROCESS_PREFIXES.iter().any(|prefix| key.starts_with(prefix)));
+    // ZooKeeper's key stores may be on another host.
+    rules.retain(|key, _| settings.tls_cert.is_none() || !key.starts_with("ssl."));
+    let mut properties = java_keys(&settings.property);
+    properties.extend(rules);
     translate_part(properties, settings, Translation::into_settings_with_zookeepers_defaults)
 }
 
@@ -149,12 +154,8 @@ fn translate_part(
     Ok(quorate_settings.or(translate(Translation::of(properties, HttpAccess::Local, &overriding)?)?))
 }
 
-/// Returns the keys of a `zoo.cfg`, and the Java properties in `flags` that it does not override.
-fn all_keys(text: &str, flags: &Settings) -> Result<Properties, String> {
-    let mut properties = java_keys(&flags.property);
-    properties
-        .extend(properties::parse(text)?.into_iter().map(|(key, value)| (without_prefix(&key).to_owned(), value)));
-    Ok(properties)
+fn file_keys(text: &str) -> Result<Properties, String> {
+    Ok(properties::parse(text)?.into_iter().map(|(key, value)| (without_prefix(&key).to_owned(), value)).collect())
 }
 
 /// Returns the Java properties that configure the server, under their names in a `zoo.cfg`. The other properties
