@@ -1,7 +1,12 @@
 //! With a raised `zookeeper_message_bytes` (`jute.maxbuffer`), the gRPC and HTTP APIs also accept longer data.
 
+use std::time::Duration;
+
 use quorate_client::Client;
+use quorate_jute::{Reader, ReplyHeader, Request};
+use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{Gateway, Server, ServerOptions};
+use tokio::time::{sleep, timeout};
 
 /// More than the body limit of a gateway whose servers have the usual limits.
 const DATA_BYTES: usize = 3_000_000;
@@ -27,4 +32,25 @@ async fn grpc_and_http_accept_longer_data() {
             assert!(rest.get(&format!("/v1/znodes/{path}")).await.unwrap().body == expected, "{path}");
         }
     }
+}
+
+/// ZooKeeper's protocol has only a code for it.
+#[tokio::test]
+async fn log_names_the_limit_that_a_request_exceeds() {
+    let arguments = vec!["-Djute.maxbuffer=67108864".to_owned()];
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    let address = server.address("zookeeper").parse().unwrap();
+    let (mut connection, _) = Connection::connect(address, &Connection::new_session(40_000)).await.unwrap();
+    let data = vec![0; 12 << 20];
+    connection.push(1, &Request::Multi(vec![Request::SetData { path: "/".into(), data: Some(&data), version: -1 }; 4]));
+    connection.flush().await.unwrap();
+    let reply = connection.message().await.unwrap().unwrap();
+    assert_eq!(ReplyHeader::decode(&mut Reader::new(&reply)).unwrap().error, -8);
+    // A thread of its own writes the log.
+    let is_logged = async {
+        while !server.log().contains("request exceeds a limit") {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_secs(20), is_logged).await.unwrap();
 }

@@ -452,7 +452,7 @@ type TakeOverRequest struct {
 	Rehearse bool `protobuf:"varint,1,opt,name=rehearse,proto3" json:"rehearse,omitempty"`
 	// Servers whose processes are stopped. Any other server that has relayed must confirm that its relays are closed.
 	StoppedServerIds []uint32 `protobuf:"varint,2,rep,packed,name=stopped_server_ids,json=stoppedServerIds,proto3" json:"stopped_server_ids,omitempty"`
-	// Take over although the digests differ, clients may bypass the relays, or relays do not reach ZooKeeper.
+	// Take over although digests or rules differ, clients may bypass the relays, or relays do not reach ZooKeeper.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Take over from a ZooKeeper that is lost for good. Its writes that were not followed yet are lost.
 	WithoutZookeeper bool `protobuf:"varint,4,opt,name=without_zookeeper,json=withoutZookeeper,proto3" json:"without_zookeeper,omitempty"`

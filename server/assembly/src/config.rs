@@ -126,6 +126,8 @@ pub struct Config {
     /// Memory of the watch history.
     pub history_bytes: usize,
     pub enforce_quotas: bool,
+    /// Neither a setting nor a `zoo.cfg` has decided `enforce_quotas`.
+    pub guesses_quota_enforcement: bool,
     /// Hash of `backup_label`; 0 for none.
     pub backup_label: u64,
     /// Interval at which empty containers and expired znodes are deleted; `None` for the default.
@@ -299,7 +301,7 @@ impl Settings {
             http,
             grpc,
             health: monitoring_address("health", self.health.as_deref())?,
-            takeover: self.takeover.complete(&zookeeper)?,
+            takeover: self.takeover.complete(&zookeeper, self.auth.is_some())?,
             zookeeper,
             port_fallback,
             warnings,
@@ -325,6 +327,7 @@ impl Settings {
             memory_limit: self.memory_limit.map_or_else(|| memory::state_limit(history_bytes as u64), |size| size.0),
             history_bytes,
             enforce_quotas: self.enforce_quotas.unwrap_or(true),
+            guesses_quota_enforcement: self.enforce_quotas.is_none(),
             backup_label,
             expiry_interval_ms,
             snapshot_records: self.snapshot_records,

@@ -39,6 +39,8 @@ pub struct Config {
     pub write_budget_bytes: usize,
     /// Whether this server, as the leader, rejects writes that exceed the hard limits of a quota.
     pub enforce_quotas: bool,
+    /// Whether `enforce_quotas` is only the default, which may differ from the setting of a followed ZooKeeper.
+    pub guesses_quota_enforcement: bool,
     /// The limits that this server, as the leader, applies to writes once all members support them.
     pub write_limits: WriteLimits,
     /// Interval at which this server, as the leader, deletes empty containers and expired TTL znodes, in milliseconds.
@@ -77,6 +79,7 @@ impl Config {
             staleness_ms: limits::STALENESS_MS,
             write_budget_bytes: limits::WRITE_BUDGET_BYTES,
             enforce_quotas: true,
+            guesses_quota_enforcement: false,
             write_limits: WriteLimits::FIRST_RELEASE,
             expiry_interval_ms: None,
             memory_limit: 0,

@@ -73,7 +73,6 @@ impl ExportZookeeper {
     pub(super) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let dir = self.dir.join(SUBDIRECTORY);
         check_empty(&dir)?;
-        check_writable(&dir)?;
         // The server must have applied the beginning of the way back.
         let latest = CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() };
         let (_, mut tree) = receive(client.snapshot().options(latest), &mut io::sink(), "the state").await?;
@@ -93,6 +92,9 @@ impl ExportZookeeper {
             summary.file = Some(file.display().to_string());
         }
         summary.print(printer)?;
+        if let Some(problem) = check_writable(&dir).err().filter(|_| self.dry_run && !printer.is_json()) {
+            printer.line(&format!("warning   {problem}"))?;
+        }
         if self.dry_run && !self.keep_lifetimes && !self.drop_lifetimes && !printer.is_json() {
             printer
                 .line("note      add --keep-lifetimes or --drop-lifetimes, in case a container is created meanwhile")?;
@@ -162,11 +164,12 @@ fn config_acl() -> Acl {
     Acl::new(Acl::OPEN.entries().into_iter().map(|entry| AclEntry { perms: Perms::READ, ..entry }).collect())
 }
 
-/// Lets a dry run fail as the export would, which is made while clients wait.
-fn check_writable(dir: &Path) -> Result<(), Failure> {
+/// Lets a dry run warn of what would stop the export, which is made while clients wait.
+fn check_writable(dir: &Path) -> Result<(), String> {
     let existing = dir.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new("."));
-    rustix::fs::access(existing, rustix::fs::Access::WRITE_OK)
-        .map_err(|error| Failure::io(&format!("cannot write in {}", existing.display()), &error.into()))
+    rustix::fs::access(existing, rustix::fs::Access::WRITE_OK).map_err(|error| {
+        format!("cannot write in {}: {error}. Create the directory for ZooKeeper's user first", existing.display())
+    })
 }
 
 /// The znodes that ZooKeeper gets, parents first.

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use quorate_auth::SaslLogin;
 use quorate_peers::PeerTlsFiles;
 
+use crate::RuleCheck;
+
 /// Complete settings of a takeover. Host names are resolved for each connection.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TakeoverConfig {
@@ -20,6 +22,7 @@ pub struct TakeoverConfig {
     /// This server's own addresses for the clients of `relay` and of `relay_tls`.
     pub listener: Option<SocketAddr>,
     pub tls_listener: Option<SocketAddr>,
+    pub rules: RuleCheck,
 }
 
 impl TakeoverConfig {

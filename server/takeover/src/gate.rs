@@ -11,7 +11,7 @@ use quorate_replica::limits::RELAY_REPORT_MS;
 use quorate_runtime::inbox::Inbox;
 use quorate_runtime::published::Published;
 use quorate_runtime::takeover_view::TakeoverView;
-use quorate_types::takeover::Phase;
+use quorate_types::takeover::{Findings, Phase};
 use quorate_types::{LocalOp, ServerId, TakeoverRequest, TakeoverStep, Update};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
@@ -205,22 +205,22 @@ impl GateKeeper {
         response.is_ok()
     }
 
-    /// Tells the leader about the open relays, and whether they reach ZooKeeper.
+    /// Tells the leader about the open relays, and what their check has found.
     async fn report(&self, relays: &OpenRelays) -> Infallible {
         let Some(check) = &self.check else { return std::future::pending().await };
-        let (sender, mut problem) = watch::channel(None);
-        let checking = check.repeat(|found| {
-            self.published.set_failing_relays(found.is_some());
+        let (sender, mut findings) = watch::channel(Findings::default());
+        let checking = check.repeat(relays, |found| {
+            self.published.set_failing_relays(found.problem.is_some());
             sender.send_replace(found);
         });
         let reporting = async {
             // Relays that are listed have been checked.
-            let _ = problem.changed().await;
+            let _ = findings.changed().await;
             loop {
-                let report = relays.report(self.server, problem.borrow_and_update().clone());
+                let report = relays.report(self.server, findings.borrow_and_update().clone());
                 // The next report has the open sessions again.
                 let _ = call(&self.inbox, TakeoverRequest::Relays(report)).await;
-                let _ = timeout(Duration::from_millis(RELAY_REPORT_MS), problem.changed()).await;
+                let _ = timeout(Duration::from_millis(RELAY_REPORT_MS), findings.changed()).await;
             }
         };
         tokio::select! {

@@ -22,6 +22,7 @@ mod problem;
 mod protocol;
 mod relay;
 mod relay_check;
+mod rule_check;
 pub mod state;
 mod translation;
 
@@ -40,6 +41,7 @@ pub use self::gate::{Admission, Gate, Port};
 use self::metrics::TakeoverMetrics;
 use self::observer::Observer;
 pub use self::relay::Relay;
+pub use self::rule_check::RuleCheck;
 
 /// Maximum time for a request to the replica: longer than an election.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

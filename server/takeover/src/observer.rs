@@ -3,7 +3,8 @@
 //! Once this ensemble decides, the observer only checks whether ZooKeeper still runs and commits writes. On the way
 //! back, it waits for a ZooKeeper that runs with the export.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use quorate_runtime::clock::Clock;
 use quorate_runtime::inbox::Inbox;
 use quorate_runtime::takeover_view::TakeoverView;
 use quorate_types::takeover::{Phase, Source, SourceState};
-use quorate_types::{Caller, Code, Error, LocalOp, Request, Tag, Takeover, TakeoverRequest, Update, Zxid};
+use quorate_types::{Caller, Code, Error, LocalOp, Request, SessionId, Tag, Takeover, TakeoverRequest, Update, Zxid};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,9 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 /// clients got no reply.
 const IN_FLIGHT_GRACE: Duration = Duration::from_secs(2);
 
+/// Maximum number of sessions whose first late write is logged.
+const LATE_WRITERS_MAX: usize = 10_000;
+
 pub(super) struct Observer {
     config: TakeoverConfig,
     inbox: Inbox,
@@ -57,6 +61,8 @@ pub(super) struct Observer {
     needs_reload: Cell<bool>,
     /// Different digests lead to one reload: they may also be a fault of ZooKeeper, which no reload mends.
     has_compared_in_vain: Cell<bool>,
+    /// The sessions whose late writes were logged.
+    late_writers: RefCell<HashSet<SessionId>>,
 }
 
 impl Observer {
@@ -83,6 +89,7 @@ impl Observer {
                 loading: Cell::default(),
                 needs_reload: Cell::default(),
                 has_compared_in_vain: Cell::default(),
+                late_writers: RefCell::default(),
             };
             runtime.block_on(stop.run_until_cancelled(observer.run()));
             // The conversion of a large state is not waited for.
@@ -116,6 +123,7 @@ impl Observer {
         loop {
             if self.takeover().phase != Phase::Leading {
                 earlier_writes = self.metrics.late_writes.get();
+                self.late_writers.take();
             }
             let lag = self.oldest.get().map_or(Duration::ZERO, |received| received.elapsed());
             let (lag_ms, late_writes) = (lag.as_millis() as u64, self.metrics.late_writes.get() - earlier_writes);
@@ -310,8 +318,12 @@ impl Observer {
     fn count_late_writes(&self, txns: &[ObservedTxn], late_from: Instant) -> Result<(), Problem> {
         for txn in txns.iter().filter(|txn| txn.received >= late_from) {
             let record = LogRecord::decode(&txn.record)?;
-            // Each count that is a power of two is logged.
-            if is_write_of_client(&record) && (self.metrics.late_writes.inc() + 1).is_power_of_two() {
+            if !is_write_of_client(&record) {
+                continue;
+            }
+            let mut writers = self.late_writers.borrow_mut();
+            let is_new_writer = writers.len() < LATE_WRITERS_MAX && writers.insert(record.session);
+            if (self.metrics.late_writes.inc() + 1).is_power_of_two() || is_new_writer {
                 tracing::error!(
                     session = %record.session,
                     zxid = %record.zxid,

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_jute::{ConnectResponse, frame};
 use quorate_net::log_rate_limiter::LogRateLimiter;
-use quorate_types::takeover::{RelayReport, Relays};
+use quorate_types::takeover::{Findings, RelayReport, Relays};
 use quorate_types::{ServerId, SessionId};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -138,12 +138,17 @@ impl OpenRelays {
         self.all.wait().await;
     }
 
-    pub(super) fn report(&self, server: ServerId, problem: Option<String>) -> RelayReport {
+    /// Lets the next report explain a session of this server itself.
+    pub(super) fn report_once(&self, session: SessionId) {
+        self.sessions.lock().entry(session).or_default();
+    }
+
+    pub(super) fn report(&self, server: ServerId, findings: Findings) -> RelayReport {
         let mut relayed = self.sessions.lock();
         let sessions = relayed.keys().copied().collect();
         relayed.retain(|_, relays| *relays > 0);
         let relays = Relays { server, connections: self.all.len() as u32, encrypted: self.encrypted.len() as u32 };
-        RelayReport { relays, sessions, problem }
+        RelayReport { relays, sessions, findings }
     }
 }
 

@@ -18,7 +18,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 
 pub use self::followed::{FollowedChange, FollowedOp, FollowedTxn};
-pub use self::request::{RelayReport, Relays, Source, SourceState, Switch, TakeoverRequest, TakeoverStatus};
+pub use self::request::{Findings, RelayReport, Relays, Source, SourceState, Switch, TakeoverRequest, TakeoverStatus};
 use crate::{ServerId, Zxid};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

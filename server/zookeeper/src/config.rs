@@ -76,7 +76,8 @@ impl Config {
 
     /// Whether a four-letter word is enabled. As in ZooKeeper, [`Config::serves_read_only`] enables `isro`, by which
     /// clients find a server with a quorum.
-    pub(super) fn allows_word(&self, word: &str) -> bool {
+    #[must_use]
+    pub fn allows_word(&self, word: &str) -> bool {
         self.words.allow(word) || word == "isro" && self.serves_read_only
     }
 }

@@ -74,7 +74,8 @@ impl Unfollowed {
     /// Starts Quorate. As on the same hosts, each of its servers relays to one of ZooKeeper's.
     pub(super) fn follow(self, mut arguments: Vec<String>) -> Fleet {
         arguments.extend(self.follow_arguments());
-        arguments.extend(["--zookeeper-connections-per-address", "0"].map(str::to_owned));
+        // ZooKeeper 3.4 answers four-letter words by default.
+        arguments.extend(["--zookeeper-connections-per-address=0", "--zookeeper-words=*"].map(str::to_owned));
         let Unfollowed { installation, zookeeper, version, home } = self;
         let relay_addresses: Vec<SocketAddr> = zookeeper.iter().map(|_| free_address()).collect();
         let relay = |(own, target): (&SocketAddr, &ZooKeeper)| {

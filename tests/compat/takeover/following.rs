@@ -56,6 +56,24 @@ fn only_obstacle_names(status: &Value, text: &str) -> bool {
     matches!(status["obstacles"].as_array().unwrap().as_slice(), [only] if only.to_string().contains(text))
 }
 
+/// Runs a command at a single server, and returns its output or its error.
+async fn run(server: &Server, arguments: &[&str]) -> String {
+    let mut command = Command::from(quorate_command());
+    let output = command.args(["--server", server.address("grpc")]).args(arguments).output().await.unwrap();
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+/// Waits until `takeover status` at a single server prints what is expected.
+async fn wait_for_text(server: &Server, options: &[&str], is_expected: impl Fn(&str) -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while let status = run(server, &[options, &["takeover", "status"]].concat()).await
+        && !is_expected(&status)
+    {
+        assert!(Instant::now() < deadline, "unexpected status:\n{status}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
 #[tokio::test]
 async fn copy_is_exact_and_refusals_say_what_to_do() {
     let alone = Unfollowed::start(None, ZooKeeperOptions::default()).await;
@@ -185,7 +203,11 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
     let arguments = split(&format!("--auth {}", auth_file.path().display()));
     let mut fleet = Fleet::start(FleetOptions { arguments, ..FleetOptions::default() }).await;
     let mut session = Session::open(fleet.relay_address(0)).await;
-    fleet.wait_for_status("the relay", |status| status["relayed_connections"] == 1).await;
+    // A report with the second relay is made after the first session was followed.
+    check_digest(&fleet, &mut session).await;
+    let mut second = Session::open(fleet.relay_address(0)).await;
+    fleet.wait_for_status("the relays", |status| status["relayed_connections"] == 2).await;
+    second.call(Request::CloseSession).await;
 
     // The servers finish a rehearsal whose command is interrupted.
     let leader = fleet.zookeeper[fleet.zookeeper_leader().await].pid();
@@ -234,6 +256,63 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
 }
 
 #[tokio::test]
+async fn rules_that_differ_stand_in_the_way() {
+    let login = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&login, r#"Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="pw"; };"#)
+        .unwrap();
+    let java_arguments = split(&format!(
+        "-Dzookeeper.skipACL=yes -Djute.maxbuffer=4000000 -Djava.security.auth.login.config={}",
+        login.path().display()
+    ));
+    let settings = split("maxSessionTimeout=60000 4lw.commands.whitelist=ruok,mntr");
+    let alone = Unfollowed::start(None, ZooKeeperOptions { java_arguments: java_arguments.clone(), settings }).await;
+    let mut direct = Session::open(alone.zookeeper[0].address()).await;
+    for request in [
+        create("/limited", None, PERSISTENT),
+        create("/zookeeper/quota/limited", None, PERSISTENT),
+        create("/zookeeper/quota/limited/zookeeper_limits", Some(b"count=-1,bytes=-1=;byteHardLimit=2"), PERSISTENT),
+        create("/zookeeper/quota/limited/zookeeper_stats", Some(b"count=0,bytes=0"), PERSISTENT),
+        Request::CloseSession,
+    ] {
+        direct.call(request).await;
+    }
+    let zoo_cfg = alone.zookeeper[0].data_dir().with_file_name("zoo.cfg").display().to_string();
+    let relay = split(&format!("--zookeeper 127.0.0.1:0 --relay-zookeeper {}", alone.addresses()));
+    let by_properties =
+        ["ZooKeeper accepts logins with SASL", "ZooKeeper accepts requests above 1048575", "ZooKeeper checks no ACLs"];
+    let by_file = ["/limited has a hard quota", "ZooKeeper answers mntr,ruok:", "session timeouts above 40000 ms"];
+    let with_file = vec!["--zookeeper-config".to_owned(), zoo_cfg];
+    for (arguments, expected) in [
+        (Vec::new(), [by_properties, by_file].concat()),
+        (with_file.clone(), by_properties.to_vec()),
+        ([with_file, java_arguments].concat(), Vec::new()),
+    ] {
+        let arguments = [alone.follow_arguments(), relay.clone(), arguments].concat();
+        let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+        let lists_exactly = |status: &str| {
+            status.contains("at server 1")
+                && status.matches("not ready").count() == expected.len()
+                && expected.iter().all(|text| status.contains(text))
+        };
+        wait_for_text(&server, &[], lists_exactly).await;
+        let outcome = run(&server, &["takeover", "--rehearse"]).await;
+        assert!(outcome.contains(expected.first().unwrap_or(&"rehearsed in")), "{outcome}");
+    }
+    let mut direct = Session::open(alone.zookeeper[0].address()).await;
+    assert_eq!(direct.call_all(&[delete("/zookeeper/quorate-check")]).await, [-101]);
+}
+
+#[tokio::test]
+async fn required_login_stands_in_the_way() {
+    let settings = split("enforce.auth.enabled=true enforce.auth.schemes=digest");
+    let alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
+    let relay = split(&format!("--zookeeper 127.0.0.1:0 --relay-zookeeper {}", alone.addresses()));
+    let arguments = [alone.follow_arguments(), relay].concat();
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    wait_for_text(&server, &[], |status| status.contains("not ready  ZooKeeper requires a login")).await;
+}
+
+#[tokio::test]
 async fn server_with_a_mistyped_relay_is_not_ready() {
     let (other, own) = (Server::start(), free_address());
     for (target, expected) in [
@@ -245,14 +324,8 @@ async fn server_with_a_mistyped_relay_is_not_ready() {
         let arguments =
             split(&format!("--follow-zookeeper {} --zookeeper {own} --relay-zookeeper {target}", free_address()));
         let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
-        let (mut command, deadline) = (Command::from(quorate_command()), Instant::now() + Duration::from_secs(30));
-        command.args(["--server", server.address("grpc"), "takeover", "status"]);
-        while let status = String::from_utf8(command.output().await.unwrap().stdout).unwrap()
-            && !status.contains(&format!("not ready  server 1 cannot relay its clients: {target} {expected}"))
-        {
-            assert!(Instant::now() < deadline, "expected {expected:?}:\n{status}");
-            sleep(Duration::from_millis(100)).await;
-        }
+        let expected = format!("not ready  server 1 cannot relay its clients: {target} {expected}");
+        wait_for_text(&server, &[], |status| status.contains(&expected)).await;
         assert_eq!(server.rest().get("/readyz").await.unwrap().status, 503);
     }
 }
@@ -298,20 +371,8 @@ async fn follow_with_tls_and_sasl(version: Option<&'static str>) {
             [alone.follow_arguments(), split(&format!("--tls-cert {cert} --tls-key {key} {arguments}"))].concat();
         Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
     };
-    let takeover = async |server: &Server, arguments: &[&str]| {
-        let mut command = Command::from(quorate_command());
-        command.args(["--server", server.address("grpc"), "--ca", &ca, "takeover"]).args(arguments);
-        let output = command.output().await.unwrap();
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-    };
     let wait_for = async |server: &Server, expected: &str| {
-        let deadline = Instant::now() + Duration::from_secs(30);
-        while let status = takeover(server, &["status"]).await
-            && !status.contains(expected)
-        {
-            assert!(Instant::now() < deadline, "expected {expected:?}:\n{status}");
-            sleep(Duration::from_millis(100)).await;
-        }
+        wait_for_text(server, &["--ca", &ca], |status| status.contains(expected)).await;
     };
     for (arguments, expected) in [
         (String::new(), "follow_zookeeper_cert has to match its sslQuorum"),
@@ -334,7 +395,7 @@ async fn follow_with_tls_and_sasl(version: Option<&'static str>) {
     let ready = BufReader::new(client.stdout.take().unwrap()).lines().next_line().await.unwrap();
     assert_eq!(ready.as_deref(), Some("ready"));
     wait_for(&server, "1, of which 0 bypass Quorate\nrelays     1 connection").await;
-    assert!(takeover(&server, &[]).await.starts_with("leading after"));
+    assert!(run(&server, &["--ca", &ca, "takeover"]).await.starts_with("leading after"));
     drop((alone, client.stdin.take()));
     assert!(client.wait().await.unwrap().success());
 }

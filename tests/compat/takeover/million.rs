@@ -39,7 +39,7 @@ async fn long_a_million_znodes_and_5000_sessions_are_taken_over() {
     fill(Session::open(alone.zookeeper[0].address()).await).await;
 
     let began = Instant::now();
-    let mut fleet = alone.follow(Vec::new());
+    let mut fleet = alone.follow(vec!["--zookeeper-session-timeout-ms-max=300000".to_owned()]);
     while fleet.wait_for_status("a status", |_| true).await["followed_zxid"].is_null() {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }

@@ -52,8 +52,8 @@ pub struct Takeover {
     #[arg(long, value_name = "TIME", value_parser = duration::parse, group = "switch")]
     abort_after: Option<Duration>,
 
-    /// Take over although the digests differ, clients may bypass Quorate, or relays fail. With `--end`: although
-    /// ZooKeeper may still run, or has late writes
+    /// Take over although the digests or the rules for clients differ, clients may bypass Quorate, or relays fail. With
+    /// `--end`: although ZooKeeper may still run, or has late writes
     #[arg(long, conflicts_with_all = ["show", "back"])]
     force: bool,
 

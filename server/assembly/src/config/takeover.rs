@@ -6,9 +6,11 @@ use clap::Args;
 use quorate_auth::SaslLogin;
 use quorate_net::tls::Store;
 use quorate_peers::{NameCheck, PeerTlsFiles};
-use quorate_takeover::TakeoverConfig;
+use quorate_takeover::{RuleCheck, TakeoverConfig};
+use quorate_types::limits::HIGHEST_SESSION_TIMEOUT_MS;
 use serde::Deserialize;
 
+use super::zookeeper::MESSAGE_BYTES_MAX;
 use super::{ConfigError, ZooKeeperConfig, check, text_list};
 
 /// Settings of a takeover from one source.
@@ -80,7 +82,7 @@ impl TakeoverSettings {
     }
 
     /// Validates the settings. `api` has this server's own addresses for ZooKeeper's clients.
-    pub(super) fn complete(self, api: &ZooKeeperConfig) -> Result<TakeoverConfig, ConfigError> {
+    pub(super) fn complete(self, api: &ZooKeeperConfig, has_auth_file: bool) -> Result<TakeoverConfig, ConfigError> {
         let name_check = if self.follow_zookeeper_names == Some(false) { NameCheck::Off } else { NameCheck::Dialed };
         let tls = match [self.follow_zookeeper_cert, self.follow_zookeeper_key, self.follow_zookeeper_ca] {
             [None, None, None] => None,
@@ -116,7 +118,19 @@ impl TakeoverSettings {
                 check(setting, target, !is_own, "that is this server's own address: name ZooKeeper's new clientPort")?;
             }
         }
-        Ok(TakeoverConfig { listener, tls_listener, ..config })
+        Ok(TakeoverConfig { listener, tls_listener, rules: rules(&api.api, has_auth_file), ..config })
+    }
+}
+
+/// An auth file decides about logins by itself.
+fn rules(api: &quorate_zookeeper::Config, has_auth_file: bool) -> RuleCheck {
+    RuleCheck {
+        skips_acls: api.skips_acls,
+        has_sasl: has_auth_file || api.logins.sasl_users.is_some(),
+        requires_login: has_auth_file || !api.logins.required_schemes.is_empty(),
+        message_bytes_max: Some(api.message_bytes_max).filter(|max| (*max as u64) < MESSAGE_BYTES_MAX),
+        session_timeout_ms_max: Some(*api.session_timeout_ms.end()).filter(|max| *max < HIGHEST_SESSION_TIMEOUT_MS),
+        refused_words: RuleCheck::WORDS.into_iter().filter(|word| !api.allows_word(word)).collect(),
     }
 }
 

@@ -165,6 +165,7 @@ fn open(
             timing: ensemble.map_or(defaults.timing, |ensemble| ensemble.timing),
             history_bytes: config.history_bytes,
             enforce_quotas: config.enforce_quotas,
+            guesses_quota_enforcement: config.guesses_quota_enforcement,
             write_limits: config.write_limits(),
             expiry_interval_ms: config.expiry_interval_ms,
             memory_limit: config.memory_limit,

@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt::Display;
 
-use quorate_tree::Tree;
+use quorate_tree::{Quota, QuotaLimits, Tree};
 use quorate_types::takeover::{Phase, RelayReport, Relays, Source, SourceState, Switch};
 use quorate_types::{ServerId, SessionId, Takeover, TakeoverStatus};
 
@@ -111,6 +111,7 @@ impl Readiness {
         let mut obstacles = Vec::from_iter(self.flaw_of_source(switch, cx).or_else(|| flaw_of_copy(switch, takeover)));
         if !switch.is_forced && !switch.is_without_zookeeper {
             obstacles.extend(self.flaws_of_relays(cx));
+            obstacles.extend(self.different_rules(cx).chain(guessed_quota(cx)));
         }
         if self.source(cx).announces_addresses && !switch.is_forced {
             obstacles.push(
@@ -155,8 +156,8 @@ impl Readiness {
 
     /// Why not all clients are known to be relayed.
     fn flaws_of_relays(&self, cx: &Context) -> Vec<String> {
-        let failing = |RelayReport { relays, problem, .. }: &RelayReport| {
-            Some(format!("server {} cannot relay its clients: {}", relays.server, problem.as_ref()?))
+        let failing = |RelayReport { relays, findings, .. }: &RelayReport| {
+            Some(format!("server {} cannot relay its clients: {}", relays.server, findings.problem.as_ref()?))
         };
         let mut flaws: Vec<String> = self.recent_reports(cx).filter_map(failing).collect();
         let (bypassing, awaited) = self.unexplained(cx);
@@ -176,6 +177,15 @@ impl Readiness {
             )
         }));
         flaws
+    }
+
+    /// In what clients would be treated differently after the switch.
+    fn different_rules(&self, cx: &Context) -> impl Iterator<Item = String> {
+        let mut servers: BTreeMap<&str, Vec<ServerId>> = BTreeMap::new();
+        for RelayReport { relays, findings, .. } in self.recent_reports(cx) {
+            findings.differences.iter().for_each(|text| servers.entry(text).or_default().push(relays.server));
+        }
+        servers.into_iter().map(|(difference, servers)| format!("{difference} (server {})", list(servers.iter())))
     }
 
     fn flaw_of_source(&self, switch: &Switch, cx: &Context) -> Option<String> {
@@ -199,7 +209,7 @@ impl Readiness {
     }
 
     fn working_relays(&self, cx: &Context) -> impl Iterator<Item = Relays> {
-        self.recent_reports(cx).filter(|report| report.problem.is_none()).map(|report| report.relays)
+        self.recent_reports(cx).filter(|report| report.findings.problem.is_none()).map(|report| report.relays)
     }
 
     /// The sessions that bypass the relays, and those that have not returned since the relays were closed.
@@ -225,6 +235,16 @@ pub(super) fn flaw_of_copy(switch: &Switch, takeover: &Takeover) -> Option<Strin
     let zxid = takeover.compared.filter(|compared| !compared.is_equal && !switch.is_forced)?.zxid;
     Some(format!(
         "the digests of Quorate and ZooKeeper differ at {zxid}: compare the data; `--force` takes over anyway"
+    ))
+}
+
+/// Whether ZooKeeper enforces quotas shows only in a write that exceeds one, so the operator has to say it.
+fn guessed_quota(cx: &Context) -> Option<String> {
+    let is_hard = |(_, quota): &(_, &Quota)| quota.hard != QuotaLimits::default();
+    let (path, _) = cx.config.guesses_quota_enforcement.then(|| cx.tree.quotas().find(is_hard))??;
+    Some(format!(
+        "{path} has a hard quota, which ZooKeeper may not enforce: set zookeeper_config to its zoo.cfg, or set \
+         enforce_quotas, on all servers"
     ))
 }
 

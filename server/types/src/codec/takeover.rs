@@ -8,7 +8,8 @@ use bytes::{BufMut, Bytes};
 use crate::codec::members::decode_server_id;
 use crate::codec::{self, DecodeError, Reader, put_option_u64, put_text};
 use crate::takeover::{
-    Comparison, FollowedChange, FollowedOp, FollowedTxn, Phase, RelayReport, Relays, Source, SourceState, Switch,
+    Comparison, Findings, FollowedChange, FollowedOp, FollowedTxn, Phase, RelayReport, Relays, Source, SourceState,
+    Switch,
 };
 use crate::{
     Epoch, NodeKind, Path, ServerId, SessionId, Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep, Zxid,
@@ -37,7 +38,7 @@ const SOURCE: u8 = 5;
 const SENTINEL: u8 = 6;
 const RELAYS: u8 = 7;
 const FORCED_END: u8 = 8;
-const FAILING_RELAYS: u8 = 9;
+const RELAYS_WITH_FINDINGS: u8 = 9;
 
 /// Minimum length of a text: its length prefix.
 const TEXT_BYTES_MIN: usize = 4;
@@ -235,12 +236,17 @@ pub(super) fn put_request(out: &mut Vec<u8>, request: &TakeoverRequest) {
             out.put_u8(SENTINEL);
             out.put_u64_le(closing.0);
         }
-        TakeoverRequest::Relays(RelayReport { relays, sessions, problem }) => {
-            out.put_u8(if problem.is_some() { FAILING_RELAYS } else { RELAYS });
+        TakeoverRequest::Relays(RelayReport { relays, sessions, findings }) => {
+            let has_findings = *findings != Findings::default();
+            out.put_u8(if has_findings { RELAYS_WITH_FINDINGS } else { RELAYS });
             put_relays(out, *relays);
             out.put_u32_le(sessions.len() as u32);
             sessions.iter().for_each(|session| out.put_u64_le(session.0));
-            problem.iter().for_each(|problem| put_text(out, problem));
+            if has_findings {
+                put_text(out, findings.problem.as_deref().unwrap_or_default());
+                out.put_u32_le(findings.differences.len() as u32);
+                findings.differences.iter().for_each(|difference| put_text(out, difference));
+            }
         }
     }
 }
@@ -259,12 +265,19 @@ pub(super) fn read_request(reader: &mut Reader) -> Result<TakeoverRequest, Decod
         kind @ (END | FORCED_END) => TakeoverRequest::End { is_forced: kind == FORCED_END },
         SOURCE => TakeoverRequest::Source(read_source(reader)?),
         SENTINEL => TakeoverRequest::Sentinel { closing: reader.zxid()? },
-        kind @ (RELAYS | FAILING_RELAYS) => TakeoverRequest::Relays(RelayReport {
+        kind @ (RELAYS | RELAYS_WITH_FINDINGS) => TakeoverRequest::Relays(RelayReport {
             relays: read_relays(reader)?,
             sessions: (0..reader.count(8)?).map(|_| reader.u64().map(SessionId)).collect::<Result<_, _>>()?,
-            problem: (kind == FAILING_RELAYS).then(|| reader.text()).transpose()?,
+            findings: if kind == RELAYS { Findings::default() } else { read_findings(reader)? },
         }),
         _ => return Err(DecodeError::Invalid("request about a takeover")),
+    })
+}
+
+fn read_findings(reader: &mut Reader) -> Result<Findings, DecodeError> {
+    Ok(Findings {
+        problem: Some(reader.text()?).filter(|problem| !problem.is_empty()),
+        differences: (0..reader.count(TEXT_BYTES_MIN)?).map(|_| reader.text()).collect::<Result<_, _>>()?,
     })
 }
 
@@ -401,8 +414,16 @@ pub(crate) mod tests {
             TakeoverRequest::End { is_forced: true },
             TakeoverRequest::Source(source.clone()),
             TakeoverRequest::Sentinel { closing: Zxid(6) },
-            TakeoverRequest::Relays(RelayReport { relays, sessions: vec![SessionId(1), SessionId(2)], problem: None }),
-            TakeoverRequest::Relays(RelayReport { relays, sessions: vec![], problem: Some("closed".into()) }),
+            TakeoverRequest::Relays(RelayReport {
+                relays,
+                sessions: vec![SessionId(1), SessionId(2)],
+                findings: Findings::default(),
+            }),
+            TakeoverRequest::Relays(RelayReport {
+                relays,
+                sessions: vec![],
+                findings: Findings { problem: Some("closed".into()), differences: vec!["no ACLs".into()] },
+            }),
         ] {
             check(&request, put_request, read_request);
             request.remove_checks();

@@ -41,7 +41,7 @@ impl TakeoverRequest {
     pub fn remove_checks(&mut self) {
         match self {
             TakeoverRequest::End { is_forced } => *is_forced = false,
-            TakeoverRequest::Relays(report) => report.problem = None,
+            TakeoverRequest::Relays(report) => report.findings = Findings::default(),
             _ => {}
         }
     }
@@ -53,7 +53,7 @@ pub struct Switch {
     pub rehearses: bool,
     /// Servers whose processes are stopped, so that they have no relays.
     pub stopped: Vec<ServerId>,
-    /// Accepts different digests, clients that bypass the relays or may, and relays that do not reach ZooKeeper.
+    /// Accepts different digests and rules, clients that bypass the relays or may, and relays that do not reach ZooKeeper.
     pub is_forced: bool,
     /// Sends no sentinel, because ZooKeeper is lost. So are its txns that were not followed yet.
     pub is_without_zookeeper: bool,
@@ -114,8 +114,16 @@ pub struct RelayReport {
     pub relays: Relays,
     /// The sessions that were relayed since the last report.
     pub sessions: Vec<SessionId>,
+    pub findings: Findings,
+}
+
+/// What a server has found out at ZooKeeper's client port. Each text says what to do.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Findings {
     /// Why the relays do not reach ZooKeeper.
     pub problem: Option<String>,
+    /// In what the server would treat clients differently.
+    pub differences: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -242,7 +242,7 @@ export type TakeOverRequest = Message<"quorate.v1.TakeOverRequest"> & {
   stoppedServerIds: number[];
 
   /**
-   * Take over although the digests differ, clients may bypass the relays, or relays do not reach ZooKeeper.
+   * Take over although digests or rules differ, clients may bypass the relays, or relays do not reach ZooKeeper.
    *
    * @generated from field: bool force = 3;
    */
