@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use quorate_tests::harness::zookeeper::{ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Server, quorate_command};
+use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command};
 use tokio::process::Command;
 
 use super::clients::Renewal;
@@ -63,6 +63,12 @@ async fn zookeeper_with_kerberos_is_followed_and_taken_over() {
     let elsewhere = realm.read("jaas.conf").replace("learner/127.0.0.1", "learner/elsewhere");
     wait_for_status(&start(&login, ""), "zkquorum/localhost@EXAMPLE.COM not found").await;
     wait_for_status(&start(&realm.write("elsewhere.conf", &elsewhere), principal), "needs a host of its lines").await;
+    // A server without a keytab would lock all clients out.
+    let relay = format!("--follow-zookeeper {} --relay-zookeeper {}", free_address(), zookeeper[0].address());
+    let arguments = relay.split(' ').map(str::to_owned).collect();
+    let without_keytab = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    wait_for_status(&without_keytab, "not ready  ZooKeeper accepts logins with SASL").await;
+    drop(without_keytab);
 
     // Attempts with an old keytab must not make the KDC lock the principal of ZooKeeper's servers.
     let old = realm.write("old.conf", &realm.read("jaas.conf").replace("quorum.keytab", "old.keytab"));
