@@ -1,5 +1,5 @@
 # Alerts for Prometheus. The servers of an ensemble are the targets of one scrape job, whose name identifies the
-# ensemble. Standalone gateways have a job of their own, and so have the metrics of tenants: see docs/monitoring.md.
+# ensemble. Standalone gateways have a job of their own, and so have the metrics of tenants: see docs/operating/monitoring.md.
 #
 # The annotation `action` of an alert says what to do first, and `runbook_url` where to read on. No action relies on
 # /readyz, which gives no reason if the servers have an auth file.
@@ -19,7 +19,7 @@ groups:
           action: >-
             `quorate status` names the missing servers: start enough of them for a majority. With an auth file, it needs
             a token with the scope cluster:read; without a token, read the log of a server that runs.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#no-quorum
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#no-quorum
 
       - alert: QuorateNoMetrics
         # Without metrics, nothing tells an outage from a monitoring system that has no access. An ensemble is any job
@@ -37,7 +37,7 @@ groups:
             Try `curl http://HOST:PORT/livez` at the port `health` of a server, which needs no token. If it answers, the
             server runs, and Prometheus' page Targets shows why scrapes fail, such as 401 for an expired token: scrape
             the port `health` instead. If no server answers, start the servers.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/monitoring.md#scrapes-that-fail
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/monitoring.md#scrapes-that-fail
 
       - alert: QuorateNotServing
         # QuorateDiskFull and QuorateNoLeader name the cause, so this alert is for the other causes.
@@ -49,7 +49,7 @@ groups:
           action: >-
             `quorate status --server HOST:PORT` says why this server does not accept writes, while others do. With an
             auth file, it needs a token with the scope cluster:read; without a token, read the log of the server.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-follower-lags
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-follower-lags
 
       - alert: QuorateServerDown
         expr: up{job=~".*quorate.*"} == 0 or up == 0 and on (job) quorate_serving
@@ -61,7 +61,7 @@ groups:
             Try `curl http://HOST:PORT/livez` at the port `health` of the server, which needs no token. If it answers,
             Prometheus' page Targets shows why scrapes fail, such as 401 for an expired token. Otherwise start or
             restart the server: while a voter is down, the ensemble tolerates one failure fewer.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/monitoring.md#scrapes-that-fail
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/monitoring.md#scrapes-that-fail
 
       - alert: QuorateOneFailureFromOutage
         # The number of serving voters is a majority or less. Observers do not count. Ensembles of one or two voters
@@ -76,7 +76,7 @@ groups:
           action: >-
             A voter cannot be scraped, or accepts no writes. `quorate members` shows which servers are missing, and not
             only without metrics. Bring the voter back before you restart any other server.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#no-quorum
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#no-quorum
 
       - alert: QuorateElections
         expr: sum by (job) (increase(quorate_elections_total[15m])) > 3 * count by (job) (quorate_elections_total)
@@ -86,7 +86,7 @@ groups:
           action: >-
             `quorate members` shows the latency of each server, and `quorate status` a slow disk. Also check for stalls,
             and for packet loss between the servers.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#no-quorum
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#no-quorum
 
       - alert: QuorateBehind
         expr: max by (job) (quorate_applied_zxid) - on (job) group_right () quorate_applied_zxid > 100000
@@ -97,7 +97,7 @@ groups:
           action: >-
             `quorate members` shows whether the server is synchronizing. If it is not, check the disk and the network of
             the server.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-follower-lags
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-follower-lags
 
       - alert: QuorateVersionsDiffer
         expr: count by (job) (count by (job, version, commit) (quorate_build_info)) > 1
@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: "the servers of {{ $labels.job }} run different versions"
           action: "`quorate status --server HOST:PORT` shows the version and commit of a server. Finish the update."
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/updates.md#update-an-ensemble
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/updates.md#update-an-ensemble
 
       - alert: QuorateAuthFilesDiffer
         # A server without an auth file has the hash `none`.
@@ -118,7 +118,7 @@ groups:
           action: >-
             `sha256sum` of the right file begins with the label `hash` of the servers that use it. Copy it to the
             others, which load it without a restart. If a server keeps its old file, `quorate serve --check` says why.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/auth-file.md
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/auth-file.md
 
       - alert: QuorateClockWrong
         # A sample has the time at which its scrape began. A scrape takes at most 10 s by default.
@@ -130,7 +130,7 @@ groups:
           action: >-
             Run `timedatectl` on both hosts, and turn the synchronization on where it is off. From 30 s on, valid tokens
             can be refused.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-wrong-clock
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-wrong-clock
 
       - alert: QuorateBackupOld
         # Only the server that was asked knows of a backup, and only until it restarts. So Prometheus has to remember.
@@ -144,7 +144,7 @@ groups:
           action: >-
             Make one now with `quorate backup --keep 14 DIR`. Then read the output of the timer or CronJob that should
             have made it: its token may have expired, or its disk may be full.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/backup.md#on-a-schedule
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/backup.md#on-a-schedule
 
       - alert: QuorateTenantNearLimit
         expr: |
@@ -162,7 +162,7 @@ groups:
             `quorate tenant show {{ $labels.tenant }}` shows the usage and all limits. Raise the limit with
             `quorate tenant set`, or ask the team to use less. At the limit, requests of the tenant fail with
             QUOTA_EXCEEDED.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/tenants.md#limits
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/tenants.md#limits
 
   - name: quorate-server
     rules:
@@ -176,7 +176,7 @@ groups:
             The log of the server says which. `df -h DATA_DIR` shows the volume: remove other files, enlarge it, or
             delete znodes with `quorate deleteall PATH`. For open files, raise `ulimit -n`, or `LimitNOFILE=` of the
             systemd unit. Reads continue, and writes resume automatically.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-full-disk
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-full-disk
 
       - alert: QuorateDiskFilling
         # Free space rises and falls with each snapshot, so the trend counts only on a disk that is mostly used.
@@ -195,7 +195,7 @@ groups:
             Less than a tenth is free, or the rest lasts less than a day. `df -h DATA_DIR` and `du -sh DATA_DIR` show
             whether the server or other files use the space. Remove those, enlarge the volume, or delete znodes with
             `quorate deleteall PATH`.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-full-disk
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-full-disk
 
       - alert: QuorateMemoryLimit
         expr: quorate_state_memory_bytes > 0.9 * (quorate_state_memory_limit_bytes > 0)
@@ -206,7 +206,7 @@ groups:
           action: >-
             At the limit the server rejects writes that grow the state. Delete znodes with `quorate deleteall PATH`, or
             raise memory_limit on every server.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/limits.md#memory
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/limits.md#memory
 
       - alert: QuorateSlowDisk
         expr: |
@@ -220,7 +220,7 @@ groups:
           action: >-
             Every write waits for the syncs of a quorum. `iostat -x 1` shows the load of the disk: check for other
             processes that write to it.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/disks.md#slow-disks
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks
 
       - alert: QuorateDiskHangs
         expr: quorate_disk_sync_seconds > 10
@@ -231,7 +231,7 @@ groups:
           action: >-
             Check the disk, its controller or its network, beginning with `dmesg`. The other servers go on without it,
             unless it is needed for a quorum: see `quorate members`.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/disks.md#slow-disks
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks
 
       - alert: QuorateSlowCommits
         expr: |
@@ -246,7 +246,7 @@ groups:
           action: >-
             `quorate members` shows the lag and the latency of each server, and `quorate status --server HOST:PORT`
             whether its disk is slow.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-follower-lags
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-follower-lags
 
       - alert: QuorateStalls
         expr: rate(quorate_driver_stalls_total[5m]) > 1
@@ -257,7 +257,7 @@ groups:
           action: >-
             Check with `top` for a lack of processor time, and in the log of slow requests for very large multis, tree
             reads and recursive deletes.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/monitoring.md#log
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/monitoring.md#log
 
       - alert: QuorateSnapshotsFail
         expr: increase(quorate_snapshots_failed_total[1h]) > 0
@@ -267,7 +267,7 @@ groups:
           action: >-
             The server's log output has the reason, and `df -h DATA_DIR` shows the most common one. Without snapshots,
             the transaction log and the time for a restart grow.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-full-disk
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-full-disk
 
       - alert: QuorateDamagedFiles
         expr: increase(quorate_damaged_files_total[1h]) > 0
@@ -277,7 +277,7 @@ groups:
           action: >-
             The server replaces the file by a new snapshot, and its log output names the file. Check the disk with
             `dmesg` and `smartctl`.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/disks.md#damaged-data
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
 
       - alert: QuorateInternalErrors
         expr: increase(quorate_replies_total{result="INTERNAL"}[10m]) > 0
@@ -285,7 +285,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had internal errors"
           action: "Report the errors in the server's log output as bugs, with the output of `quorate version`."
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/errors.md
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/errors.md
 
       - alert: QuorateConnectionsRefused
         expr: |
@@ -297,7 +297,7 @@ groups:
           action: >-
             `ss -tn` lists the connections with their addresses. Find the clients that open too many connections, or
             raise the limit: connections_max, or zookeeper_connections_per_address for the connections of one host.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/limits.md#server
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/limits.md#server
 
       - alert: QuorateReadersTooSlow
         expr: rate(quorate_watches_lagged_total[10m]) > 1 or rate(quorate_outboxes_lost_total[10m]) > 1
@@ -308,7 +308,7 @@ groups:
           action: >-
             Their watches are canceled and have to resume. `quorate sessions` lists the clients. Use fewer or faster
             watchers, or raise watch_bytes.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/configuration.md#memory-disk-and-connections
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/configuration.md#memory-disk-and-connections
 
       - alert: QuorateCertificateExpires
         # The metric is 0 if the expiry is unknown.
@@ -321,7 +321,7 @@ groups:
           action: >-
             Replace the certificate files. The server loads new ones without a restart.
             `openssl x509 -noout -enddate -in FILE` shows the expiry of a certificate; the earliest in the chain counts.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/tls.md#replacing-certificates
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/tls.md#replacing-certificates
 
       - alert: QuorateTakeoverLags
         expr: quorate_takeover_lag_seconds > 5 and quorate_takeover_phase == 1
@@ -332,7 +332,7 @@ groups:
           action: >-
             `quorate takeover status` shows the reason. ZooKeeper's clients are not affected, but reads through the
             other APIs are this old.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/takeover.md#phases
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/zookeeper/takeover.md#phases
 
       - alert: QuorateTakeoverLateWrites
         expr: increase(quorate_takeover_late_writes_total[15m]) > 0
@@ -342,7 +342,7 @@ groups:
           action: >-
             A client connects to ZooKeeper directly, and Quorate lacks its writes: see `quorate takeover status`. Stop
             ZooKeeper, and give the client Quorate's address. The log of Quorate's leader names the session.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/takeover.md#phases
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/zookeeper/takeover.md#phases
 
   - name: quorate-gateway
     rules:
@@ -358,7 +358,7 @@ groups:
           action: >-
             `quorate status` shows whether the servers accept writes. For a separate gateway, run it on the gateway's
             host, with the gateway's --server.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#no-quorum
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#no-quorum
 
       - alert: QuorateGatewaySlow
         expr: |
@@ -372,4 +372,4 @@ groups:
           action: >-
             `quorate members` shows whether a server lags. Compare with the commit and sync times of the servers that
             the gateway uses.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/trouble.md#a-follower-lags
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-follower-lags

@@ -6759,7 +6759,7 @@ components:
         page:
           type: string
           description: The page of the manual that says more.
-          example: trouble.md#no-quorum
+          example: operating/trouble.md#no-quorum
         server_id:
           type:
           - integer

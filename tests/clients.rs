@@ -2,7 +2,7 @@
 //! while their programs are paused for longer than the session timeout, and the leader is killed twice. The clients
 //! reach the servers directly, or through a proxy that passes each stream to another server.
 //!
-//! The programs are `clients/NAME/contender`, which `clients/README.md` describes. The Rust client runs in the process
+//! The programs are `clients/NAME/contender`, which `docs/developing/client-libraries.md` describes. The Rust client runs in the process
 //! of the test.
 
 mod program;

@@ -166,10 +166,10 @@ fn published_crates_have_a_license_and_metadata() {
 #[test]
 fn architecture_page_lists_all_crates() {
     let page =
-        fs::read_to_string(root().join("docs/architecture.md")).expect("the repository has docs/architecture.md");
+        fs::read_to_string(root().join("docs/developing/architecture.md")).expect("the repository has docs/developing/architecture.md");
     for package in packages() {
         let dir = package.dir.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
-        assert!(page.contains(&format!("`{dir}/`")), "docs/architecture.md does not describe {dir}/");
+        assert!(page.contains(&format!("`{dir}/`")), "docs/developing/architecture.md does not describe {dir}/");
     }
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
-// conformance runs the operations of the conformance vectors: see ../README.md.
+// conformance runs the operations of the conformance vectors: see docs/developing/client-libraries.md.
 type conformance struct {
 	client   *Client
 	sessions map[string]*Session

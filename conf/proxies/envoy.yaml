@@ -1,5 +1,5 @@
 # Envoy in front of three servers: the HTTP API and the console below /quorate/, and gRPC, all on port 443.
-# Start it with `envoy -c envoy.yaml`. See docs/proxies.md.
+# Start it with `envoy -c envoy.yaml`. See docs/operating/proxies.md.
 
 static_resources:
   listeners:

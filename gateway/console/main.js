@@ -93,7 +93,7 @@ function showRoute() {
 function deniedScreen(root) {
   const advice = [
     "Your scopes do not allow it. Sign in with another token: see ",
-    manual("tokens.md#scopes", "scopes"),
+    manual("operating/tokens.md#scopes", "scopes"),
     ".",
   ];
   root.append(h.div({ class: "page" }, h.h1("No access"), empty("This screen is not for your account", advice)));

@@ -46,7 +46,7 @@ class Situation:
 
 
 class Healthy(Situation):
-    """Servers with an auth file and a tenant, scraped as docs/metrics.md shows it."""
+    """Servers with an auth file and a tenant, scraped as docs/reference/metrics.md shows it."""
 
     def __init__(self):
         self.issuer = Issuer()

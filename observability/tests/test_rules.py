@@ -6,7 +6,7 @@ from pathlib import Path
 
 OBSERVABILITY = Path(__file__).resolve().parents[1]
 ALERTS = dict(rule.split("\n", 1) for rule in (OBSERVABILITY / "rules.yaml").read_text().split("- alert: ")[1:])
-RUNBOOK = re.compile(r"runbook_url: https://github.com/quorate/quorate/blob/main/(docs/[\w.-]+)(?:#(.+))?")
+RUNBOOK = re.compile(r"runbook_url: https://github.com/quorate/quorate/blob/main/(docs/[\w./-]+)(?:#(.+))?")
 
 
 def anchors(page):

@@ -131,7 +131,7 @@ class Ensemble:
         data.chmod(mode)
 
     def job(self, name: str, *command: str) -> str:
-        """Runs the job for backups, or as in docs/backup.md another command in its pod. Returns the log."""
+        """Runs the job for backups, or as in docs/operating/backup.md another command in its pod. Returns the log."""
         job = json.loads(
             self.run("kubectl", "create", "job", name, "--from=cronjob/quorate-backup", "--dry-run=client", "-ojson")
         )

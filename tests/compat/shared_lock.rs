@@ -1,6 +1,6 @@
 //! Locks shared by clients of gRPC and of ZooKeeper's protocol: the lock recipe of quorate-client excludes those of
 //! kazoo and of Curator. Curator ignores kazoo's locks, so these two use different ones. The table in
-//! `docs/recipes.md` says for each kind of lock which holders it waits for.
+//! `docs/using/locks.md` says for each kind of lock which holders it waits for.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -71,7 +71,7 @@ async fn increment_under_lock(session: &Session, lock: &str, has_ended: &Cell<bo
     increments
 }
 
-/// A row of the table in `docs/recipes.md`.
+/// A row of the table in `docs/using/locks.md`.
 struct Kind<'a> {
     library: &'a str,
     name: &'a str,
@@ -139,7 +139,7 @@ async fn locks_wait_for_the_holders_that_the_manual_names() {
         curator: start(java(&installation).arg(source("TryLock.java"))),
         kazoo: start(Command::new(source("../kazoo/run")).arg("python").arg(source("try_lock.py"))),
     };
-    let page = include_str!("../../docs/recipes.md");
+    let page = include_str!("../../docs/using/locks.md");
     let table = page.lines().skip_while(|line| !line.starts_with("| library |")).take_while(|line| !line.is_empty());
     let kinds: Vec<Kind<'_>> = table.filter_map(Kind::parse).collect();
     assert_eq!(kinds.len(), 11);

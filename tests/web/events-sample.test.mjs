@@ -1,4 +1,4 @@
-// The sample in docs/http-events.md, in a page of another origin: it sends a token, and resumes without a gap.
+// The sample in docs/reference/http.md, in a page of another origin: it sends a token, and resumes without a gap.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { Server, until } from "./harness/processes.mjs";
 import { repository } from "./harness/repository.mjs";
 
 test("the sample of the manual reads an event stream with a token, and resumes it", async (t) => {
-  const [, sample] = /```js\n(.*?)```/s.exec(readFileSync(repository("docs/http-events.md"), "utf8"));
+  const [, sample] = /```js\n(.*?)```/s.exec(readFileSync(repository("docs/reference/http.md"), "utf8"));
   const origin = await serveEmptyPages(t, sample);
   const { args, mint } = ownIssuer(t);
   const token = mint("alice", "znode:read,znode:write");

@@ -1,4 +1,4 @@
-// The page `keycloak.md` of the manual, with a real Keycloak. Its commands run as printed, except for the addresses.
+// The page `operating/keycloak.md` of the manual, with a real Keycloak. Its commands run as printed, except for the addresses.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -43,7 +43,7 @@ async function startKeycloak(t, home) {
 
 /** Returns the commands in a section of the page as one script, and the output that the page shows. */
 function section(heading) {
-  const sections = readFileSync(repository("docs/keycloak.md"), "utf8").split("\n## ");
+  const sections = readFileSync(repository("docs/operating/keycloak.md"), "utf8").split("\n## ");
   const blocks = sections.find((text) => text.startsWith(`${heading}\n`)).match(/(?<=```\n)\$ .*?(?=```)/gs);
   const COMMAND = /^\$ ((?:.*\\\n)*.*<<'END'\n[^]*?^END\n|(?:.*\\\n)*.*\n)/gm;
   const text = blocks.join("");

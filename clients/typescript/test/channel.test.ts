@@ -1,4 +1,4 @@
-// The rules of "Channels" and "Proxies" in `clients/README.md`, against a peer with real HTTP/2.
+// The rules of "Channels" and "Proxies" in `docs/developing/client-libraries.md`, against a peer with real HTTP/2.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,5 +1,5 @@
 // The program `conformance ADDRESS`: performs the operations of the conformance vectors with this client. The protocol
-// is described in `clients/README.md`.
+// is described in `docs/developing/client-libraries.md`.
 
 import { createInterface } from "node:readline";
 

@@ -1,5 +1,5 @@
 // The program `contender ADDRESSES`: shares a lock and follows a znode in the test of all clients. The protocol is
-// described in `clients/README.md`.
+// described in `docs/developing/client-libraries.md`.
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";

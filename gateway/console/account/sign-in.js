@@ -46,7 +46,7 @@ export function signInScreen(root) {
     mayRetry && button("Try again", identify),
     needsTenant && button("Choose a tenant", chooseTenant),
     tokens && [...logins, logins.length > 0 && h.p({ class: "or muted" }, "or"), form],
-    tokens && h.p(manual("tokens.md", "How tokens work")),
+    tokens && h.p(manual("operating/tokens.md", "How tokens work")),
   );
   root.append(card);
   (logins[0] ?? token).focus();
@@ -94,7 +94,7 @@ export async function showAccount() {
   ]);
   const audience = session?.isIdToken && session.provider.audiences.join(" or ");
   const advice = `The provider's access token is not a JWT for the audience ${audience}. If roles or groups are missing here, add this audience at the provider.`;
-  const body = [list, audience && note("plain", advice, " ", manual("keycloak.md", "Example for Keycloak"))];
+  const body = [list, audience && note("plain", advice, " ", manual("operating/keycloak.md", "Example for Keycloak"))];
   // Without a tenant in the address, the servers list those of the user.
   const choose = hasScope("super") ? chooseTenant : () => go(link("tree", "/", { tenant: null }));
   const choices = [

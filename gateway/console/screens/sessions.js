@@ -63,7 +63,7 @@ export function sessionsScreen(root, signal) {
     matching.sort((one, other) => Number(!!troubleOf(other)) - Number(!!troubleOf(one)));
     const advice = [
       "A client opens one when it needs ephemeral znodes, as for a lock. See ",
-      manual("sessions.md", "sessions"),
+      manual("using/sessions.md", "sessions"),
       ".",
     ];
     if (total === 0) return empty("No open sessions", advice);

@@ -50,7 +50,7 @@ export function outageBanner(signal) {
     const stale = unready && [
       h.strong("This is the last known state, which may be out of date. "),
       `${format.sentence(unready)} `,
-      manual("trouble.md", "Read more"),
+      manual("operating/trouble.md", "Read more"),
     ];
     const text = isReached ? stale : "The server does not answer, so this page may be out of date. Trying again…";
     draw(element, text && note("bad", text));

@@ -28,6 +28,6 @@ export function showShortcuts() {
       ),
     ]),
   );
-  const more = h.p(manual("console.md", "Manual of the console"), " · ", h.a({ href: "../docs" }, "HTTP API"));
+  const more = h.p(manual("using/console.md", "Manual of the console"), " · ", h.a({ href: "../docs" }, "HTTP API"));
   return ask({ title: "Keyboard shortcuts", body: [list, more] });
 }

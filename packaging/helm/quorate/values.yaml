@@ -1,4 +1,4 @@
-# The values of the chart, with their defaults. See docs/kubernetes.md.
+# The values of the chart, with their defaults. See docs/operating/kubernetes.md.
 
 # Name of the resources. Empty: from the name of the release. Another name means another ensemble, with new volumes.
 fullnameOverride: ""

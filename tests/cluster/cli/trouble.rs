@@ -1,4 +1,4 @@
-//! The symptoms of `docs/trouble.md` are brought about. `quorate status` names each in its first line, and the remedy
+//! The symptoms of `docs/operating/trouble.md` are brought about. `quorate status` names each in its first line, and the remedy
 //! ends it.
 
 use std::time::{Duration, Instant};

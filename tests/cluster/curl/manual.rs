@@ -1,11 +1,11 @@
-//! Runs the scripts of `docs/curl.md` as they are printed.
+//! Runs the scripts of `docs/using/curl.md` as they are printed.
 
 use quorate_tests::harness::{Server, ServerOptions, free_address, is_running, send_signal};
 use serde_json::{Value, json};
 
 use super::{Shell, children, eventually, expect, queue_becomes, sessions_become};
 
-const PAGE: &str = include_str!("../../../docs/curl.md");
+const PAGE: &str = include_str!("../../../docs/using/curl.md");
 
 /// Returns all scripts below a heading.
 fn scripts<const N: usize>(heading: &str) -> [&'static str; N] {

@@ -49,7 +49,7 @@ async fn full_and_busy_server_is_named_by_another_one() {
     };
     let all = ensemble.wait_for("the memory of server 3 to be the only problem", poll).await;
     let (problem, figures) = (&all["problems"][0], |id: usize| &all["servers"][id - 1]["figures"]);
-    assert_eq!((&problem["server_id"], &problem["page"]), (&json!(3), &json!("limits.md#memory")), "{all}");
+    assert_eq!((&problem["server_id"], &problem["page"]), (&json!(3), &json!("reference/limits.md#memory")), "{all}");
     assert_eq!(figures(3)["memory_limit_bytes"], 8 << 20);
     assert!(figures(3)["reads_per_second"].as_f64() > Some(0.0) && figures(2)["reads_per_second"] == 0.0, "{all}");
     assert!(figures(2)["process_memory_bytes"].as_u64() > Some(9_000_000), "{all}");

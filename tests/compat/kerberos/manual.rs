@@ -1,4 +1,4 @@
-//! The four steps of `docs/security.md` run as printed, except that `/etc/quorate` is a temporary directory.
+//! The four steps of `docs/operating/security.md` run as printed, except that `/etc/quorate` is a temporary directory.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -8,7 +8,7 @@ use tokio::process::Command;
 
 use super::realm::{Realm, assert_contains, tools, wait_until, with_libraries};
 
-const PAGE: &str = include_str!("../../../docs/security.md");
+const PAGE: &str = include_str!("../../../docs/operating/security.md");
 
 /// The indented block of each step.
 fn steps(dir: &str) -> Vec<String> {

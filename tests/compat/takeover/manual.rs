@@ -1,4 +1,4 @@
-//! The takeover in `docs/zookeeper.md` and the way back in `docs/takeover.md`, as they are printed. The three hosts are
+//! The takeover in `docs/zookeeper/overview.md` and the way back in `docs/zookeeper/takeover.md`, as they are printed. The three hosts are
 //! directories and free ports of this machine.
 
 use std::collections::VecDeque;
@@ -166,8 +166,8 @@ async fn stop_zookeeper(zookeeper: &mut [ZooKeeper], host: &Host) {
 
 #[tokio::test]
 async fn long_takeover_and_way_back_work_as_printed() {
-    let mut takeover = Section::of(include_str!("../../../docs/zookeeper.md"), "Take over a running ensemble");
-    let mut way_back = Section::of(include_str!("../../../docs/takeover.md"), "The way back");
+    let mut takeover = Section::of(include_str!("../../../docs/zookeeper/overview.md"), "Take over a running ensemble");
+    let mut way_back = Section::of(include_str!("../../../docs/zookeeper/takeover.md"), "The way back");
     let settings = ["skipACL=yes", "4lw.commands.whitelist=*"].map(str::to_owned).into();
     let mut alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
     let (zookeeper, peers) = (&mut alone.zookeeper, [(); 3].map(|()| free_address()));

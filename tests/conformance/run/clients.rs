@@ -1,5 +1,5 @@
 //! Client libraries: each runs the vectors for unary calls through its program `clients/NAME/conformance`, which
-//! `clients/README.md` describes: directly, and through proxies.
+//! `docs/developing/client-libraries.md` describes: directly, and through proxies.
 
 use std::path::Path;
 use std::process::Stdio;

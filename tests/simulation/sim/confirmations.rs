@@ -9,7 +9,7 @@ use super::driver::FULL_RETRY_US;
 use super::server::Id;
 use super::world::{Event, World};
 
-/// Time after the last batch from which `docs/disks.md` promises that all damage is detected, on a fast disk.
+/// Time after the last batch from which `docs/operating/disks.md` promises that all damage is detected, on a fast disk.
 const PROMISED_US: u64 = 100_000;
 
 #[derive(Default)]

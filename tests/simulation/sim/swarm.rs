@@ -229,7 +229,7 @@ impl Swarm {
         self.has_small_disks = rng.below(8) == 0;
         if self.has_small_disks {
             self.disk.capacity_bytes = pick(rng, &[3 << 20, 4 << 20]);
-            // The state stays below a fifth of the disk, as `docs/disks.md` demands. The log does not.
+            // The state stays below a fifth of the disk, as `docs/operating/disks.md` demands. The log does not.
             (self.clients.value_bytes, self.clients.kept_bytes) = (15_000, 10);
             // Only a full disk leads to a snapshot, and no restore makes the state larger.
             self.snapshot_records = 100_000;

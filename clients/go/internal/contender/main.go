@@ -1,4 +1,4 @@
-// Program contender takes part in the test of all client libraries: see clients/README.md.
+// Program contender takes part in the test of all client libraries: see docs/developing/client-libraries.md.
 package main
 
 import (

@@ -46,7 +46,7 @@ ServerReason: TypeAlias = Literal[
     "NO_SERVER",
     "RESTORE_IN_PROGRESS",
 ]
-"""The reasons of the servers: see `docs/errors.md` in the repository."""
+"""The reasons of the servers: see `docs/reference/errors.md` in the repository."""
 
 ClientReason: TypeAlias = Literal["UNREACHABLE", "CONNECTION_LOST", "TIMEOUT", "CLOSED", "PROTOCOL"]
 """The reasons of this client:

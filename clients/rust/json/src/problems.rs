@@ -40,7 +40,7 @@ pub struct ClusterProblem {
     #[schema(example = "server 3 is not connected: start it")]
     pub text: String,
     /// The page of the manual that says more.
-    #[schema(example = "trouble.md#no-quorum")]
+    #[schema(example = "operating/trouble.md#no-quorum")]
     page: &'static str,
 }
 
@@ -90,7 +90,7 @@ impl Ensemble {
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, &figures.storage?)));
         if lacks_servers {
-            let page = if status.awaited_ids.is_empty() { "trouble.md#no-quorum" } else { "starting.md#three-servers" };
+            let page = if status.awaited_ids.is_empty() { "operating/trouble.md#no-quorum" } else { "operating/starting.md#three-servers" };
             problems.push(match status.missing_servers_with(details) {
                 Some(text) => problem(Critical, None, page, text),
                 None => why_not_serving(status),
@@ -106,12 +106,12 @@ impl Ensemble {
                 "{} exceeded: the leader's log names the paths, and `quorate listquota PATH` shows the usage",
                 if count == 1 { "1 quota is".to_owned() } else { format!("{count} quotas are") }
             );
-            problems.push(problem(Warning, None, "znodes.md#quotas", text));
+            problems.push(problem(Warning, None, "using/znodes.md#quotas", text));
         }
         problems.extend(details.new_tenant_claims.iter().map(|issuer| of_new_claim(status.header.server_id, issuer)));
         if self.is_reconfiguring {
             let text = "a change of the members is not complete yet: stop no server until `quorate members` shows it";
-            problems.push(problem(Warning, None, "membership.md", text.to_owned()));
+            problems.push(problem(Warning, None, "operating/membership.md", text.to_owned()));
         }
         problems.sort_by_key(|problem| problem.severity);
         problems
@@ -144,7 +144,7 @@ impl Ensemble {
                 true => reason.clone(),
                 false => format!("the settings of this server and of server {id} do not fit: {reason}"),
             };
-            problem(Critical, *id, "trouble.md#wrong-addresses", text)
+            problem(Critical, *id, "operating/trouble.md#wrong-addresses", text)
         };
         let is_mistake = |failure: &&ConnectionFailure| {
             let is_cut_off =
@@ -163,16 +163,16 @@ impl Ensemble {
         if disk.full {
             let text =
                 format!("the disk of server {id} is full{space}: {remedy}. If there is space, raise its `ulimit -n`");
-            Some(problem(Critical, id, "trouble.md#a-full-disk", text))
+            Some(problem(Critical, id, "operating/trouble.md#a-full-disk", text))
         } else if self.is_low_on_disk(id) {
             let text = format!("server {id} is low on disk space{space}: {remedy}");
-            Some(problem(Warning, id, "trouble.md#a-full-disk", text))
+            Some(problem(Warning, id, "operating/trouble.md#a-full-disk", text))
         } else {
             let seconds = disk.sync_ms as f64 / 1000.0;
             let text = format!(
                 "the disk of server {id} takes {seconds:.1} s for a sync: `iostat -x 1` shows what else uses it"
             );
-            (disk.sync_ms >= SLOW_SYNC_MS).then(|| problem(Warning, id, "disks.md#slow-disks", text))
+            (disk.sync_ms >= SLOW_SYNC_MS).then(|| problem(Warning, id, "operating/disks.md#slow-disks", text))
         }
     }
 
@@ -196,25 +196,25 @@ impl Ensemble {
                 (_, None) => "check its host, and the network".to_owned(),
             };
             let text = format!("server {id} is not connected{failure}{risk}: {remedy}; if it runs, {there}");
-            ("trouble.md#no-quorum", text)
+            ("operating/trouble.md#no-quorum", text)
         } else if figures.is_none() && details.low_disks.contains(&id) {
-            ("trouble.md#a-full-disk", format!("server {id} is low on disk space: {there}"))
+            ("operating/trouble.md#a-full-disk", format!("server {id} is low on disk space: {there}"))
         } else if is_other && status.serving && (member.synchronizing || member.amnesiac) {
             let text =
                 format!("server {id} is catching up: stop no other server until `quorate members` shows it up to date");
-            (if member.amnesiac { "lost-disks.md" } else { "trouble.md#a-follower-lags" }, text)
+            (if member.amnesiac { "operating/lost-disks.md" } else { "operating/trouble.md#a-follower-lags" }, text)
         } else if is_other && status.serving && member.state == MemberState::Looking {
-            ("trouble.md#a-broken-network", format!("server {id} does not follow the leader{risk}: {there}"))
+            ("operating/trouble.md#a-broken-network", format!("server {id} does not follow the leader{risk}: {there}"))
         } else if let Some(lag) = member.lag.filter(|lag| *lag >= LAG_MIN) {
             let (txns, lag) = (count_of(member.behind.unwrap_or(0), "txn"), format_duration(lag.as_millis()));
             let remedy = if figures.is_some() { "check its disk, and the network to the leader" } else { there };
-            ("trouble.md#a-follower-lags", format!("server {id} lags by {txns} and {lag}: {remedy}"))
+            ("operating/trouble.md#a-follower-lags", format!("server {id} lags by {txns} and {lag}: {remedy}"))
         } else {
             // The other absences are no fault, or have shown up as a cut link.
             let silent =
                 absence.filter(|absence| absence.reason() == AbsenceReason::NoAnswer && member.membership.is_some())?;
             (
-                "trouble.md#a-follower-lags",
+                "operating/trouble.md#a-follower-lags",
                 format!("server {id} has not reported its figures ({}): {there}", silent.text),
             )
         };
@@ -228,7 +228,7 @@ impl Ensemble {
         let failure = self.details.failure(id).filter(|_| id != self.status.header.server_id);
         let failure = failure.map(|failure| format!(" ({})", failure.reason)).unwrap_or_default();
         let text = format!("server {id} runs, but {others} cannot reach it{failure}: check the network between them");
-        Some(problem(Warning, id, "trouble.md#a-broken-network", text))
+        Some(problem(Warning, id, "operating/trouble.md#a-broken-network", text))
     }
 
     /// Compares each clock with the one in the middle, so that a single wrong clock gets the blame.
@@ -244,7 +244,7 @@ impl Ensemble {
                 if ahead_ms > 0 { "ahead of" } else { "behind" }
             );
             let is_wrong = ahead_ms.unsigned_abs() >= CLOCK_DIFFERENCE_MS_MIN;
-            is_wrong.then(|| problem(Warning, id, "trouble.md#a-wrong-clock", text))
+            is_wrong.then(|| problem(Warning, id, "operating/trouble.md#a-wrong-clock", text))
         };
         let other = format!("that of server {middle}");
         let among_servers = clocks.iter().filter_map(|(ms, id)| compare(*id, ms.saturating_sub(middle_ms), &other));
@@ -258,7 +258,7 @@ fn of_damage(id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
          log names them. Check the disk with `dmesg` and `smartctl`",
         count_of(disk.damaged_files, "file")
     );
-    (disk.damaged_files > 0).then(|| problem(Warning, id, "disks.md", text))
+    (disk.damaged_files > 0).then(|| problem(Warning, id, "operating/disks.md", text))
 }
 
 fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
@@ -270,7 +270,7 @@ fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
         format_size(limit)
     );
     let severity = if used >= limit { Critical } else { Warning };
-    (limit > 0 && used > limit / 10 * 9).then(|| problem(severity, id, "limits.md#memory", text))
+    (limit > 0 && used > limit / 10 * 9).then(|| problem(severity, id, "reference/limits.md#memory", text))
 }
 
 fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterProblem> {
@@ -282,7 +282,7 @@ fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = Clu
             left_ms => (Warning, format!("expires in {}", format_duration(left_ms.into()))),
         };
         let text = format!("the certificate of server {id} for {api} {state}: replace its file");
-        Some(problem(severity, id, "tls.md#replacing-certificates", text))
+        Some(problem(severity, id, "operating/tls.md#replacing-certificates", text))
     })
 }
 
@@ -291,7 +291,7 @@ fn of_new_claim(id: u32, issuer: &str) -> ClusterProblem {
         "the tenant_claim of issuer {issuer} is new, so until its next start server {id} accepts tokens without a \
          tenant, outside of all tenants: set tenant_required in the auth file to true, or to false to go on so"
     );
-    problem(Warning, id, "tenant-migration.md#tenants-in-a-running-ensemble", text)
+    problem(Warning, id, "operating/tenants.md#tenants-in-a-running-ensemble", text)
 }
 
 /// For a server that lacks no voters.
@@ -301,7 +301,7 @@ fn why_not_serving(status: &Status) -> ClusterProblem {
         0 => format!("server {own} has no leader: if that lasts, run `quorate status` at each of the other servers"),
         _ => format!("server {own} is catching up with the leader: `quorate members` shows its progress"),
     };
-    problem(Critical, own, "trouble.md#no-quorum", text)
+    problem(Critical, own, "operating/trouble.md#no-quorum", text)
 }
 
 /// Returns "server 1", or "servers 1, 2".

@@ -1,5 +1,5 @@
 // Channel: one `Channel` stream. It sends the calls of each turn of the event loop in one message, and passes on the
-// replies. The rules are in `clients/README.md`.
+// replies. The rules are in `docs/developing/client-libraries.md`.
 //
 // Invariant: of a call that was abandoned, only a gap in the ids remains. Calls are encoded only while the
 // stream accepts data, so a server that does not read or does not answer makes nothing grow.

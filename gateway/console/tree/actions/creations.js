@@ -103,7 +103,7 @@ export function exposureWarning({ exposed, places }, remedy) {
   const { top } = places.get(parent) ?? {};
   const access = exposed.every((path) => isOpen(places.get(path)?.acl)) ? "read and change" : "read";
   const more = exposed.length > 1 && ` and ${format.count(exposed.length - 1, "more znode")}`;
-  const protect = manual("acls.md#protected-subtrees", "protect the subtree");
+  const protect = manual("using/acls.md#protected-subtrees", "protect the subtree");
   const advice = top
     ? "An ACL of its own counts even in a protected subtree."
     : h.span(

@@ -33,7 +33,7 @@ export function aclTab(root, subject, signal) {
     });
     const toolbar = h.div(
       { class: "row toolbar" },
-      h.p({ class: "muted grow" }, "What no entry of the ", manual("acls.md", "ACL"), " grants is denied."),
+      h.p({ class: "muted grow" }, "What no entry of the ", manual("using/acls.md", "ACL"), " grants is denied."),
       acl.some(({ scheme }) => scheme === "digest") && passwordOffer(path),
       subject.allows("a") &&
         button([icon("edit"), "Edit"], change(acl), {
@@ -67,7 +67,7 @@ export function aclTab(root, subject, signal) {
       h.div(
         { class: "grow" },
         toggle,
-        h.p({ class: "muted" }, state, manual("acls.md#protected-subtrees", "How protection works")),
+        h.p({ class: "muted" }, state, manual("using/acls.md#protected-subtrees", "How protection works")),
       ),
       !isTop &&
         !outerTop &&

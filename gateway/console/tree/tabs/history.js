@@ -32,7 +32,7 @@ export function historyTab(root, subject, signal) {
       const more = button("Show older changes", () => ((wanted += STEP), update()), { "data-key": "more" });
       const limit = [
         "Servers keep only the newest changes of all znodes together, so a busy ensemble ",
-        manual("search.md#history-of-a-znode", "forgets sooner"),
+        manual("using/search.md#history-of-a-znode", "forgets sooner"),
         ".",
       ];
       if (signal.aborted) return;

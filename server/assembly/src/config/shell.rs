@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// The command that makes the data directory of a stopped server usable again: see `docs/lost-disks.md`.
+/// The command that makes the data directory of a stopped server usable again: see `docs/operating/lost-disks.md`.
 #[must_use]
 pub fn recover_command(data_dir: &Path) -> String {
     // The operator may be in another directory than the server.

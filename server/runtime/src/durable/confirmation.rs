@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use quorate_storage::{Disk, Log, LogError, MetaFile};
 
 /// Time without a batch after which the last one is confirmed. With its own sync, the confirmation is then durable
-/// within the 100 ms that `docs/disks.md` promises. More frequent batches cause no further sync.
+/// within the 100 ms that `docs/operating/disks.md` promises. More frequent batches cause no further sync.
 const CONFIRM_AFTER: Duration = Duration::from_millis(80);
 
 pub struct Confirmation<D: Disk> {
