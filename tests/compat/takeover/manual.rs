@@ -1,5 +1,5 @@
-//! The takeover in `docs/zookeeper/overview.md` and the way back in `docs/zookeeper/takeover.md`, as they are printed. The three hosts are
-//! directories and free ports of this machine.
+//! The takeover and the way back in `docs/zookeeper/takeover.md`, as they are printed. The three hosts are directories
+//! and free ports of this machine.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -166,7 +166,7 @@ async fn stop_zookeeper(zookeeper: &mut [ZooKeeper], host: &Host) {
 
 #[tokio::test]
 async fn long_takeover_and_way_back_work_as_printed() {
-    let mut takeover = Section::of(include_str!("../../../docs/zookeeper/overview.md"), "Take over a running ensemble");
+    let mut takeover = Section::of(include_str!("../../../docs/zookeeper/takeover.md"), "Take over a running ensemble");
     let mut way_back = Section::of(include_str!("../../../docs/zookeeper/takeover.md"), "The way back");
     let settings = ["skipACL=yes", "4lw.commands.whitelist=*"].map(str::to_owned).into();
     let mut alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
