@@ -19,6 +19,7 @@ mod http_session;
 mod import;
 mod large_znodes;
 pub(crate) mod locks;
+mod manual;
 mod memory_limit;
 mod metrics;
 mod monitoring;

@@ -31,7 +31,7 @@ pub use ensemble::{Ensemble, EnsembleOptions};
 pub use faults::{FaultCounts, Faults, FileKinds};
 pub use gateway::Gateway;
 pub use network::Network;
-pub use own_network::{enter_own_network, replace_file, test_in_own_network};
+pub use own_network::{enter_own_network, is_in_own_network, replace_file, test_in_own_network};
 pub use ports::free_address;
 pub use process::{ProcessStats, is_running, send_signal};
 pub use proxy::Proxy;

@@ -165,8 +165,8 @@ fn published_crates_have_a_license_and_metadata() {
 
 #[test]
 fn architecture_page_lists_all_crates() {
-    let page =
-        fs::read_to_string(root().join("docs/developing/architecture.md")).expect("the repository has docs/developing/architecture.md");
+    let page = fs::read_to_string(root().join("docs/developing/architecture.md"))
+        .expect("the repository has docs/developing/architecture.md");
     for package in packages() {
         let dir = package.dir.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
         assert!(page.contains(&format!("`{dir}/`")), "docs/developing/architecture.md does not describe {dir}/");
@@ -179,12 +179,19 @@ fn links_lead_to_files_and_headings() {
         let words = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         words.replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "")
     };
+    let in_pages = Regex::new(r"\]\(([^): @]+)\)").unwrap();
+    // Messages, alerts, the console and comments name pages of the manual.
+    let in_code =
+        Regex::new(r"\b((?:using|operating|zookeeper|reference|developing)/[a-z-]+\.md(?:#[a-z-]+)?)").unwrap();
     let mut broken = Vec::new();
-    for page in sources("md").iter().filter(|page| !page.path.starts_with("tests/")) {
-        let links = page.text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-        for link in links.filter(|link| !link.contains([':', ' ', '@'])) {
+    for page in &sources("") {
+        let (links, from) = match Path::new(&page.path).extension() {
+            Some(extension) if extension == "md" => (&in_pages, page.path.as_str()),
+            _ => (&in_code, "docs/README.md"),
+        };
+        for (_, [link]) in links.captures_iter(&page.text).map(|found| found.extract()) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let here = root().join(&page.path);
+            let here = root().join(from);
             let target = if file.is_empty() { here } else { here.with_file_name(file) };
             let has_heading = |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == heading);
             if !target.exists() || !heading.is_empty() && !fs::read_to_string(target).is_ok_and(has_heading) {
@@ -193,6 +200,15 @@ fn links_lead_to_files_and_headings() {
         }
     }
     assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn index_lists_every_page_of_the_manual() {
+    let index = include_str!("../docs/README.md");
+    for page in sources("md") {
+        let name = page.path.strip_prefix("docs/").filter(|name| name.contains('/'));
+        assert!(name.is_none_or(|name| index.contains(&format!("({name})"))), "docs/README.md lacks {}", page.path);
+    }
 }
 
 #[test]
@@ -341,8 +357,8 @@ fn sources(extension: &str) -> Vec<SourceFile> {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
             if path.is_dir() {
-                let is_generated =
-                    ["target", "node_modules", "__pycache__", "quorate-data", "dist"].contains(&name.as_str());
+                let is_generated = ["target", "node_modules", "__pycache__", "quorate-data", "dist", "tutorial"]
+                    .contains(&name.as_str());
                 if !is_generated && (!name.starts_with('.') || name == ".ci") {
                     dirs.push(path);
                 }

@@ -63,8 +63,14 @@ pub fn replace_file(path: &str, replacement: &Path) {
     assert!(mounted.success(), "{path} cannot be replaced");
 }
 
+/// Whether this run of a test was started by [`enter_own_network`].
+#[must_use]
+pub fn is_in_own_network() -> bool {
+    std::env::var_os(CASE).is_some()
+}
+
 pub(super) fn assert_in_own_network() {
-    assert!(std::env::var_os(CASE).is_some(), "the test does not run in its own network");
+    assert!(is_in_own_network(), "the test does not run in its own network");
 }
 
 fn test_name() -> String {

@@ -90,7 +90,11 @@ impl Ensemble {
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, &figures.storage?)));
         if lacks_servers {
-            let page = if status.awaited_ids.is_empty() { "operating/trouble.md#no-quorum" } else { "operating/starting.md#three-servers" };
+            let page = if status.awaited_ids.is_empty() {
+                "operating/trouble.md#no-quorum"
+            } else {
+                "operating/starting.md#three-servers"
+            };
             problems.push(match status.missing_servers_with(details) {
                 Some(text) => problem(Critical, None, page, text),
                 None => why_not_serving(status),
