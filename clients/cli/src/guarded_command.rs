@@ -52,8 +52,9 @@ command. It has its own process group, unless standard input is a terminal: then
 SIGINT, SIGQUIT and SIGHUP are not forwarded, because the terminal sends them to
 the command, too.
 
-On Linux, the processes that the command starts end with it, also after kill -9
-of this program. To keep one running, start it with setsid.";
+On Linux, the processes that the command starts end when the lock is lost, also
+after kill -9 of this program. To keep one running, start it with setsid. If the
+command exits by itself, its background processes continue without the lock.";
 
 /// Arguments that `lock` and `elect` share.
 #[derive(Args, Debug)]
@@ -78,7 +79,7 @@ pub(crate) struct GuardedCommand {
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub(crate) session_timeout: Duration,
 
-    /// Time between SIGTERM and SIGKILL when the lock or leadership is lost, or the command leaves processes behind
+    /// Time between SIGTERM and SIGKILL when the lock or leadership is lost
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     grace: Duration,
 

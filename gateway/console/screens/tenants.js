@@ -32,7 +32,11 @@ export function tenantsScreen(root, signal) {
   const thenRefresh = (action) => () => action().then(refresh);
 
   async function read() {
-    const about = ["A tenant is a team that sees only its own znodes. See ", manual("operating/tenants.md", "tenants"), "."];
+    const about = [
+      "A tenant is a team that sees only its own znodes. See ",
+      manual("operating/tenants.md", "tenants"),
+      ".",
+    ];
     /** @type {Api.Tenant[] | undefined} */
     const all = isMember ? [await requestJson("v1/tenant", { signal })] : await readTenants(signal);
     if (!all) return empty("Tenants need an auth file", about);

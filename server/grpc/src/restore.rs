@@ -106,7 +106,7 @@ impl RestoreUpload {
         let labels = [footer.counts[LABEL_COUNT], self.label];
         if labels[0] != labels[1] && !labels.contains(&0) && !self.force_cluster {
             let detail = "the backup is from an ensemble with another backup_label, such as another release of the Helm \
-                          chart; set `force_cluster` to restore it anyway";
+                          chart; set `force_cluster` (--force-cluster) to restore it anyway";
             return Err(refused("piece", detail));
         }
         self.send_rest().await?;
@@ -153,7 +153,8 @@ impl RestoreUpload {
         let (source, target) = (header.cluster_id, self.handles.published.header().cluster);
         if source != target && !self.force_cluster {
             let detail = format!(
-                "the backup is from ensemble {source}, but this is {target}; set `force_cluster` to restore it anyway"
+                "the backup is from ensemble {source}, but this is {target}; set `force_cluster` (--force-cluster) to \
+                 restore it anyway"
             );
             return Err(refused("piece", detail));
         }

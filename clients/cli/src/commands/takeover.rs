@@ -44,7 +44,8 @@ pub struct Takeover {
     #[arg(long, group = "switch")]
     rehearse: bool,
 
-    /// A server whose process is stopped, and which cannot confirm that its relays are closed; may be repeated
+    /// A server whose process is stopped, and which cannot confirm that its relays are closed; may be repeated. If it still
+    /// runs, writes through it are lost
     #[arg(long, value_name = "ID", value_delimiter = ',', group = "switch")]
     stopped: Vec<u32>,
 

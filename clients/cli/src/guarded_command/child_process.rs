@@ -57,7 +57,7 @@ impl ChildProcess {
         self.0.stdin.take()
     }
 
-    /// Waits until the command and the processes that it has left behind have ended. Returns the command's exit code.
+    /// Waits until the command has ended, and after a stop also its processes. Returns the command's exit code.
     pub(crate) async fn wait(&mut self) -> Result<u8, Failure> {
         let status = self.0.wait().await.map_err(|error| Failure::io("cannot wait for the command", &error))?;
         Ok(supervisor::exit_code(status.code(), status.signal()))

@@ -163,7 +163,8 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_SYNC_LIMIT_MS", value_name = "MS")]
     pub sync_limit_ms: Option<u64>,
 
-    /// Maximum time without progress while a server copies the leader's state, in milliseconds [default: 10000]
+    /// Longest time that a new leader waits for a quorum, or for a server that does not answer, in milliseconds
+    /// [default: 10000]
     #[arg(long, env = "QUORATE_INIT_LIMIT_MS", value_name = "MS")]
     pub init_limit_ms: Option<u64>,
 
