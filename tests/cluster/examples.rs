@@ -141,3 +141,12 @@ fn load_balancing_example_uses_available_servers() {
         "{\"anna\": 3, \"berta\": 3, \"clara\": 3}\n{\"anna\": 5, \"clara\": 5}\n{\"anna\": 4, \"clara\": 4}\n";
     check_output("load_balancing", expected);
 }
+
+#[test]
+fn readme_shows_the_tour_and_its_output() {
+    let readme = include_str!("../../clients/rust/README.md");
+    let (_header, code) = include_str!("../../clients/rust/examples/tour.rs").split_once("\n\n").unwrap();
+    assert!(readme.contains(&format!("```rust\n{code}```\n")), "the README does not contain tour.rs");
+    let (_, transcript) = readme.split_once("$ cargo run --quiet\n").unwrap();
+    check_output("tour", transcript.split_once("```").unwrap().0);
+}
