@@ -169,6 +169,8 @@ test("the history restores an old value, also of a deleted znode", async (t) => 
   const { client, page } = await start(t, { "/a": "v0" }, "#/tree/a?tab=history");
   for (let version = 1; version <= 25; version++) await client.put({ "/a": `v${version}` });
   await shows(page.getByRole("list"), "Version 25");
+  // The history can be ahead of the value, which the dialog compares with.
+  await page.reload();
   await button(page, "Show older changes").click();
   await button(page, "Restore version 1").click();
   assert.deepEqual(await changedLines(dialog(page)), ["-v25", "+v1"]);
