@@ -279,7 +279,7 @@ impl Inspect {
             printer.json(&document)?;
         } else {
             let text = serde_json::to_string_pretty(&document).map_err(|error| Failure::Other(error.to_string()))?;
-            printer.line(&text)?;
+            printer.data(format!("{text}\n").as_bytes())?;
         }
         refused.map_or(Ok(()), Err)
     }

@@ -3,6 +3,7 @@
 mod backups;
 mod bench;
 mod changes;
+mod control_characters;
 mod ensembles;
 mod exports;
 mod failures;

@@ -48,7 +48,7 @@ fn cannot_ask(error: io::Error) -> Failure {
 }
 
 pub(crate) fn question(what: &str) -> String {
-    format!("{what}? [y/N] ")
+    format!("{}? [y/N] ", crate::escape_lines(what))
 }
 
 pub(crate) fn name_question(what: &str) -> String {

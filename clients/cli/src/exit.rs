@@ -276,10 +276,11 @@ impl fmt::Display for Failure {
             Failure::Ended { message, .. } => return f.write_str(message.as_deref().unwrap_or_default()),
             Failure::BrokenPipe => return f.write_str("standard output was closed"),
         };
+        let message = crate::escape_line(error.message());
         match error.path() {
             // Many server messages already name the path.
-            Some(path) if !error.message().contains(path) => write!(f, "{path}: {}", error.message())?,
-            _ => f.write_str(error.message())?,
+            Some(path) if !error.message().contains(path) => write!(f, "{}: {message}", crate::escape_line(path))?,
+            _ => f.write_str(&message)?,
         }
         // Messages about TLS already have advice.
         let has_advice =

@@ -39,6 +39,7 @@ pub use self::report::{print_message, report, report_usage};
 pub use self::run::{run, run_with};
 pub use self::shell::editor::{Complete, Editor, Input, MessagePrinter};
 pub use self::signals::{Signals, ignores_hangup};
+pub use self::text::{escape_line, escape_lines};
 pub use quorate_json::parse_rfc3339;
 
 /// Formats milliseconds since the Unix epoch as `2026-11-21T09:08:35.120Z`.

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::exit::Failure;
 use crate::global::OutputFormat;
+use crate::text::{escape_line, escape_lines};
 
 /// Prints results. The output is buffered: call [`Printer::flush`] before a wait.
 pub struct Printer {
@@ -37,10 +38,15 @@ impl Printer {
         self.bytes(&line)
     }
 
-    /// Prints a line of text.
+    /// Prints one line of text. Control characters in it are escaped, including line breaks.
     pub fn line(&mut self, text: &str) -> Result<(), Failure> {
-        self.bytes(text.as_bytes())?;
+        self.bytes(escape_line(text).as_bytes())?;
         self.bytes(b"\n")
+    }
+
+    /// Prints data unchanged, except that a terminal gets no control characters besides line breaks and tabs.
+    pub fn data(&mut self, data: &[u8]) -> Result<(), Failure> {
+        if self.is_terminal { self.bytes(escape_lines(data).as_bytes()) } else { self.bytes(data) }
     }
 
     /// Prints text or data unchanged.

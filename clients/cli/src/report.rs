@@ -11,6 +11,7 @@ use quorate_client::{Client, Reason};
 
 use crate::exit::Failure;
 use crate::global::OutputFormat;
+use crate::text::escape_lines;
 
 /// Time limit of the status request.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -40,8 +41,14 @@ async fn is_unready(client: &Client) -> bool {
     matches!(tokio::time::timeout(STATUS_TIMEOUT, client.is_serving()).await, Ok(Ok(false)))
 }
 
-/// Prints a message on standard error. Standard error may be closed: then `eprintln!` would panic.
+/// Prints a message on standard error, with control characters escaped. Line breaks stay, so pass what another user
+/// wrote through [`crate::escape_line`]. Paths have no control characters.
 pub fn print_message(message: impl Display) {
+    print_unchanged(&escape_lines(message.to_string()));
+}
+
+/// Standard error may be closed: then `eprintln!` would panic.
+fn print_unchanged(message: &str) {
     let _ = writeln!(io::stderr(), "{message}");
 }
 
@@ -49,7 +56,7 @@ pub fn print_message(message: impl Display) {
 pub fn report(failure: &Failure, output: OutputFormat) -> ExitCode {
     match (failure, output) {
         (Failure::BrokenPipe | Failure::Ended { message: None, .. }, _) => {}
-        (_, OutputFormat::Json) => print_message(failure.to_json()),
+        (_, OutputFormat::Json) => print_unchanged(&failure.to_json()),
         (_, OutputFormat::Text) => print_message(format_args!("quorate: {failure}")),
     }
     ExitCode::from(failure.code())

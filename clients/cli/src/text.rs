@@ -1,5 +1,6 @@
 //! Text output of results.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use bytes::Bytes;
@@ -8,6 +9,34 @@ pub(crate) use quorate_json::words::{count_of, format_duration, format_size};
 
 use crate::document::hex;
 use crate::rfc3339;
+
+/// Writes control characters as `\n` or `\u{1b}`, so that the text of another user can neither add lines nor command
+/// the terminal. Backslashes stay: scripts read paths and ids that have them.
+pub fn escape_line(text: &str) -> Cow<'_, str> {
+    if !text.contains(char::is_control) {
+        return text.into();
+    }
+    escape_unless(text, |_| false).into()
+}
+
+/// As [`escape_line`], but keeps line breaks and tabs. Bytes that are not UTF-8 become `\xff`.
+pub fn escape_lines(text: impl AsRef<[u8]>) -> String {
+    let is_layout = |rest: &str| rest.starts_with(['\n', '\t']) || rest.starts_with("\r\n");
+    let chunks = text.as_ref().utf8_chunks();
+    chunks.map(|chunk| escape_unless(chunk.valid(), is_layout) + &chunk.invalid().escape_ascii().to_string()).collect()
+}
+
+/// `is_kept` gets the text from a control character on.
+fn escape_unless(text: &str, is_kept: impl Fn(&str) -> bool) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for (at, character) in text.char_indices() {
+        match character.is_control() && !is_kept(&text[at..]) {
+            true => escaped.extend(character.escape_debug()),
+            false => escaped.push(character),
+        }
+    }
+    escaped
+}
 
 /// Formats a stat like zkCli, but with RFC 3339 times.
 pub(crate) fn stat_block(stat: &Stat) -> String {

@@ -1,11 +1,11 @@
 //! `Output`: the results and messages of commands. `EventPrinter`: the events of a session and of its watches.
 
 use std::fmt::Display;
-use std::io::{self, BufWriter, Stdout, Write as _};
+use std::io::{self, BufWriter, IsTerminal as _, Stdout, Write as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate_cli::{MessagePrinter, print_message};
+use quorate_cli::{MessagePrinter, escape_lines, print_message};
 
 /// Prints results on standard output and messages on standard error, in the order of the calls.
 pub(super) struct Output(BufWriter<Stdout>);
@@ -15,12 +15,16 @@ impl Output {
         Output(BufWriter::new(io::stdout()))
     }
 
+    /// Escapes control characters as [`print_message`] does.
     pub(super) fn line(&mut self, text: impl Display) -> io::Result<()> {
-        writeln!(self.0, "{text}")
+        writeln!(self.0, "{}", escape_lines(text.to_string()))
     }
 
-    /// Prints data unchanged, and a line feed.
+    /// Prints data and a line feed. Control characters are escaped only for a terminal.
     pub(super) fn data(&mut self, data: &[u8]) -> io::Result<()> {
+        if self.0.get_ref().is_terminal() {
+            return writeln!(self.0, "{}", escape_lines(data));
+        }
         self.0.write_all(data)?;
         self.0.write_all(b"\n")
     }

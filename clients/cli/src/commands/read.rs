@@ -87,7 +87,7 @@ impl Get {
         if self.base64 {
             return printer.line(&base64::engine::general_purpose::STANDARD.encode(data));
         }
-        printer.bytes(data)?;
+        printer.data(data)?;
         // A line break is added only for terminals and before further output: a file gets exactly the data.
         if (printer.is_terminal() || self.stat || self.watch) && !data.ends_with(b"\n") {
             printer.bytes(b"\n")?;

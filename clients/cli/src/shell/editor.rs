@@ -63,8 +63,9 @@ pub struct Editor {
 pub struct MessagePrinter(Option<Arc<Mutex<dyn ExternalPrinter + Send>>>);
 
 impl MessagePrinter {
-    /// Prints a text and a line feed.
+    /// Prints a text as [`print_message`] does.
     pub fn print(&self, text: &str) {
+        let text = crate::escape_lines(text);
         let is_printed = self
             .0
             .as_ref()

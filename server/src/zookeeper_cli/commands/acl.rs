@@ -1,5 +1,6 @@
 //! Commands about permissions and identities.
 
+use quorate_cli::escape_line;
 use quorate_types::{AclEntry, Perms};
 
 use super::read::Subtree;
@@ -48,7 +49,7 @@ pub(super) async fn get_acl(words: &[String], client: &Client, out: &mut Output)
     let arguments = Arguments::parse(words, &["s"], &[])?;
     let (acl, stat) = client.acl(arguments.operand(0).ok_or_else(|| usage("getAcl"))?).await?;
     for AclEntry { perms, scheme, id } in &acl {
-        out.line(format_args!("'{scheme},'{id}\n: {}", format::permissions(*perms)))?;
+        out.line(format_args!("'{scheme},'{}\n: {}", escape_line(id), format::permissions(*perms)))?;
     }
     if arguments.has("s") {
         out.line(format::stat(&stat))?;
@@ -85,7 +86,7 @@ pub(super) async fn add_auth(words: &[String], client: &Client) -> Result<(), Fa
 pub(super) async fn who_am_i(client: &Client, out: &mut Output) -> Result<(), Failure> {
     let identities = client.who_am_i().await?;
     out.line("Auth scheme: User")?;
-    identities.iter().try_for_each(|(scheme, user)| out.line(format_args!("{scheme}: {user}")))?;
+    identities.iter().try_for_each(|(scheme, user)| out.line(format_args!("{scheme}: {}", escape_line(user))))?;
     Ok(())
 }
 

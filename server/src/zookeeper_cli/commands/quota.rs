@@ -53,7 +53,7 @@ impl fmt::Display for Amounts {
         if !others.is_empty() {
             f.write_str("=")?;
         }
-        others.into_iter().try_for_each(|(key, amount)| write!(f, ";{key}={amount}"))
+        others.into_iter().try_for_each(|(key, amount)| write!(f, ";{}={amount}", quorate_cli::escape_line(key)))
     }
 }
 
