@@ -1,6 +1,7 @@
 //! `quorate backup`, `restore`, `recover`, `snapshot` and `export-zookeeper`. These commands verify snapshot files with
 //! the server's own code, so they are here and not among the client commands in `quorate-cli`.
 
+mod acl_changes;
 mod backup;
 mod export_zookeeper;
 mod inspect;

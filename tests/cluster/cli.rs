@@ -14,6 +14,7 @@ mod logs;
 mod manuals;
 mod multis;
 mod point_in_time;
+mod restored_acls;
 mod shell;
 mod sidecar;
 mod text_files;

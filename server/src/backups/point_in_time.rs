@@ -48,7 +48,7 @@ fn parse_time(text: &str) -> Result<i64, String> {
 pub(super) struct PointInTimeState {
     pub(super) verified: VerifiedSnapshot,
     pub(super) summary: ReplaySummary,
-    tree: Tree,
+    pub(super) tree: Tree,
 }
 
 /// How the state was rebuilt.

@@ -2,21 +2,25 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use futures_util::stream;
-use quorate_cli::{Failure, Printer, print_message};
-use quorate_client::Client;
+use quorate_cli::{Failure, Printer, escape_line, print_message};
+use quorate_client::{CallOptions, Client};
+use quorate_tree::Tree;
+use quorate_types::TenantName;
 use serde::Serialize;
 
 use super::point_in_time::{PointInTimeState, ReplayLimit, ReplaySummary};
 use super::progress::Progress;
 use super::snapshot_verifier::VerifiedSnapshot;
-use super::{SnapshotDocument, hex, inspect};
+use super::{SnapshotDocument, acl_changes, backup, hex, inspect};
+use crate::logs;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -36,6 +40,9 @@ Sessions, ephemeral znodes and request ids of the backup are not restored. A
 restore that fails changes nothing. Restores need every permission on /, which
 all clients have by default.
 
+ACLs are restored, too. The command first reads the present state, and names the
+subtrees that lose their protection or get back another ACL.
+
 With --log, a server's log is replayed on top of the backup, or of one of that
 server's own snapshots, up to the given txn or time.
 
@@ -45,6 +52,9 @@ resume`. Unlike a restore of the whole state, one that fails can leave the
 tenant with a part of its znodes. Then repeat the restore.";
 
 const CHUNK_BYTES: usize = 256 * 1024;
+
+/// Time for a server to write a snapshot of the present state. Less than for a backup: the restore may be urgent.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Environment variable with the default of `--tenant`.
 const TENANT_VARIABLE: &str = "QUORATE_TENANT";
@@ -70,6 +80,10 @@ pub(crate) struct Restore {
     #[arg(long)]
     force_cluster: bool,
 
+    /// Do not name the ACLs that change, which saves the time and the memory for reading the present state
+    #[arg(long)]
+    no_acl_warnings: bool,
+
     /// Replace only the znodes of this tenant, which must be suspended [default: the tenant in the variable
     /// QUORATE_TENANT, or else the whole state]
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -90,6 +104,8 @@ struct RestoredDocument<'a> {
     #[serde(flatten)]
     summary: Option<ReplaySummary>,
     restored_zxid: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Restore {
@@ -99,9 +115,17 @@ impl Restore {
             return Err(Failure::Usage("--from needs --tenant: only a tenant can get a part of a backup".to_owned()));
         }
         let name = self.file.as_ref().map(|file| file.display().to_string()).unwrap_or_default();
-        let (verified, summary, chunks) = match (&self.log, &self.file) {
-            (Some(dir), file) => from_log(PointInTimeState::rebuild(file.as_deref(), dir, &self.until)?),
-            (None, Some(file)) => from_file(file, &name)?,
+        let (verified, summary, warnings, chunks) = match (&self.log, &self.file) {
+            (Some(dir), file) => {
+                let state = PointInTimeState::rebuild(file.as_deref(), dir, &self.until)?;
+                let warnings = self.acl_warnings(client, &state.tree, tenant.as_deref()).await;
+                let (verified, (summary, chunks)) = (state.verified.clone(), state.into_chunks());
+                (verified, Some(summary), warnings, Box::new(chunks) as Chunks)
+            }
+            (None, Some(file)) => {
+                let (verified, tree, chunks) = from_file(file, &name)?;
+                (verified, None, self.acl_warnings(client, &tree, tenant.as_deref()).await, chunks)
+            }
             (None, None) => return Err(Failure::Usage("a backup file or --log is required".to_owned())),
         };
         let backup = match summary {
@@ -110,7 +134,11 @@ impl Restore {
         };
         if !self.yes {
             let lines = summary.iter().flat_map(ReplaySummary::lines).chain(backup.lines());
-            let _ = lines.into_iter().try_for_each(|line| writeln!(io::stderr(), "{line}"));
+            lines.for_each(|line| print_message(escape_line(&line)));
+        }
+        // A script expects only JSON on standard error, and finds the warnings in the result.
+        if !(self.yes && printer.is_json()) {
+            warnings.iter().for_each(|warning| print_message(format_args!("warning: {}", escape_line(warning))));
         }
         let replaced = match &tenant {
             None => "replacing the whole state of the ensemble with the state above".to_owned(),
@@ -129,7 +157,8 @@ impl Restore {
         }
         let restored_zxid = hex(restore.await?.zxid);
         if printer.is_json() {
-            return printer.json(&RestoredDocument { tenant: tenant.as_deref(), backup, summary, restored_zxid });
+            let tenant = tenant.as_deref();
+            return printer.json(&RestoredDocument { tenant, backup, summary, restored_zxid, warnings });
         }
         printer.line(&match tenant {
             None => format!("restored {} znodes as of {}, at {restored_zxid}", backup.znodes, backup.zxid),
@@ -140,6 +169,42 @@ impl Restore {
             ),
         })
     }
+
+    /// Never fails: an ensemble whose state cannot be read may need the restore most.
+    async fn acl_warnings(&self, client: &Client, restored: &Tree, tenant: Option<&str>) -> Vec<String> {
+        if self.no_acl_warnings {
+            return Vec::new();
+        }
+        // The servers refuse an invalid name.
+        let Ok(tenant) = tenant.map(TenantName::new).transpose() else { return Vec::new() };
+        let root = tenant.as_ref().map_or("/", TenantName::root);
+        match self.present_state(client).await {
+            Ok(present) => {
+                let unknown =
+                    |_| format!("changes of ACLs after {}, where the log ends, are not named", present.applied());
+                let unknown = self.log.as_ref().map(unknown);
+                let mut warnings = acl_changes::describe(present, root, restored, self.from.as_deref().unwrap_or(root));
+                warnings.extend(unknown);
+                warnings
+            }
+            Err(failure) => vec![format!(
+                "subtrees that were protected after {} lose their protection, and cannot be named: {}",
+                restored.applied(),
+                failure.to_string().lines().next().unwrap_or_default()
+            )],
+        }
+    }
+
+    /// A caller who may restore may also take a snapshot, which has the znodes that this caller cannot read.
+    async fn present_state(&self, client: &Client) -> Result<Tree, Failure> {
+        // For a new snapshot, a server deletes its oldest one, which the next attempt with --log may need.
+        if let Some(dir) = &self.log {
+            let log = logs::open(dir)?.pop().expect("a log has at least one part");
+            return Ok(PointInTimeState::newest(dir, &log)?.tree);
+        }
+        let call = client.snapshot().options(CallOptions { timeout: Some(SNAPSHOT_TIMEOUT), ..CallOptions::default() });
+        Ok(backup::receive(call, &mut io::sink(), "the state").await?.1)
+    }
 }
 
 /// Returns the tenant that the variable names. Replaces invalid UTF-8, so that the server rejects the name: without a
@@ -148,26 +213,20 @@ fn tenant_in(variable: Option<OsString>) -> Option<String> {
     variable.filter(|name| !name.is_empty()).map(|name| name.to_string_lossy().into_owned())
 }
 
-/// The state to restore: its description, how it was rebuilt (`None` for a backup file), and the bytes of the backup.
-type StateToRestore = (VerifiedSnapshot, Option<ReplaySummary>, Box<dyn Iterator<Item = Bytes> + Send>);
+/// The bytes of a backup.
+type Chunks = Box<dyn Iterator<Item = Bytes> + Send>;
 
-fn from_log(state: PointInTimeState) -> StateToRestore {
-    let verified = state.verified.clone();
-    let (summary, chunks) = state.into_chunks();
-    (verified, Some(summary), Box::new(chunks))
-}
-
-fn from_file(file: &Path, name: &str) -> Result<StateToRestore, Failure> {
+fn from_file(file: &Path, name: &str) -> Result<(VerifiedSnapshot, Tree, Chunks), Failure> {
     if file.as_os_str() == "-" {
         return Err(Failure::Usage(
             "a backup is read twice, so it cannot come from standard input: use a file".to_owned(),
         ));
     }
-    let (verified, _) = inspect::read(file)?;
+    let (verified, tree) = inspect::read(file)?;
     let opened = File::open(file).map_err(|error| Failure::Other(format!("cannot read {name}: {error}")))?;
     let progress = Progress::new(verified.bytes.unwrap_or_default());
     let mut reader = FileReader { file: opened, name: name.to_owned(), progress };
-    Ok((verified, None, Box::new(std::iter::from_fn(move || reader.next()))))
+    Ok((verified, tree, Box::new(std::iter::from_fn(move || reader.next()))))
 }
 
 /// Reads a backup in chunks, and shows the progress.
