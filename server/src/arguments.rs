@@ -75,7 +75,10 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
             "import",
         ],
     ),
-    ("Permissions and quotas", &["getAcl", "setAcl", "protect", "whoami", "setquota", "listquota", "delquota"]),
+    (
+        "Permissions and quotas",
+        &["getAcl", "setAcl", "protect", "access", "whoami", "setquota", "listquota", "delquota"],
+    ),
     ("Tokens and tenants", &["token", "tenant"]),
     ("Changes", &["watch", "history", "addWatch", "removewatches"]),
     ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),

@@ -18,12 +18,14 @@
 //! | `quick_start` | the commands of a new user |
 //! | `tenants` | the commands of operators, and of teams that share servers |
 //! | `protection` | a protected subtree, and another token of the same tenant |
+//! | `acl_changes` | who gains and loses access by `protect`, `access` and `import` |
 //! | `load` | who sees which paths and clients in `quorate top` |
 //! | `neighbours` | a tenant that fills its limits, or has many znodes expire, does not harm another |
 //! | `new_member` | a server joins an ensemble that requires tokens and certificates |
 //! | `secrets` | which texts in logs, metrics, traces and errors the harness detects as secrets |
 
 mod access;
+mod acl_changes;
 mod claims;
 mod commands;
 mod grpc;

@@ -4,9 +4,9 @@ use clap::Subcommand;
 use quorate_client::Client;
 
 use crate::commands::{
-    acl, add_watch, bench, config, count, create, delete, du, elect, ephemerals, export, history, import, list, lock,
-    members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status, sync, takeover,
-    tenant, top, tree, version, watch, who_am_i,
+    access, acl, add_watch, bench, config, count, create, delete, du, elect, ephemerals, export, history, import, list,
+    lock, members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status, sync,
+    takeover, tenant, top, tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -51,6 +51,9 @@ pub enum Command {
     /// Make a subtree private: its znodes, and those that are created in it later
     #[command(after_help = protect::EXAMPLES, after_long_help = with_exit_codes(protect::EXAMPLES))]
     Protect(protect::Protect),
+    /// Give an identity access to a subtree, or take it away
+    #[command(subcommand, after_help = access::EXAMPLES, after_long_help = with_exit_codes(access::EXAMPLES))]
+    Access(access::AccessCommand),
     /// Show where the space goes: the size of a subtree, and its biggest parts
     #[command(after_help = du::EXAMPLES, after_long_help = with_exit_codes(du::EXAMPLES))]
     Du(du::Du),
@@ -219,7 +222,8 @@ impl Command {
             Command::Deleteall(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::GetAcl(command) => command.run(client, printer).await,
             Command::SetAcl(command) => command.run(client, printer).await,
-            Command::Protect(command) => command.run(client, printer).await,
+            Command::Protect(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
+            Command::Access(command) => command.run(client, printer).await,
             Command::Du(command) => command.run(client, printer).await,
             Command::SetQuota(command) => command.run(client, printer).await,
             Command::ListQuota(command) => command.run(client, printer).await,

@@ -1,6 +1,7 @@
 //! The commands: their arguments, examples and implementations. Also parts that they share: `change` is an operation of
 //! `multi`, and the modules `export_*` are the formats of `export` and `import`.
 
+pub(crate) mod access;
 pub(crate) mod acl;
 pub(crate) mod add_watch;
 pub(crate) mod bench;

@@ -36,7 +36,7 @@ pub(crate) async fn warn_if_any_open(client: &Client, paths: impl Iterator<Item 
 
 /// Returns the nearest private ancestor of an open znode.
 async fn private_ancestor<'a>(client: &Client, path: &'a str) -> Result<Option<&'a str>, Error> {
-    let paths: Vec<&str> = successors(Some(path), |path| parent_of(path)).take(1 + ANCESTORS_MAX).collect();
+    let paths: Vec<&str> = lineage_of(path).take(1 + ANCESTORS_MAX).collect();
     let reads = paths.iter().fold(client.multi_read(), |reads, path| reads.add(client.acl(*path)));
     let results = reads.timeout(TIMEOUT).await?.results;
     let Some(Ok(ReadResult::Acl(own))) = results.first() else { return Ok(None) };
@@ -53,6 +53,11 @@ async fn private_ancestor<'a>(client: &Client, path: &'a str) -> Result<Option<&
 
 fn grants_all(acl: &Acl, perms: Perms) -> bool {
     acl.0.iter().any(|entry| entry.scheme == "world" && entry.perms.contains(perms))
+}
+
+/// The path and those of its ancestors, up to the root.
+pub(crate) fn lineage_of(path: &str) -> impl Iterator<Item = &str> {
+    successors(Some(path), |path| parent_of(path))
 }
 
 pub(crate) fn parent_of(path: &str) -> Option<&str> {

@@ -7,6 +7,8 @@
 // `println!` and `eprintln!` panic if their stream is closed: use `Printer` and `print_message`.
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+mod acl_entries;
+mod acl_rewrite;
 mod command;
 mod commands;
 mod concurrent_requests;

@@ -207,6 +207,9 @@ async fn run_command(
         Command::Deleteall(delete) => {
             return delete.run(&client, printer, async |what| editor.confirm(what).await).await;
         }
+        Command::Protect(protect) => {
+            return protect.run(&client, printer, async |what| editor.confirm(what).await).await;
+        }
         Command::Sessions(sessions) => {
             return sessions.run(&client, printer, async |what| editor.confirm(what).await).await;
         }

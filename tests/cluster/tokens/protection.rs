@@ -163,7 +163,7 @@ async fn events_until_last(mut watch: quorate_client::Watch) -> Result<String, E
     }
 }
 
-fn start_shop(files: &AuthFiles) -> Server {
+pub(super) fn start_shop(files: &AuthFiles) -> Server {
     let server = files.start_server();
     User::new(files, &server, "--subject operator --scope cluster:admin").run("quorate tenant create shop");
     server

@@ -9,6 +9,7 @@ use quorate_json::StatDocument;
 use quorate_json::acl::{self, AclEntryDocument};
 use serde::Serialize;
 
+use crate::acl_entries::{Issuers, issuer_of};
 use crate::concurrent_requests::send_until_failure;
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
@@ -158,6 +159,9 @@ impl SetAcl {
             Err(error) if error.is_retryable() => return Err(error.into()),
             Err(_) => false,
         };
+        if self.acl.0.iter().any(|entry| issuer_of(&entry.scheme, &entry.id).is_some()) {
+            Issuers::read(client).await?.warn_of_missing(&self.acl.0);
+        }
         let warning = (was_protected && !self.acl.is_for_subtree()).then(|| {
             let remedy = "to change the ACL and keep the protection, use `quorate protect`";
             format!("warning: {} is no longer protected, so new znodes do not get its ACL; {remedy}", self.path)

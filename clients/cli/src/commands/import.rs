@@ -1,6 +1,7 @@
 //! The command `import`.
 
 mod deferred_parents;
+mod destination;
 mod rehearsal;
 mod results;
 
@@ -18,6 +19,7 @@ use quorate_client::{Acl, Client, Error, Reason, Stat};
 use tokio::runtime::Handle;
 
 use self::deferred_parents::{Importer, finish_heir, heirs, parents_with_acl, set_data_and_acl};
+use self::destination::Destination;
 use self::rehearsal::DataProbe;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
 use crate::commands::export_document::{Contents, ImportedZnode};
@@ -35,6 +37,7 @@ Examples:
   quorate import app.ndjson --to /restored       /app/x becomes /restored/x
   quorate import app.ndjson --to /old/app        /app/x becomes /old/app/x
   quorate import app.ndjson --existing overwrite
+  quorate import app.ndjson --to /prod/app --inherit-acl
   quorate export --server old:7181 | quorate import - --server new:7181
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
@@ -57,6 +60,10 @@ pub struct Import {
     /// Action for znodes that exist
     #[arg(long, value_enum, default_value_t = Existing::Fail)]
     existing: Existing,
+
+    /// Ignore the ACLs in the file: new znodes get the ACL of their place in a protected subtree
+    #[arg(long)]
+    inherit_acl: bool,
 
     /// Check the file and count the changes, without making them
     #[arg(short = 'n', long)]
@@ -89,9 +96,14 @@ impl Import {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Source { top, nodes, ephemeral } = self.read_source(client).await?;
+        let Source { top, mut nodes, ephemeral } = self.read_source(client).await?;
         rehearsal::check_znodes(client, &self.file.display().to_string(), &nodes).await?;
         check_parents(client, &nodes).await?;
+        let destination = Destination::read(client, &nodes, self.existing == Existing::Fail).await?;
+        match self.inherit_acl {
+            true => destination.inherit(&mut nodes)?,
+            false => destination.warn_of_gains(&nodes),
+        }
         let importer = &Importer::identify(client, &nodes).await?;
         self.check_protection(importer, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
@@ -399,7 +411,7 @@ fn move_path(path: &str, from: &str, to: &str) -> Option<String> {
 }
 
 /// Creates a progress bar on standard error. It is hidden if standard error is not a terminal.
-pub(super) fn progress_bar(znodes: usize) -> ProgressBar {
+pub(crate) fn progress_bar(znodes: usize) -> ProgressBar {
     let bar = ProgressBar::with_draw_target(Some(znodes as u64), ProgressDrawTarget::stderr());
     if let Ok(style) = ProgressStyle::with_template("{bar:40} {pos}/{len} znodes, {per_sec}, {eta} left") {
         bar.set_style(style);
@@ -433,7 +445,9 @@ mod tests {
             let (path, data) = ("/".to_owned(), data.map(Into::into));
             let root = ImportedZnode { path, data, mode: CreateMode::Persistent, acl: None, line: None };
             let stat = Stat { data_length, ..Stat::default() };
-            Import { file: PathBuf::new(), to: None, existing, dry_run: true }.predict(&root, Some(&stat)).ok()
+            Import { file: PathBuf::new(), to: None, existing, inherit_acl: false, dry_run: true }
+                .predict(&root, Some(&stat))
+                .ok()
         };
         let with_data = [None, Some(Outcome::Skipped), Some(Outcome::Overwritten)];
         for (existing, outcome) in [Existing::Fail, Existing::Skip, Existing::Overwrite].into_iter().zip(with_data) {
@@ -449,7 +463,8 @@ mod tests {
     fn advice_puts_the_import_below_an_existing_znode() {
         let advise = |to: Option<&str>, top, existing| {
             let to = to.map(str::to_owned);
-            Import { file: PathBuf::new(), to, existing: Existing::Fail, dry_run: false }.advise_target(top, existing)
+            Import { file: PathBuf::new(), to, existing: Existing::Fail, inherit_acl: false, dry_run: false }
+                .advise_target(top, existing)
         };
         let advice = "to import /a/app below /old, use --to /old/app";
         assert_eq!(advise(Some("/old/"), "/a/app", "/old").as_deref(), Some(advice));

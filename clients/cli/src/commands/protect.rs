@@ -1,19 +1,18 @@
 //! The command `protect`.
 
+use std::collections::BTreeSet;
+use std::io::{self, IsTerminal as _};
+
 use clap::Args;
-use futures_util::{StreamExt as _, stream};
-use indicatif::ProgressBar;
-use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason, TreeNode};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason};
 use serde::Serialize;
 
 use super::acl::parse_acl;
-use super::import::progress_bar;
-use crate::concurrent_requests::IN_FLIGHT_MAX;
+use crate::acl_entries::{Issuers, beyond, for_descendants, is_stricter, issuer_of, masked, names};
+use crate::acl_rewrite::{AclRewrite, Cause, Step, Subtree, Unchanged, Znode, plan, print_list, rehearse};
 use crate::exit::Failure;
-use crate::hidden_znodes::HiddenZnodes;
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -23,15 +22,9 @@ Examples:
 
 The znode is created if it is missing. All its descendants get the ACL, except
 for other protected subtrees. So do znodes that are created later without an ACL
-of their own; ZooKeeper's clients always send one. Repeat the command to change
-the ACL. To end the protection, use `quorate setAcl`.";
-
-/// Maximum number of passes over a large subtree. Further passes would only find znodes that clients keep creating with
-/// ACLs of their own.
-const PASSES_MAX: usize = 4;
-
-/// Maximum number of other protected subtrees that a message names.
-const NAMED_MAX: usize = 5;
+of their own; ZooKeeper's clients always send one. Repeat the command to replace
+the ACL, or use `quorate access` to add or remove one identity. To end the
+protection, use `quorate setAcl`.";
 
 #[derive(Args, Debug)]
 pub struct Protect {
@@ -41,31 +34,39 @@ pub struct Protect {
     /// Entries scheme:id:perms, separated by commas; `auth` stands for your own identities
     #[arg(value_parser = parse_acl, default_value = "auth::cdrwa")]
     acl: Acl,
+
+    /// On a terminal, do not ask before widening stricter ACLs or leaving no administrator
+    #[arg(short, long)]
+    yes: bool,
 }
 
 #[derive(Serialize)]
 struct ProtectedDocument<'a> {
     path: &'a str,
     created: bool,
-}
-
-/// The ACL for the top of a protected subtree, such that setting it leaves the descendants as they are.
-pub(super) fn only_for_top(mut acl: Acl) -> Acl {
-    if acl.is_for_subtree() {
-        acl.0.push(AclEntry { perms: Perms::default(), scheme: "subtree".into(), id: "unchanged".into() });
-    }
-    acl
-}
-
-/// The ACL that the descendants of a protected znode get.
-pub(super) fn for_descendants(acl: &Acl) -> Acl {
-    Acl(acl.0.iter().filter(|entry| entry.scheme != "subtree").cloned().collect())
+    #[serde(skip_serializing_if = "Unchanged::is_empty")]
+    unchanged: Unchanged,
 }
 
 impl Protect {
-    pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    pub(crate) async fn run(
+        self,
+        client: &Client,
+        printer: &mut Printer,
+        confirm: impl AsyncFnOnce(&str) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
         let (path, acl) = (&self.path, self.acl.clone().for_subtree());
-        self.name_exceptions(client).await?;
+        let own = client.who_am_i().await?.identities;
+        let (widens, mut unchanged) = match Subtree::read(client, path).await {
+            Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => Default::default(),
+            subtree => self.preview(&subtree?, &resolved(&acl, &own)),
+        };
+        let locks_out = self.warn_of_lockout(&Issuers::read(client).await?, &own);
+        let is_attended = io::stdin().is_terminal() && io::stderr().is_terminal() && printer.is_terminal();
+        if (widens || locks_out) && is_attended && !self.yes {
+            confirm(&format!("protecting {path} with this ACL")).await?;
+        }
+        let mut is_partial = false;
         let created = match client.set_acl(path, acl.clone()).await {
             Ok(_) => false,
             Err(error) if error.reason() == Reason::NoNode => {
@@ -76,8 +77,12 @@ impl Protect {
                     _ => true,
                 }
             }
-            Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge) => {
-                self.protect_large(client, &acl).await.map(|()| false)?
+            Err(error) if error.maybe_applied() => return Err(error.into()),
+            Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge | Reason::NoAuth) => {
+                unchanged = self.protect_in_steps(client, &acl, &own).await?;
+                is_partial = unchanged.has_failure()
+                    || error.reason() == Reason::NoAuth && unchanged.has_any(&[Cause::Unreadable, Cause::Ephemeral]);
+                false
             }
             Err(error) if error.reason() == Reason::InvalidAcl && error.message().contains("auth entry") => {
                 let advice = "use a token, a certificate or a password, or name the users of the subtree in an ACL";
@@ -85,141 +90,105 @@ impl Protect {
             }
             Err(error) => return Err(error.into()),
         };
+        unchanged.0.retain(|cause, _| ![Cause::Reserved, Cause::Protected].contains(cause));
+        unchanged.print();
         if printer.is_json() {
-            return printer.json(&ProtectedDocument { path, created });
+            printer.json(&ProtectedDocument { path, created, unchanged })?;
+        } else if !is_partial {
+            printer.line(&format!("{path} is protected"))?;
         }
-        printer.line(&format!("{path} is protected"))
+        let remedy = "a super user or an administrator of the tenant can finish this with the same ACL";
+        match is_partial {
+            true => Err(Failure::Other(format!("{path} has the new ACL except in the znodes above: {remedy}"))),
+            false => Ok(()),
+        }
     }
 
-    /// Names the parts that keep their ACLs. Another caller may have protected them beforehand, to keep access to them.
-    async fn name_exceptions(&self, client: &Client) -> Result<(), Error> {
-        let Listing { inner_tops, hidden, .. } = match self.list(client, |_| false).await {
-            Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => return Ok(()),
-            listing => listing?,
+    /// What the servers do in one txn.
+    fn decide(&self, znode: &Znode, acl: &Acl) -> Step {
+        let acl = if znode.path == self.path { acl.clone() } else { znode.limit(&for_descendants(acl)) };
+        Step::at_border(znode, &self.path).unwrap_or(Step::Set(acl))
+    }
+
+    /// Names the other protected subtrees, which a caller may have made to keep access, and the stricter znodes that the
+    /// ACL widens. Returns whether it widens any.
+    fn preview(&self, subtree: &Subtree, acl: &Acl) -> (bool, Unchanged) {
+        let (changes, unchanged) = plan(subtree, |znode| self.decide(znode, acl));
+        let tops = unchanged.0.get(&Cause::Protected);
+        let tops = subtree.znodes.iter().filter(|znode| tops.is_some_and(|tops| tops.contains(&znode.path)));
+        let tops = tops.map(|Znode { path, acl, .. }| {
+            format!("{path} is protected by itself, and keeps its ACL {}", for_descendants(acl))
+        });
+        print_list("not changed", &tops.collect());
+        let stricter = changes.iter().filter(|(znode, _)| is_stricter(&znode.acl, &znode.limit(&subtree.top().acl)));
+        let widened = stricter.filter_map(|(znode, acl)| {
+            let gains: Vec<String> = beyond(acl, &znode.acl).map(masked).collect();
+            (!gains.is_empty()).then(|| format!("{} gains {}", znode.path, gains.join(",")))
+        });
+        let widened: BTreeSet<String> = widened.collect();
+        print_list("warning: this widens stricter ACLs, which `quorate access add` would leave alone", &widened);
+        (!widened.is_empty(), unchanged)
+    }
+
+    /// Returns whether the subtree may be left without an administrator.
+    fn warn_of_lockout(&self, issuers: &Issuers, own: &[Identity]) -> bool {
+        issuers.warn_of_missing(&self.acl.0);
+        let proven = own.iter().filter_map(|own| issuer_of(&own.scheme, &own.id)).map(str::to_owned);
+        let is_sure = Issuers(issuers.0.clone().or_else(|| Some(proven.collect()))).can_administer(&self.acl);
+        let cause = match issuers.can_administer(&self.acl) {
+            false => "no caller gets the permission `a`, so",
+            true if !is_sure => "the servers do not tell their issuers; if they lack those in this ACL,",
+            true if grants(&self.acl, own, Perms::ADMIN) => return false,
+            true => "no entry with the permission `a` names you; if the others are misspelt,",
         };
-        for (path, acl) in inner_tops.iter().take(NAMED_MAX) {
-            print_message(format_args!("{path} is protected by itself, and keeps its ACL {}", for_descendants(acl)));
-        }
-        if let Some(more @ 1..) = inner_tops.len().checked_sub(NAMED_MAX) {
-            print_message(format_args!("so do {}", count_of(more as u64, "more protected subtree")));
-        }
-        if let Some(hidden) = hidden.describe() {
-            print_message(format_args!("warning: the subtree has {hidden}; others may keep access to that part"));
-        }
-        Ok(())
+        print_message(format_args!("warning: {cause} only a super user can change the ACL of {} again", self.path));
+        !is_sure
     }
 
-    /// For a subtree that is too large for one txn. A caller whom the ACL leaves out could not look for the znodes that
-    /// are created meanwhile, so the ACL includes that caller until no znode is open.
-    async fn protect_large(&self, client: &Client, acl: &Acl) -> Result<(), Failure> {
-        let mut is_private = false;
-        if let Some(with_caller) = including(acl, &client.who_am_i().await?.identities) {
-            is_private = self.protect_in_passes(client, &with_caller).await?;
-        }
-        if !self.protect_in_passes(client, acl).await? {
+    /// For a subtree that one txn cannot protect. A caller whom the ACL leaves out could not look for the znodes that are
+    /// created meanwhile, so the ACL includes that caller until no znode is open.
+    async fn protect_in_steps(&self, client: &Client, acl: &Acl, own: &[Identity]) -> Result<Unchanged, Error> {
+        rehearse(client, &self.path, acl).await.map_err(|error| match error.reason() {
+            Reason::TooLarge if error.message().contains(" entries") => {
+                Error::new(error.reason(), format!("{}; the protection needs entries of its own", error.message()))
+            }
+            _ => error,
+        })?;
+        let rewrite_to = async |acl: &Acl| {
+            let mut rewrite = AclRewrite { hides_past: true, ..AclRewrite::default() };
+            let subtree = Subtree::read(client, &self.path).await?;
+            // An ACL with an entry `auth` differs from all stored ones.
+            let is_settled =
+                rewrite.run(client, subtree, |znode, stored| self.decide(znode, stored.unwrap_or(acl))).await?;
+            Ok::<_, Error>((is_settled, rewrite.unchanged))
+        };
+        let perms = Perms::READ | Perms::ADMIN;
+        let with_caller = Acl([&acl.0[..], &[AclEntry { perms, scheme: "auth".into(), id: String::new() }]].concat());
+        // The caller may have no name, and the ACL no room for it.
+        let includes_caller = !grants(acl, own, perms) && rehearse(client, &self.path, &with_caller).await.is_ok();
+        let is_private = includes_caller && rewrite_to(&with_caller).await?.0;
+        let (is_settled, unchanged) = rewrite_to(acl).await?;
+        if !is_settled {
             let risk = if is_private { "still grant you access" } else { "be open" };
             let remedy = "to be sure, have a caller whom the ACL grants `r` and `a` repeat the command";
             print_message(format_args!("warning: znodes that were created meanwhile may {risk}: {remedy}"));
         }
-        Ok(())
-    }
-
-    /// Each further pass finds the znodes that were created during the one before it. Each ends with the top, because the
-    /// servers hide the earlier changes of the subtree at that moment. Returns whether a last look has found no more.
-    async fn protect_in_passes(&self, client: &Client, acl: &Acl) -> Result<bool, Failure> {
-        // Until the first pass is complete, this may have an entry `auth`, and then differs from all stored ACLs.
-        let mut wanted = for_descendants(acl);
-        let (mut kept, mut is_complete) = (0, false);
-        for pass in 0..PASSES_MAX {
-            let Listing { znodes, .. } = self.list(client, |found| *found != wanted).await?;
-            is_complete = pass > 0 && znodes.len() as u64 == kept;
-            if is_complete {
-                break;
-            }
-            let progress = progress_bar(znodes.len());
-            let result = set_all(client, &znodes, &wanted, &progress).await;
-            progress.finish_and_clear();
-            kept = result.inspect_err(|_| {
-                print_message(format_args!("{} is not protected yet: repeat the command", self.path));
-            })?;
-            client.set_acl(&self.path, only_for_top(acl.clone())).await?;
-            if !client.check_access(&self.path).await?.perms.contains(Perms::READ | Perms::ADMIN) {
-                break;
-            }
-            wanted = for_descendants(&client.acl(&self.path).await?.acl);
-        }
-        if kept > 0 {
-            let kept = count_of(kept, "ephemeral znode");
-            print_message(format_args!("not changed: {kept}, such as those of held locks"));
-        }
-        Ok(is_complete)
-    }
-
-    /// Reads the subtree, without the parts that others decide about, and lists the descendants with certain ACLs.
-    async fn list(&self, client: &Client, is_listed: impl Fn(&Acl) -> bool) -> Result<Listing, Error> {
-        let mut tree = client.stream_tree(&self.path).with_acl().await?;
-        let mut listing = Listing { znodes: Vec::new(), inner_tops: Vec::new(), hidden: HiddenZnodes::new() };
-        let mut skipped = None::<String>;
-        while let Some(node) = tree.next().await {
-            let TreeNode { path, stat, acl, .. } = node?;
-            if skipped.as_ref().is_some_and(|prefix| path.starts_with(prefix)) {
-                continue;
-            }
-            let (is_top, acl) = (path == self.path, acl.unwrap_or_default());
-            let is_reserved = ["/zookeeper", "/tenants"].contains(&&*client.outside_chroot(&path).1);
-            if !is_top && (is_reserved || acl.is_for_subtree()) {
-                listing.hidden.on_returned(0);
-                skipped = Some(format!("{path}/"));
-                listing.inner_tops.extend((!is_reserved).then_some((path, acl)));
-                continue;
-            }
-            listing.hidden.on_returned(stat.num_children);
-            if !is_top && is_listed(&acl) {
-                listing.znodes.push(Listed { is_ephemeral: stat.is_ephemeral(), path });
-            }
-        }
-        Ok(listing)
+        Ok(unchanged)
     }
 }
 
-struct Listing {
-    /// Parents first.
-    znodes: Vec<Listed>,
-    /// The tops of other protected subtrees, with their ACLs.
-    inner_tops: Vec<(String, Acl)>,
-    hidden: HiddenZnodes,
+/// Whether an entry grants these permissions to the caller with the identities `own`.
+fn grants(acl: &Acl, own: &[Identity], perms: Perms) -> bool {
+    acl.0.iter().filter(|entry| entry.perms.contains(perms)).any(|entry| {
+        ["auth", "world"].contains(&&*entry.scheme) || own.iter().any(|own| names(entry, &own.scheme, &own.id))
+    })
 }
 
-struct Listed {
-    path: String,
-    is_ephemeral: bool,
-}
-
-/// The ACL with an entry that lets the caller read and change ACLs. `None` if it has one, or if none can name the caller.
-fn including(acl: &Acl, identities: &[Identity]) -> Option<Acl> {
-    let perms = Perms::READ | Perms::ADMIN;
-    let is_own = |entry: &AclEntry| {
-        ["auth", "world"].contains(&&*entry.scheme)
-            || identities.iter().any(|own| own.scheme == entry.scheme && own.id == entry.id)
-    };
-    let is_included = acl.0.iter().any(|entry| is_own(entry) && entry.perms.contains(perms));
-    let has_name = identities.iter().any(|own| ["jwt", "x509", "digest"].contains(&&*own.scheme));
-    let own = AclEntry { perms, scheme: "auth".into(), id: String::new() };
-    (has_name && !is_included).then(|| Acl([&acl.0[..], &[own]].concat()))
-}
-
-/// Sets the ACLs, children first: then a repeated command can still read the znodes that are left. Returns the number of
-/// ephemeral znodes whose ACL the caller may not change.
-async fn set_all(client: &Client, znodes: &[Listed], acl: &Acl, progress: &ProgressBar) -> Result<u64, Error> {
-    let sets = znodes.iter().rev().map(|znode| async move { (znode, client.set_acl(&znode.path, acl.clone()).await) });
-    let (mut results, mut kept) = (stream::iter(sets).buffered(IN_FLIGHT_MAX), 0);
-    while let Some((znode, result)) = results.next().await {
-        match result {
-            Err(error) if error.reason() == Reason::NoAuth && znode.is_ephemeral => kept += 1,
-            Err(error) if error.reason() != Reason::NoNode => return Err(error),
-            _ => {}
-        }
-        progress.inc(1);
+/// The ACL with the caller's identities in place of `auth`. Only for comparisons, since a digest lacks its hash.
+fn resolved(acl: &Acl, own: &[Identity]) -> Acl {
+    let (auth, mut entries): (Vec<_>, Vec<_>) = acl.0.iter().cloned().partition(|entry| entry.scheme == "auth");
+    for Identity { scheme, id } in own.iter().filter(|own| ["jwt", "x509", "digest"].contains(&&*own.scheme)) {
+        entries.extend(auth.iter().map(|auth| AclEntry { perms: auth.perms, scheme: scheme.clone(), id: id.clone() }));
     }
-    Ok(kept)
+    Acl(entries)
 }

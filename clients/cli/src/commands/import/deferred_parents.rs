@@ -8,8 +8,8 @@ use std::iter::successors;
 
 use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Identity, MultiReply, Perms, ReadResult, Reason};
 
+use crate::acl_entries::{for_descendants, only_for_top};
 use crate::commands::export_document::ImportedZnode;
-use crate::commands::protect::{for_descendants, only_for_top};
 use crate::exposure::parent_of;
 
 /// Maximum number of entries that servers accept in an ACL.

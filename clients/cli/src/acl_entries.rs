@@ -1,0 +1,77 @@
+//! What the entries of an ACL mean, as far as a client can tell: it does not know who has a role or an address.
+
+use quorate_client::{Acl, AclEntry, Client, Error, Perms};
+
+use crate::report::print_message;
+
+/// The ACL for the top of a protected subtree, such that setting it leaves the descendants as they are.
+pub(crate) fn only_for_top(mut acl: Acl) -> Acl {
+    if acl.is_for_subtree() {
+        acl.0.push(AclEntry { perms: Perms::default(), scheme: "subtree".into(), id: "unchanged".into() });
+    }
+    acl
+}
+
+/// The ACL that the descendants of a protected znode get.
+pub(crate) fn for_descendants(acl: &Acl) -> Acl {
+    Acl(acl.0.iter().filter(|entry| entry.scheme != "subtree").cloned().collect())
+}
+
+/// Whether an entry may be for this identity. Servers often tell only the name of a digest, as `NAME` or `NAME:x`.
+pub(crate) fn names(entry: &AclEntry, scheme: &str, id: &str) -> bool {
+    let lacks_hash = |id: &str| id.split_once(':').is_none_or(|(_, hash)| hash == "x");
+    let is_by_name = scheme == "digest" && (lacks_hash(id) || lacks_hash(&entry.id));
+    entry.scheme == scheme && (entry.id == id || is_by_name && entry.id.split(':').next() == id.split(':').next())
+}
+
+/// What `acl` grants, but `other` does not.
+pub(crate) fn beyond<'a>(acl: &'a Acl, other: &'a Acl) -> impl Iterator<Item = AclEntry> + 'a {
+    acl.0.iter().filter(move |entry| entry.scheme != "subtree" && acl != other).filter_map(|entry| {
+        let same = other.0.iter().filter(|found| found.scheme == "world" || names(found, &entry.scheme, &entry.id));
+        let perms = same.fold(entry.perms.0, |perms, found| perms & !found.perms.0);
+        (perms != 0).then(|| AclEntry { perms: Perms(perms), ..entry.clone() })
+    })
+}
+
+/// Whether `acl` denies something that `other` grants.
+pub(crate) fn is_stricter(acl: &Acl, other: &Acl) -> bool {
+    beyond(other, acl).next().is_some()
+}
+
+/// The entry for a message, which may end up in a log: without the hash of a password.
+pub(crate) fn masked(entry: AclEntry) -> String {
+    match entry.id.split_once(':').filter(|_| entry.scheme == "digest") {
+        Some((name, _)) => format!("digest:{name}:x:{}", entry.perms),
+        None => entry.to_string(),
+    }
+}
+
+pub(crate) fn issuer_of<'a>(scheme: &str, id: &'a str) -> Option<&'a str> {
+    id.split_once('/').filter(|_| ["jwt", "role"].contains(&scheme)).map(|(issuer, _)| issuer)
+}
+
+/// The names of the issuers in the servers' auth file; `None` if the servers do not tell them.
+pub(crate) struct Issuers(pub(crate) Option<Vec<String>>);
+
+impl Issuers {
+    pub(crate) async fn read(client: &Client) -> Result<Issuers, Error> {
+        client.who_am_i().await.map(|_| Issuers(None))
+    }
+
+    fn missing<'a>(&self, entry: &'a AclEntry) -> Option<&'a str> {
+        let known = self.0.as_ref()?;
+        issuer_of(&entry.scheme, &entry.id).filter(|issuer| !known.iter().any(|name| name == issuer))
+    }
+
+    /// Whether any caller could have the permission to change this ACL.
+    pub(crate) fn can_administer(&self, acl: &Acl) -> bool {
+        let is_void = |entry: &AclEntry| entry.scheme == "subtree" || names(entry, "x509", "");
+        acl.0.iter().any(|entry| entry.perms.contains(Perms::ADMIN) && !is_void(entry) && self.missing(entry).is_none())
+    }
+
+    pub(crate) fn warn_of_missing(&self, entries: &[AclEntry]) {
+        for (entry, issuer) in entries.iter().filter_map(|entry| Some((entry, self.missing(entry)?))) {
+            print_message(format_args!("warning: {entry} matches no caller: the servers have no issuer `{issuer}`"));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! `Destination`: the ACLs at the place of an import, compared with those in the file.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use futures_util::{StreamExt as _, stream};
+use quorate_client::{Acl, Client, Error, Reason};
+
+use crate::acl_entries::{beyond, is_stricter, masked};
+use crate::acl_rewrite::print_list;
+use crate::commands::export_document::ImportedZnode;
+use crate::concurrent_requests::IN_FLIGHT_MAX;
+use crate::exit::Failure;
+use crate::exposure::lineage_of;
+
+pub(super) struct Destination<'a> {
+    client: &'a Client,
+    /// By absolute path, since a protection can begin above a chroot. An ACL that the caller may not read is empty.
+    existing: HashMap<String, Acl>,
+}
+
+impl<'a> Destination<'a> {
+    /// Reads the ACLs at and above the znodes that have one in the file. With `are_new`, only the root may exist already.
+    pub(super) async fn read(client: &'a Client, nodes: &[ImportedZnode], are_new: bool) -> Result<Self, Error> {
+        let (outside, absolute) =
+            (&client.outside_chroot("/").0, |node: &ImportedZnode| client.outside_chroot(&node.path).1);
+        let with_acl: Vec<String> = nodes.iter().filter(|node| node.acl.is_some()).map(absolute).collect();
+        let mut paths: HashSet<&str> = with_acl.iter().flat_map(|path| lineage_of(path)).collect();
+        for node in nodes.iter().filter(|node| are_new && node.path != "/") {
+            paths.remove(&*absolute(node));
+        }
+        let reads = paths.into_iter().map(|path| async move { (path, outside.acl(path).await) });
+        let (mut reads, mut existing) = (stream::iter(reads).buffered(IN_FLIGHT_MAX), HashMap::new());
+        while let Some((path, read)) = reads.next().await {
+            let acl = match read {
+                Err(error) if error.reason() == Reason::NoNode => continue,
+                Err(error) if error.reason() == Reason::NoAuth => Acl::default(),
+                read => read?.acl,
+            };
+            existing.insert(path.to_owned(), acl);
+        }
+        Ok(Destination { client, existing })
+    }
+
+    /// The ACL of the nearest znode that exists, if the ACL of that znode or of an ancestor is that of a top.
+    fn inherited(&self, path: &str, is_top: impl Fn(&Acl) -> bool) -> Option<&Acl> {
+        let path = self.client.outside_chroot(path).1;
+        let acls = || lineage_of(&path).filter_map(|path| self.existing.get(path));
+        acls().next().filter(|_| acls().any(is_top))
+    }
+
+    /// Names those whom the file grants more than the protected subtree that it goes into.
+    pub(super) fn warn_of_gains(&self, nodes: &[ImportedZnode]) {
+        let mut gains = BTreeMap::new();
+        for node in nodes.iter().filter(|node| !self.existing.contains_key(&self.client.outside_chroot(&node.path).1)) {
+            let may_be_top = |acl: &Acl| acl.is_for_subtree() || acl.0.is_empty();
+            let (Some(own), Some(inherited)) = (&node.acl, self.inherited(&node.path, may_be_top)) else { continue };
+            for entry in beyond(own, inherited) {
+                gains.entry(masked(entry)).or_insert(&node.path);
+            }
+        }
+        let lines = gains.iter().map(|(entry, path)| format!("{entry}, first at {path}")).collect();
+        print_list("warning: without --inherit-acl, the file's ACLs grant more than their new place does", &lines);
+    }
+
+    /// Drops the ACLs of the file, unless a znode could become open by that.
+    pub(super) fn inherit(&self, nodes: &mut [ImportedZnode]) -> Result<(), Failure> {
+        let top = nodes.first().and_then(|top| top.acl.clone()).unwrap_or_else(Acl::open);
+        let mut widened = BTreeSet::new();
+        for ImportedZnode { path, acl, .. } in nodes {
+            let Some(own) = acl.take() else { continue };
+            let Some(inherited) = self.inherited(path, Acl::is_for_subtree).filter(|acl| **acl != Acl::open()) else {
+                let cause = "--inherit-acl needs a private place in a protected subtree whose top you may read";
+                return Err(Failure::Other(format!("{path} could become open to all callers: {cause}")));
+            };
+            widened.extend((is_stricter(&own, &top) && is_stricter(&own, inherited)).then(|| path.clone()));
+        }
+        print_list("warning: --inherit-acl widens ACLs that are stricter than the top of the file", &widened);
+        Ok(())
+    }
+}
