@@ -202,6 +202,64 @@ test("a subtree that is too large for one txn is protected, with the znodes that
   assert.deepEqual(new Set(Object.values(await aclsOf(root, "/big"))), new Set([`${BOB},${TOP}`, BOB]));
 });
 
+test("protection warns of widened znodes, and of an ACL without an administrator", async (t) => {
+  const TEAM = `${ALICE},jwt:local/bob:r`;
+  const { page } = await start(t, { "/p": `${TEAM},${TOP}`, "/p/a": TEAM, "/p/key": ALICE }, "#/tree/p?tab=acl");
+  await button(page, "Edit").click();
+  await page.getByLabel("Id", { exact: true }).last().fill("local/web");
+  await shows(dialog(page), "/p/key gains jwt:local/web:r");
+  await isGone(page.getByText("/p/a gains"));
+  await page.getByLabel("Id", { exact: true }).first().fill("corp/alice");
+  await shows(dialog(page), "change this ACL again");
+});
+
+test("a member loses access to all that the owner may change, and the rest is named", async (t) => {
+  const BOB = "jwt:local/bob:cdrwa";
+  const [BEFORE, AFTER] = [`${ALICE},${BOB}`, `${ALICE},jwt:local/eve:cdrwa`];
+  const kept = { "/p/a/hidden": BOB, "/p/shown": `${BOB},jwt:local/alice:r` };
+  const znodes = (acl) => ({ "/p": `${acl},${TOP}`, "/p/a": acl, ...kept, "/p/shown/x": acl });
+  const { root, page } = await start(t, znodes(BEFORE), "#/tree/p?tab=acl");
+  await button(page, "Edit").click();
+  await page.getByLabel("Id", { exact: true }).last().fill("local/eve");
+  await shows(page, "You may not read 1 znode below");
+  await button(dialog(page), "Save").click();
+  await shows(page, "/p is only partly protected");
+  assert.deepEqual((await dialog(page).getByRole("listitem").allTextContents()).sort(), Object.keys(kept));
+  assert.deepEqual(await aclsOf(root, "/p"), znodes(AFTER));
+});
+
+test("a refused protection changes nothing", async (t) => {
+  const readers = Array.from({ length: 127 }, (_, at) => `jwt:local/${at}:r`);
+  const znodes = { "/p": `${ALICE},${readers}`, "/p/a": OPEN };
+  const { root, page } = await start(t, znodes, "#/tree/p?tab=acl");
+  await page.getByRole("switch").click();
+  await shows(page, "The ACL changes in 1 of 1 znode below");
+  await button(dialog(page), "Save").click();
+  await shows(dialog(page), "the maximum of 128");
+  assert.deepEqual(await aclsOf(root, "/p"), znodes);
+});
+
+test("copies and imports name those who gain access to a protected subtree", async (t) => {
+  const SHARED = `${ALICE},jwt:local/bob:r`;
+  const { root, page } = await start(t, { "/prod": `${ALICE},${TOP}`, "/app": SHARED }, "#/tree/app");
+  await button(page, "Copy").click();
+  await page.getByLabel(/^New path/).evaluate((input) => ((input.value = "/prod/app"), input.form.requestSubmit()));
+  await shows(page, "Nothing was done yet");
+  await shows(page, "jwt:local/bob:r, first at /prod/app");
+  await confirm(page, "Cancel");
+  const znodes = [{ path: "/app", acl: entries(`${SHARED},${TOP}`) }];
+  const file = Buffer.from(JSON.stringify({ quorate_export: 1, path: "/app", znodes }));
+  await preview(page, file, "/prod/app");
+  await shows(page, "jwt:local/bob:r, first at /prod/app");
+  await confirm(page, "Cancel");
+  await preview(page, file, "/open", /^Give new znodes/);
+  await shows(page, "/open could become open to all callers");
+  await confirm(page, "Cancel");
+  await preview(page, file, "/prod/app", /^Give new znodes/);
+  await confirm(page, "Import");
+  assert.deepEqual(await aclsOf(root, "/prod/app"), { "/prod/app": ALICE });
+});
+
 test("copies and imports inherit in a protected subtree, and keep what was opened there", async (t) => {
   const READER = "jwt:local/alice:dr";
   const source = { "/src": OPEN, "/src/ro": READER, "/src/ro/x": OPEN };

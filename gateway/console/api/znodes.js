@@ -32,7 +32,7 @@ export async function getZnode(path, { known, signal } = {}) {
   }
 }
 
-/** @param {string} path @param {Options["query"]} query @param {AbortSignal} signal @returns {Promise<Api.Children>} */
+/** @param {string} path @param {Options["query"]} query @param {AbortSignal} [signal] @returns {Promise<Api.Children>} */
 export function getChildren(path, query, signal) {
   return requestJson(`v1/children${encodePath(path)}`, { query, signal });
 }

@@ -36,6 +36,15 @@ export function areSame(one, other) {
   return ones.size === others.size && [...ones].every((line) => others.has(line));
 }
 
+/** What `acl` grants, but `other` does not. @param {Entries} acl @param {Entries} other @returns {Entries} */
+export function beyond(acl, other) {
+  return grantsOf(acl).flatMap((entry) => {
+    const same = other.filter(({ scheme, id }) => scheme === "world" || (scheme === entry.scheme && id === entry.id));
+    const perms = [...entry.perms].filter((letter) => !same.some((one) => one.perms.includes(letter))).join("");
+    return perms ? [{ ...entry, perms }] : [];
+  });
+}
+
 /** The id of the scheme `digest` that a password proves. @param {string} credentials `NAME:PASSWORD` */
 export const digestOf = (credentials) => `${credentials.split(":")[0]}:${toBase64(sha1(fromText(credentials)))}`;
 

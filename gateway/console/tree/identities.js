@@ -26,6 +26,13 @@ export function resolved(acl) {
   });
 }
 
+/** The issuers that an ACL names, but that the servers say they do not have. @param {Entries} acl */
+export function missingIssuers(acl) {
+  const known = /** @type {{ issuers?: string[] | null } | undefined} */ (account.caller)?.issuers;
+  const named = acl.flatMap(({ scheme, id }) => (["jwt", "role"].includes(scheme) && id?.match(/^[^/]+(?=\/)/)) || []);
+  return [...new Set(named)].filter((issuer) => known && !known.includes(issuer));
+}
+
 /** Whether the caller certainly has a permission. @param {Entries} acl @param {string} permission */
 export function isGranted(acl, permission) {
   if (hasScope("super") || (account.caller?.tenant && hasScope("tenant:admin"))) return true;

@@ -2,17 +2,27 @@
 
 import { account } from "../../account/account.js";
 import { connection, ignore, isProblem } from "../../api/request.js";
-import { setAcl } from "../../api/znodes.js";
-import { areSame, grantsOf, isPrivate, linesOf, OPEN, PROTECTED, protects, UNCHANGED } from "../../data/acls.js";
+import { getAcl, setAcl } from "../../api/znodes.js";
+import {
+  areSame,
+  beyond,
+  grantsOf,
+  isPrivate,
+  linesOf,
+  OPEN,
+  PROTECTED,
+  protects,
+  UNCHANGED,
+} from "../../data/acls.js";
 import { parentOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { textDiff } from "../../ui/diff-view.js";
 import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { checkbox, failure, muted, note, notify, notifyFailure } from "../../ui/parts.js";
+import { checkbox, failure, muted, note, notify, notifyFailure, pathList } from "../../ui/parts.js";
 import { aclForm, protectionSwitch } from "../acl-form.js";
-import { hasIdentity, isGranted, resolved } from "../identities.js";
-import { applyInSteps, readSubtrees } from "./subtrees.js";
+import { hasIdentity, isGranted, missingIssuers, resolved } from "../identities.js";
+import { applyInSteps, hiddenChildren, readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
 /** @typedef {Awaited<ReturnType<typeof readBelow>>} Below */
@@ -55,8 +65,12 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
     const loss = hasPassword
       ? "To change this ACL again, you will have to enter a password."
       : "No entry lets you change this ACL again. After saving, only a super user may be able to.";
+    const isOrphan = !entries.some((entry) => entry.perms.includes("a") && missingIssuers([entry]).length === 0);
     const warnings = [
-      !isGranted(entries, "a") && loss,
+      ...missingIssuers(entries).map((name) => `The servers have no issuer ${name}, so its entries match no caller.`),
+      isOrphan
+        ? "No caller gets the permission to change this ACL again. Only a super user could repair that."
+        : !isGranted(entries, "a") && loss,
       wasProtected &&
         !isProtected &&
         !outerTop &&
@@ -70,7 +84,7 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
       before !== after && textDiff(before, after),
       spreads() &&
         (below?.read
-          ? belowView(below.read, entries, isProtected)
+          ? belowView(below.read, acl, entries, isProtected)
           : below?.error
             ? failure(below.error)
             : muted("Reading the znodes below…")),
@@ -86,14 +100,16 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
     try {
       if (!protection.input.checked) {
         const top = /** @type {const} */ ({ op: "set_acl", path, acl: entries, aversion: stat.aversion });
+        if (read) await rehearse(path, entries);
         await applyInSteps([...changesOf(read?.znodes ?? [], entries), top], progress);
         notify(`Saved the ACL of ${path}${read ? " and of the znodes below it" : ""}.`);
       } else if (spreading.checked) {
-        await protect(path, entries, stat.aversion, read, progress);
+        return await protect(path, entries, stat.aversion, read, progress);
       } else {
         await setAcl(path, [...entries, PROTECTED, UNCHANGED], stat.aversion);
         notify(`Saved the ACL of ${path}.`);
       }
+      return [];
     } catch (error) {
       // The preview shows what remains to be done.
       below = undefined;
@@ -110,17 +126,23 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
     !stat.ephemeral_owner && protection.element,
     stat.num_children > 0 && h.div({ class: "option" }, checkbox("Give this ACL to all znodes below", spreading)),
   );
-  await ask({
+  const kept = await ask({
     title: `ACL of ${path}`,
     body: [form.element, options, preview],
     choices: [{ label: "Save", run }],
     isWide: true,
   });
+  if (!kept?.length) return;
+  const warning =
+    "You may not read or change these znodes, so others may keep access to them and to what is below them:";
+  const remedy =
+    "All other znodes have the new ACL. A super user or an administrator of the tenant can change the rest.";
+  await ask({ title: `${path} is only partly protected`, body: [note("warn", warning), pathList(kept), h.p(remedy)] });
 }
 
 /** Reads the descendants, without other protected subtrees and tenants, which keep their ACLs. @param {string} top */
 async function readBelow(top) {
-  const { znodes: all, hidden, zxid } = await readSubtrees([top], "acl");
+  const { znodes: all } = await readSubtrees([top], "acl");
   const hasTenants = account.gateway.tokens && !account.caller?.tenant;
   const skipped = new Set();
   let islands = 0;
@@ -134,7 +156,9 @@ async function readBelow(top) {
   // No ACL lets a caller change the znode of a lock.
   const isLock = (/** @type {Api.TreeNode} */ { stat, acl }) =>
     stat.ephemeral_owner && acl?.every(({ perms }) => perms === "r");
-  return { znodes: own.filter((znode) => !isLock(znode)), locks: own.filter(isLock).length, islands, hidden, zxid };
+  const parents = [...all.slice(0, 1), ...own].filter(({ path }) => !(hasTenants && path === "/tenants"));
+  const hidden = await hiddenChildren(parents, all);
+  return { znodes: own.filter((znode) => !isLock(znode)), locks: own.filter(isLock).length, islands, hidden };
 }
 
 /** @param {Api.TreeNode[]} znodes @param {Entries} entries */
@@ -148,9 +172,13 @@ function changesOf(znodes, acl) {
   return differing(znodes, acl).map(({ path, stat }) => ({ op: "set_acl", path, acl, aversion: stat.aversion }));
 }
 
-/** @param {Below} below @param {Entries} entries @param {boolean} isProtected */
-function belowView({ znodes, locks, islands, hidden }, entries, isProtected) {
+/** @param {Below} below @param {Entries} top Its present ACL. @param {Entries} entries @param {boolean} isProtected */
+function belowView({ znodes, locks, islands, hidden }, top, entries, isProtected) {
   const changed = differing(znodes, entries);
+  const widened = changed.flatMap(({ path, acl = OPEN }) => {
+    const gains = beyond(top, acl).length > 0 ? beyond(resolved(entries), acl) : [];
+    return gains.length > 0 ? [`${path} gains ${linesOf(gains).join(", ")}`] : [];
+  });
   const groups = [...Map.groupBy(changed, ({ acl = OPEN }) => linesOf(acl).join(", "))];
   const items = groups
     .sort((one, other) => other[1].length - one[1].length)
@@ -163,7 +191,7 @@ function belowView({ znodes, locks, islands, hidden }, entries, isProtected) {
       );
     });
   const rest = groups.length - items.length;
-  const unread = `You may not read ${format.count(hidden, "znode")} below, so the preview lacks that part`;
+  const unread = `You may not read ${format.count(hidden.length, "znode")} below, so the preview lacks that part`;
   return h.div(
     { class: "stack" },
     h.p(
@@ -174,14 +202,30 @@ function belowView({ znodes, locks, islands, hidden }, entries, isProtected) {
     ),
     items.length > 0 &&
       h.ul({ class: "paths" }, items, rest > 0 && h.li(muted(`and those with ${format.count(rest, "other ACL")}`))),
-    hidden > 0 &&
-      note("warn", unread, isProtected ? ". Protection fails unless you may change its ACLs." : ", and its ACLs stay."),
+    widened.length > 0 &&
+      note(
+        "warn",
+        h.p("This widens stricter ACLs, which ", h.code("quorate access add"), " would leave alone:"),
+        pathList(widened),
+      ),
+    hidden.length > 0 &&
+      note(
+        "warn",
+        h.p(unread, isProtected ? ". Others may keep access to it." : ", and its ACLs stay."),
+        pathList(hidden),
+      ),
   );
 }
 
 /**
- * Lets the servers protect a subtree in one txn. If it is too large for that, the top follows its descendants, so that
- * it never looks protected before they are.
+ * Fails if the servers would refuse this ACL, and changes nothing: they compare the version last.
+ * @param {string} path @param {Entries} acl
+ */
+const rehearse = (path, acl) => setAcl(path, acl, 2 ** 31 - 1).catch(ignore("BAD_VERSION"));
+
+/**
+ * Lets the servers protect a subtree in one txn. If they cannot, the top follows its descendants, so that it never looks
+ * protected before they are. Returns the paths of the znodes that the caller could not change then.
  * @param {string} path @param {Entries} entries @param {number} aversion @param {Below | undefined} below
  * @param {(text: string) => void} progress
  */
@@ -189,41 +233,69 @@ async function protect(path, entries, aversion, below, progress) {
   const done = `Protected ${path} with everything below it`;
   try {
     await setAcl(path, [...entries, PROTECTED], aversion);
-    return notify(`${done}.`);
+    notify(`${done}.`);
+    return [];
   } catch (error) {
-    if (!below || !isProblem(error, "TOO_MANY", "TOO_LARGE")) throw error;
+    if (!below || !isProblem(error, "TOO_MANY", "TOO_LARGE", "NO_AUTH")) throw error;
   }
-  if (below.hidden > 0)
-    throw new Error(`you may not read ${format.count(below.hidden, "znode")} in there, so nothing is changed`);
+  await rehearse(path, [...entries, PROTECTED, UNCHANGED]);
   // A caller whom the ACL leaves out could not look for newcomers, so it includes that caller until no znode is open.
   let noneIsOpen = false;
-  if (hasIdentity() && !(isGranted(entries, "r") && isGranted(entries, "a"))) {
-    const withCaller = [...entries, { scheme: "auth", id: "", perms: "ra" }];
-    noneIsOpen = await protectInSteps(path, withCaller, aversion, below, progress);
-    [below, aversion] = [await readBelow(path), aversion + 1];
+  const withCaller = [...entries, { scheme: "auth", id: "", perms: "ra" }];
+  const hasRoom = () => rehearse(path, [...withCaller, PROTECTED, UNCHANGED]).then(() => true, ignore("TOO_LARGE"));
+  if (hasIdentity() && !(isGranted(entries, "r") && isGranted(entries, "a")) && (await hasRoom())) {
+    noneIsOpen = (await protectInSteps(path, withCaller, aversion, below, progress)).isSettled;
+    [below, aversion] = [await readBelow(path), (await getAcl(path)).stat.aversion];
   }
   const exception = below.locks > 0 ? `, except ${format.count(below.locks, "read-only znode")} of locks` : "";
-  if (await protectInSteps(path, entries, aversion, below, progress)) notify(`${done}${exception}.`);
+  const { isSettled, kept } = await protectInSteps(path, entries, aversion, below, progress);
+  if (kept.size > 0) return [...kept];
+  if (isSettled) notify(`${done}${exception}.`);
   else if (noneIsOpen) notify(`${done}${exception}. Znodes that were created just now may still grant you access.`);
   else notifyFailure(`${done}, but znodes that were created meanwhile may be open: check them, or protect it again.`);
+  return [];
 }
 
 /**
- * Returns whether a last look has found no newcomer with another ACL.
+ * Returns whether a last look has found no newcomer with another ACL, and the znodes that keep theirs.
  * @param {string} path @param {Entries} entries @param {number} aversion @param {Below} below
  * @param {(text: string) => void} progress
  */
 async function protectInSteps(path, entries, aversion, below, progress) {
-  await applyInSteps(changesOf(below.znodes, entries), progress);
-  await setAcl(path, [...entries, PROTECTED, UNCHANGED], aversion);
-  progress("Looking for znodes that were created meanwhile…");
+  /** @type {Set<string>} */
+  const kept = new Set();
+
+  /** Returns whether there was anything to try. @param {Api.TreeNode[]} znodes @param {string[]} hidden */
+  async function change(znodes, hidden) {
+    const left = differing(znodes, entries).filter((znode) => !kept.has(znode.path));
+    const { sure = [], unsure = [] } = Object.groupBy(left, ({ acl = OPEN }) =>
+      isGranted(acl, "a") ? "sure" : "unsure",
+    );
+    await applyInSteps(changesOf(sure, entries), progress);
+    // One by one, because a denial fails a whole txn.
+    const others = [...unsure.map((znode) => znode.path), ...hidden.filter((other) => !kept.has(other))];
+    for (const other of others) {
+      try {
+        const { acl, stat } = await getAcl(other);
+        if (protects(acl)) kept.add(other);
+        else await setAcl(other, entries, stat.aversion);
+      } catch (error) {
+        if (isProblem(error, "NO_AUTH")) kept.add(other);
+        else if (!isProblem(error, "NO_NODE")) throw error;
+      }
+    }
+    return sure.length + others.length > 0;
+  }
+
+  await change(below.znodes, below.hidden);
   for (let looks = 0; looks < LOOKS_MAX; looks++) {
+    // The servers hide the earlier changes of the subtree at this moment.
+    await setAcl(path, [...entries, PROTECTED, UNCHANGED], aversion++);
+    progress("Looking for znodes that were created meanwhile…");
     const now = await readBelow(path).catch(ignore("NO_AUTH"));
     if (!now) break;
-    const newcomers = now.znodes.filter(({ stat }) => BigInt(stat.czxid) > BigInt(below.zxid));
-    const changes = changesOf(newcomers, entries);
-    if (changes.length === 0) return true;
-    await applyInSteps(changes, progress);
+    if (!(await change(now.znodes, now.hidden))) return { isSettled: true, kept };
+    if (!isGranted(entries, "a")) break;
   }
-  return false;
+  return { isSettled: false, kept };
 }

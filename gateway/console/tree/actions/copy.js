@@ -9,7 +9,7 @@ import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
 import { portable } from "../places.js";
-import { exposureWarning, forecast, planCreations } from "./creations.js";
+import { exposureWarning, forecast, gainsWarning, planCreations } from "./creations.js";
 import { deleteEmptyParents, newQuotaZnodes, offerQuotas, quotaPath } from "./quotas.js";
 import { deletions, readSubtrees } from "./subtrees.js";
 
@@ -52,7 +52,8 @@ export async function copyZnodes(tops, verb) {
     return { ...(await planCreations(copies)), copies };
   }
 
-  const outlook = forecast(plan, (planned) => {
+  /** @param {Awaited<ReturnType<typeof plan>>} planned */
+  function view(planned) {
     const topOf = (/** @type {{ path: string }} */ { path }) => planned.places.get(path)?.top;
     const left = planned.copies.find((copy) => copy.protectedBy && !topOf(copy))?.protectedBy;
     const heirs = planned.copies.filter((copy) => !copy.acl && topOf(copy));
@@ -61,11 +62,14 @@ export async function copyZnodes(tops, verb) {
       `In the protected subtree ${topOf(heirs[0])}, the ACL of the parent replaces the open one of ${format.count(heirs.length, "znode")}.`;
     return [
       exposureWarning(planned),
+      gainsWarning(planned),
       left &&
         note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children will be open.`),
       inheritance && note("accent", inheritance),
     ];
-  });
+  }
+
+  const outlook = forecast(plan, view, true);
   target.oninput = outlook.update;
 
   async function run() {

@@ -4,11 +4,22 @@
 // temporary ACL, and gets its data and its ACL after the children.
 
 import { toTransactions } from "../../api/znodes.js";
-import { areSame, grantsOf, isOpen, isPrivate, linesOf, ONLY_ME, OPEN, protects, UNCHANGED } from "../../data/acls.js";
-import { parentOf } from "../../data/paths.js";
+import {
+  areSame,
+  beyond,
+  grantsOf,
+  isOpen,
+  isPrivate,
+  linesOf,
+  ONLY_ME,
+  OPEN,
+  protects,
+  UNCHANGED,
+} from "../../data/acls.js";
+import { lineageOf, parentOf } from "../../data/paths.js";
 import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { manual, note } from "../../ui/parts.js";
+import { manual, note, pathList } from "../../ui/parts.js";
 import { debounce } from "../../ui/timing.js";
 import { hasIdentity, isGranted, resolved } from "../identities.js";
 import { placeOf, placesAbove } from "../places.js";
@@ -38,6 +49,8 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
   const [created, deferred] = [new Set(), new Set()];
   /** The new znodes that all callers can read, but whose parents are private. */
   const exposed = [];
+  /** @type {Map<string, string>} What own ACLs grant beyond the protected subtree around them, each with its first path. */
+  const gains = new Map();
   let needsOneTxn = false;
   for (const [at, { path, data = null, encoding, mode, ttl_ms, acl: own }] of znodes.entries()) {
     const parent = places.get(parentOf(path)) ?? {};
@@ -51,6 +64,9 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
     places.set(path, place);
     if (isKept) continue;
     created.add(path);
+    const host = own && places.get(lineageOf(path).findLast((above) => !created.has(above)) ?? "/");
+    if (own && (host?.top || host?.isUnsure))
+      for (const line of linesOf(beyond(resolved(own), host.acl ?? []))) gains.set(line, gains.get(line) ?? path);
     const isReadable = place.acl && (parent.top ? !isPrivate(place.acl) : isOpen(place.acl));
     if (isReadable && (!parent.acl || isPrivate(parent.acl))) exposed.push(path);
     if (!acl || !(before || (parents.has(path) && !isGranted(acl, "c")))) {
@@ -70,7 +86,7 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
   if (needsOneTxn && toTransactions(operations).length > 1) {
     throw new Error("without an identity, you cannot keep so large a subtree protected while it is created: sign in");
   }
-  return { operations, created, exposed, places };
+  return { operations, created, exposed, gains, places };
 }
 
 /** Whether a znode is as an interrupted import leaves a deferred parent. @param {Api.TreeNode} znode @param {Entries} acl */
@@ -92,6 +108,14 @@ export function outcomeOf({ places }, path) {
     { class: "muted" },
     where,
     !acl ? "It gets the ACL of its parent." : isOpen(acl) ? open : ["It gets the ACL ", entries, "."],
+  );
+}
+
+/** Names those who get into a protected subtree by the ACLs of copies. @param {Plan} plan @param {Child} [remedy] */
+export function gainsWarning({ gains }, remedy) {
+  const lines = [...gains].map(([entry, path]) => `${entry}, first at ${path}`);
+  return (
+    lines.length > 0 && note("warn", h.p("These ACLs grant more than their new place does:"), pathList(lines), remedy)
   );
 }
 
@@ -123,27 +147,29 @@ export function exposureWarning({ exposed, places }, remedy) {
  * The part of a dialog that shows what its input would create. `update` follows the input. `confirmed` returns the plan
  * to carry out, and fails once if the user has been too quick to see a warning.
  * @template {Plan} T @param {() => Promise<T>} plan @param {(plan: T) => Child} view
+ * @param {boolean} [showsGains] Whether the view has the `gainsWarning`.
  */
-export function forecast(plan, view) {
+export function forecast(plan, view, showsGains = false) {
   const element = h.div({ class: "stack forecast", role: "status" });
   let [turns, warnedOf] = [0, ""];
-  const privateParents = (/** @type {Plan} */ { exposed }) => [...new Set(exposed.map(parentOf))].join("\n");
+  const risksOf = (/** @type {Plan} */ { exposed, gains }) =>
+    [...new Set(exposed.map(parentOf)), ...(showsGains ? gains.keys() : [])].join("\n");
 
   async function show() {
     const turn = ++turns;
     // The action reports a failure if the user confirms it.
     const planned = await plan().catch(() => undefined);
     if (turn !== turns) return;
-    warnedOf = planned ? privateParents(planned) : "";
+    warnedOf = planned ? risksOf(planned) : "";
     draw(element, planned && view(planned));
   }
 
   async function confirmed() {
     const seen = warnedOf;
     const planned = await plan();
-    if (planned.exposed.length === 0 || privateParents(planned) === seen) return planned;
+    if (!risksOf(planned) || risksOf(planned) === seen) return planned;
     turns++;
-    warnedOf = privateParents(planned);
+    warnedOf = risksOf(planned);
     draw(element, view(planned));
     element.scrollIntoView({ block: "nearest" });
     throw new Error("nothing was done yet: read the warning, and confirm again");

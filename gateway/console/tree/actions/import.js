@@ -12,7 +12,7 @@ import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
-import { exposureWarning, planCreations } from "./creations.js";
+import { exposureWarning, gainsWarning, planCreations } from "./creations.js";
 import { applyInSteps, readSubtrees } from "./subtrees.js";
 
 /** @import { Copy } from "./creations.js" */
@@ -24,6 +24,7 @@ const LISTED_MAX = 200;
 /** Size of data that all servers accept. */
 const USUAL_DATA_BYTES = 1_048_487;
 
+const INHERITING = "Give new znodes the ACL of their place, not those in the file";
 const REVEALING = "Write private values even to znodes that all callers can read";
 
 /** Returns the top path of the imported znodes. @param {string} selected */
@@ -31,11 +32,13 @@ export async function importZnodes(selected) {
   const file = h.input({ type: "file", required: true, autofocus: true });
   const target = nameInput({ placeholder: "where the znodes were exported from" });
   const [deletes, reveals] = [h.input({ type: "checkbox" }), h.input({ type: "checkbox" })];
+  const inherits = h.input({ type: "checkbox" });
   const hint = `The top znode of the file gets this path, for example ${selected === "/" ? "" : selected}/copy.`;
   const body = [
     field("File", file, "From Export, or from quorate export."),
     field("Import to", target, hint),
     checkbox("Delete znodes there that are not in the file", deletes),
+    checkbox(INHERITING, inherits),
     checkbox(REVEALING, reveals),
   ];
 
@@ -47,7 +50,7 @@ export async function importZnodes(selected) {
     return compare(
       to,
       moved.filter(({ path }) => to !== "/" || !isReserved(path)),
-      { deletesOthers: deletes.checked, reveals: reveals.checked },
+      { deletesOthers: deletes.checked, reveals: reveals.checked, inherits: inherits.checked },
     );
   }
 
@@ -71,23 +74,30 @@ async function checkLargeData(znodes) {
   }
 }
 
-/** @param {string} top @param {Copy[]} wanted @param {{ deletesOthers: boolean, reveals: boolean }} options */
-async function compare(top, wanted, { deletesOthers, reveals }) {
+/** @param {string} top @param {Copy[]} wanted @param {Record<"deletesOthers" | "reveals" | "inherits", boolean>} options */
+async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
   const { znodes, hidden } = await readSubtrees([top], "data,acl");
   if (hidden > 0 && deletesOthers) throw new Error(`you may not read ${format.count(hidden, "znode")} in ${top}`);
   const present = new Map(znodes.map((znode) => [znode.path, znode]));
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
-  const creation = await planCreations(wanted, { present });
+  const creation = await planCreations(inherits ? wanted.map((znode) => ({ ...znode, acl: undefined })) : wanted, {
+    present,
+  });
+  for (const { path } of wanted.filter(({ acl }) => inherits && acl)) {
+    const place = creation.places.get(path);
+    if (!place?.top || isOpen(place.acl))
+      throw new Error(`${path} could become open to all callers: choose a private place in a protected subtree`);
+  }
   const { operations } = creation;
   const created = pairs.filter(({ path }) => creation.created.has(path));
   const existing = pairs.filter(({ path }) => !creation.created.has(path));
   const opened = existing.filter(({ before, after }) => isOpen(before?.acl) && !isOpen(after.acl)).length;
-  const unprotected = existing.find(({ before, after }) => protects(after.acl) && !protects(before?.acl));
+  const unprotected = existing.find(({ before, after }) => !inherits && protects(after.acl) && !protects(before?.acl));
   const differing = existing.filter((pair) => !areEqual(decode(pair.before ?? {}), decode(pair.after)));
   const isWithheld = (/** @type {Change} */ { before, after }) =>
     !reveals && isPrivate(after?.acl ?? OPEN) && !isPrivate(before?.acl ?? OPEN);
   const [withheld, changed] = [differing.filter(isWithheld), differing.filter((pair) => !isWithheld(pair))];
-  const masked = created.filter(({ after }) => hasHiddenDigest(after)).length;
+  const masked = created.filter(({ after }) => !inherits && hasHiddenDigest(after)).length;
   const warnings = [
     withheld[0] &&
       `This leaves out ${format.count(withheld.length, "private value")}, because all callers can read ${withheld[0].path} here. Change the ACLs first, or start again with "${REVEALING}".`,
@@ -115,7 +125,10 @@ async function compare(top, wanted, { deletesOthers, reveals }) {
     unchanged: existing.length - differing.length,
     operations,
     warnings,
-    exposure: exposureWarning(creation),
+    exposure: [
+      exposureWarning(creation),
+      gainsWarning(creation, h.p(`To avoid that, start again with "${INHERITING}".`)),
+    ],
   };
 }
 
@@ -135,7 +148,7 @@ function confirm({ top, created, changed, deleted, total, unchanged, operations,
   ]);
   const body = [
     h.p(h.strong(counts), `, ${format.number(unchanged)} unchanged. Existing znodes keep their ACLs.`),
-    exposure,
+    ...exposure,
     ...warnings.map((text) => text && note("warn", text)),
     steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay: repeat the import then.`),
     steps > 0

@@ -1,8 +1,8 @@
 // What the actions on whole subtrees share: reading them, and changing them in several txns.
 
 import { ignore, isProblem, Problem } from "../../api/request.js";
-import { getTree, readAll, toTransactions, transact } from "../../api/znodes.js";
-import { isReserved } from "../../data/paths.js";
+import { getChildren, getTree, readAll, toTransactions, transact } from "../../api/znodes.js";
+import { childOf, isReserved, parentOf } from "../../data/paths.js";
 import * as format from "../../ui/format.js";
 import { inform } from "../../ui/parts.js";
 
@@ -39,6 +39,23 @@ export async function readSubtrees(tops, details) {
     inform();
   }
   return { znodes, hidden, zxid };
+}
+
+/** The paths of the children that the caller may not read. @param {Api.TreeNode[]} parents @param {Api.TreeNode[]} read */
+export async function hiddenChildren(parents, read) {
+  const returned = Map.groupBy(read.slice(1), ({ path }) => parentOf(path));
+  const hidden = [];
+  for (const { path, stat } of parents) {
+    if (stat.num_children <= (returned.get(path)?.length ?? 0)) continue;
+    /** @type {string | undefined} */
+    let page_token;
+    do {
+      const page = await getChildren(path, { with: "stat", page_token }).catch(ignore("NO_NODE"));
+      for (const child of page?.children ?? []) if (!child.stat) hidden.push(childOf(path, child.name));
+      page_token = page?.next_page_token ?? undefined;
+    } while (page_token);
+  }
+  return hidden;
 }
 
 /**
