@@ -68,6 +68,7 @@ const COMMANDS: &[&str] = &[
     "top",
     "du",
     "protect",
+    "access",
     "members",
     "config",
     "reconfig",
