@@ -5,9 +5,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"io"
 	"math/big"
 	"net"
 	"os"
@@ -61,6 +63,42 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	_, err = s.connect(t, quorate.Config{FailFast: true}).Get(ctx, "/")
 	if !errors.Is(err, quorate.ErrUnreachable) || !strings.Contains(err.Error(), "TLS.CA") {
 		t.Errorf("without the CA certificate: %v", err)
+	}
+}
+
+func TestKeysInPKCS1AndSEC1PassATerminatorWithTLS12(t *testing.T) {
+	s := startSecureServer(t)
+	t.Chdir(s.dir)
+	token := s.run(t, "token", "mint", "--key", "local.key", "--subject", "olga", "--scope", "super")
+	pair, err := tls.LoadX509KeyPair("cert.pem", "key.pem")
+	check(t, err)
+	config := &tls.Config{MaxVersion: tls.VersionTLS12, NextProtos: []string{"h2"}, RootCAs: x509.NewCertPool(),
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert}
+	config.RootCAs.AddCert(pair.Leaf)
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	check(t, err)
+	defer listener.Close()
+	pass := func(to, from net.Conn) {
+		io.Copy(to, from)
+		to.Close()
+	}
+	go func() {
+		for accepted, err := listener.Accept(); err == nil; accepted, err = listener.Accept() {
+			if onward, err := tls.Dial("tcp", strings.TrimPrefix(s.address, "https://"), config); err != nil {
+				accepted.Close()
+			} else {
+				go pass(onward, accepted)
+				go pass(accepted, onward)
+			}
+		}
+	}()
+	terminator := &secureServer{address: "https://" + listener.Addr().String()}
+	for _, generate := range []string{"genrsa -traditional", "ecparam -genkey -name prime256v1"} {
+		for _, command := range []string{generate + " -out own.key", "req -x509 -key own.key -subj /CN=a -out own.pem"} {
+			check(t, exec.Command("openssl", strings.Fields(command)...).Run())
+		}
+		own := &quorate.TLS{CA: "cert.pem", Certificate: "own.pem", Key: "own.key"}
+		check(t, terminator.connect(t, quorate.Config{TLS: own, Token: token}).Sync(within(t, 30*time.Second)))
 	}
 }
 

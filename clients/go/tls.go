@@ -24,7 +24,7 @@ type TLS struct {
 
 // config returns the settings for a connection to this host.
 func (t *TLS) config(host string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: host}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
 	if t == nil {
 		return config, nil
 	}

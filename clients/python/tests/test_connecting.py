@@ -3,6 +3,7 @@
 import base64
 import select
 import socket
+import ssl
 import subprocess
 from contextlib import ExitStack
 
@@ -198,3 +199,25 @@ def test_proxy_with_tls_is_refused(refused_addresses, monkeypatch):
     with pytest.raises(QuorateError, match="no TLS to proxies") as raised:
         read(f"https://{refused_addresses[0]}")
     assert "secret" not in str(raised.value)
+
+
+@pytest.mark.parametrize("generate", ["genrsa -traditional", "ecparam -genkey -name prime256v1"])
+def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(ensemble, start_raw, pems, tmp_path, generate):
+    for command in f"{generate} -out own.key", "req -x509 -key own.key -subj /CN=alice -out own.pem":
+        subprocess.run(["openssl", *command.split()], cwd=tmp_path, check=True, capture_output=True)
+    cert, key = tmp_path / "own.pem", tmp_path / "own.key"
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.maximum_version, context.verify_mode = ssl.TLSVersion.TLSv1_2, ssl.CERT_REQUIRED
+    context.set_alpn_protocols(["h2"])
+    context.load_cert_chain(*pems)
+    context.load_verify_locations(cert)
+    target = Address.parse(ensemble.addresses[0])
+
+    def serve(accepted):
+        front = context.wrap_socket(accepted.dup(), server_side=True)
+        with front, socket.create_connection((target.host, target.port)) as server:
+            while data := (source := select.select([front, server], [], [])[0][0]).recv(65_536):
+                (server if source is front else front).sendall(data)
+
+    with Client(f"https://{start_raw(serve).address}", ca=pems[0], cert=cert, key=key) as client:
+        assert client.exists("/")

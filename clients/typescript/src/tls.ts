@@ -21,7 +21,7 @@ export interface TlsOptions {
 /** @internal Returns the certificates and keys of a connection. */
 export async function readTlsOptions({ ca, cert, key }: TlsOptions): Promise<SecureContextOptions> {
   const [caPem, certPem, keyPem] = await Promise.all([ca, cert, key].map(readPem));
-  return { ca: caPem, cert: certPem, key: keyPem, minVersion: "TLSv1.3" };
+  return { ca: caPem, cert: certPem, key: keyPem, minVersion: "TLSv1.2" };
 }
 
 async function readPem(source: string | undefined): Promise<string | undefined> {

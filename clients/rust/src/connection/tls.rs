@@ -14,6 +14,8 @@ use tokio_rustls::TlsConnector;
 /// Protocol name of HTTP/2 in the TLS handshake.
 const H2: &[u8] = b"h2";
 
+const SUPPORTED_KEYS: &str = "use RSA with 2,048 to 4,096 bits, ECDSA with the curve P-256 or P-384, or Ed25519";
+
 /// TLS settings. By default, a server needs a certificate for the host name in its address, signed by a CA that this
 /// system trusts, and the client sends no certificate.
 ///
@@ -79,7 +81,7 @@ impl Tls {
     /// Creates the TLS connector. Reads files. The error is a message for users.
     pub(crate) fn connector(&self) -> Result<TlsConnector, String> {
         let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_protocol_versions(&[&rustls::version::TLS13])
+            .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
             .map_err(|error| error.to_string())?
             .with_root_certificates(self.trusted_roots()?);
         let mut config = match &self.identity {
@@ -87,7 +89,10 @@ impl Tls {
             Some((cert, key)) => {
                 let (chain, private) = (cert.certificates()?, key.private_key()?);
                 let pair = builder.with_client_auth_cert(chain, private);
-                pair.map_err(|error| format!("the certificate in {cert} and the key in {key} cannot be used: {error}"))?
+                pair.map_err(|error| match error {
+                    rustls::Error::General(_) => format!("the key in {key} cannot be used: {SUPPORTED_KEYS}"),
+                    _ => format!("the certificate in {cert} and the key in {key} cannot be used: {error}"),
+                })?
             }
         };
         config.alpn_protocols = vec![H2.to_vec()];
@@ -181,7 +186,9 @@ pub(crate) fn explain(error: &io::Error) -> Option<String> {
             "the server does not use TLS: write its address without https://".to_owned()
         }
         rustls::Error::AlertReceived(alert) => explain_alert(*alert),
-        rustls::Error::PeerIncompatible(_) => format!("the server does not support TLS 1.3: {error}"),
+        rustls::Error::PeerIncompatible(_) => {
+            format!("the server supports neither TLS 1.3 nor TLS 1.2 with ECDHE: {error}")
+        }
         _ => error.to_string(),
     };
     Some(format!("TLS error: {text}"))
@@ -238,6 +245,11 @@ fn explain_alert(alert: AlertDescription) -> String {
         | AlertDescription::DecryptError => {
             format!("the server rejected this client's certificate (`cert`): {alert:?}")
         }
+        // TLS 1.2 has no alert for a missing certificate.
+        AlertDescription::HandshakeFailure => format!(
+            "the server refused the handshake: it may require a client certificate (`cert`, `key`), or lack a cipher \
+             with ECDHE and AES-GCM or ChaCha20. For its key, {SUPPORTED_KEYS}"
+        ),
         AlertDescription::NoApplicationProtocol => {
             "the address belongs to another API: use the gRPC address".to_owned()
         }

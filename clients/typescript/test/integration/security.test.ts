@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
 
 import { Client } from "@quorate/client";
 
@@ -21,7 +22,7 @@ scopes = ["znode:read", "znode:write", "cluster:read", "cluster:admin", "super"]
 
 /** Creates a CA, and a certificate for `localhost` and `::1`. */
 const OPENSSL = [
-  "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
+  "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.pem",
   "req -newkey rsa:2048 -nodes -subj /CN=server -keyout server.key -out server.csr",
   "x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile names -out server.pem",
 ];
@@ -78,6 +79,29 @@ test("a client authenticates with a token, and replaces a rejected one", needsSe
   const { value: event } = await watch.next();
   assert.ok(event && "text" in event && event.text === "secret");
   client.close();
+});
+
+test("keys in PKCS #1 and SEC 1 pass a terminator with TLS 1.2", needsServer, async (context) => {
+  const plain = await startServer();
+  context.after(() => plain.stop());
+  const cwd = server!.home;
+  const read = (name: string) => readFileSync(join(cwd, name), "utf8");
+  for (const generate of ["genrsa -traditional", "ecparam -genkey -name prime256v1"]) {
+    for (const command of [`${generate} -out own.key`, "req -x509 -key own.key -subj /CN=alice -out own.pem"]) {
+      execFileSync("openssl", command.split(" "), { cwd, stdio: "pipe" });
+    }
+    const files = { cert: read("server.pem"), key: read("server.key"), ca: read("own.pem") };
+    const terminator = createTlsServer({ ...files, maxVersion: "TLSv1.2", ALPNProtocols: ["h2"], requestCert: true });
+    terminator.on("secureConnection", (socket) => splice(socket, plain.addresses.grpc));
+    await once(terminator.listen(0, "127.0.0.1"), "listening");
+    context.after(() => void terminator.close());
+    const { port } = terminator.address() as AddressInfo;
+    const client = new Client(`https://localhost:${port}`, {
+      tls: { ca, cert: read("own.pem"), key: read("own.key") },
+    });
+    await client.get("/");
+    client.close();
+  }
 });
 
 test("a client uses the znodes of its tenant", needsServer, async () => {

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * sends none.
  *
  * <p>Files are read again for each connection, so certificates can be replaced while the client
- * runs. All files and texts are in PEM; private keys are in PKCS #8.
+ * runs. All files and texts are in PEM; private keys are in PKCS #8, PKCS #1 or SEC 1.
  */
 public final class Tls {
   private final @Nullable Pem ca;

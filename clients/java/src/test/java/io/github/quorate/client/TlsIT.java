@@ -13,6 +13,7 @@ import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.FakeHttpProxy;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.github.quorate.client.internal.http2.TlsContexts;
 import io.grpc.Server;
 import io.grpc.ServerCredentials;
 import io.grpc.TlsServerCredentials;
@@ -22,6 +23,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -34,6 +36,9 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.SSLSocket;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
@@ -213,6 +218,58 @@ class TlsIT {
           assertThrows(QuorateException.class, () -> known.get("/")).reason());
     } finally {
       strict.shutdownNow();
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "genrsa -traditional",
+        "ecparam -genkey -name prime256v1",
+        "ecparam -genkey -name secp384r1"
+      })
+  void keysInPkcs1AndSec1PassATerminatorWithTls12(String generate) throws Exception {
+    run("openssl " + generate + " -out own.key");
+    run("openssl req -x509 -key own.key -subj /CN=alice -out own.pem");
+    SSLContext front = TlsContexts.of(read("own.pem"), read("server.pem"), read("server.key"));
+    SSLContext back = TlsContexts.of(read("server.pem"), null, null);
+    Tls tls =
+        Tls.ca(directory.resolve("server.pem"))
+            .certificate(directory.resolve("own.pem"), directory.resolve("own.key"));
+    InetAddress host = InetAddress.getLoopbackAddress();
+    try (var listener = front.getServerSocketFactory().createServerSocket(0, 1, host);
+        var client =
+            QuorateClient.builder()
+                .addresses("localhost:" + listener.getLocalPort())
+                .tls(tls)
+                .token(TlsIT::token)
+                .build()) {
+      listener.setSoTimeout(20_000);
+      var root = client.async().exists("/");
+      try (var accepted = (SSLSocket) listener.accept();
+          var onward =
+              (SSLSocket) back.getSocketFactory().createSocket(host, Integer.parseInt(port))) {
+        var parameters = new SSLParameters(null, new String[] {"TLSv1.2"});
+        parameters.setApplicationProtocols(new String[] {"h2"});
+        parameters.setNeedClientAuth(true);
+        accepted.setSSLParameters(parameters);
+        onward.setSSLParameters(parameters);
+        new Thread(() -> copy(accepted, onward)).start();
+        new Thread(() -> copy(onward, accepted)).start();
+        assertTrue(root.join().isPresent());
+      }
+    }
+  }
+
+  private static byte[] read(String name) throws IOException {
+    return Files.readAllBytes(directory.resolve(name));
+  }
+
+  private static void copy(Socket from, Socket to) {
+    try {
+      from.getInputStream().transferTo(to.getOutputStream());
+    } catch (IOException expected) {
+      // The test has closed the sockets.
     }
   }
 

@@ -5,12 +5,10 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.security.GeneralSecurityException;
-import java.security.KeyFactory;
 import java.security.KeyStore;
 import java.security.PrivateKey;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
-import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
@@ -62,8 +60,7 @@ public final class TlsContexts {
       throws IOException, GeneralSecurityException {
     List<Certificate> certificates = certificates(chain);
     PrivateKey privateKey =
-        KeyFactory.getInstance(certificates.get(0).getPublicKey().getAlgorithm())
-            .generatePrivate(new PKCS8EncodedKeySpec(blocks(key, "PRIVATE KEY").get(0)));
+        PrivateKeys.decode(blocks(key, "PRIVATE KEY").get(0), certificates.get(0).getPublicKey());
     KeyStore store = emptyStore();
     store.setKeyEntry("client", privateKey, NO_PASSWORD, certificates.toArray(Certificate[]::new));
     var factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
