@@ -56,6 +56,8 @@ backups:
   schedule: "0 3 * * *"
   # Number of backups that stay.
   keep: 14
+  # With tokens: the job gets a service account with only the scope cluster:backup. Servers up to 0.1.3 refuse that scope.
+  ownAccount: false
   podLabels: {}
   podAnnotations: {}
   storage:

@@ -52,7 +52,6 @@ metadata:
 {{- end }}
 
 {{- define "quorate.podSettings" -}}
-serviceAccountName: {{ include "quorate.name" . }}
 enableServiceLinks: false
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:

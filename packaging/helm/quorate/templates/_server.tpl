@@ -54,6 +54,7 @@ spec:
   {{- with include "quorate.optional" $fields }}
   {{- trim . | nindent 2 }}
   {{- end }}
+  serviceAccountName: {{ include "quorate.name" . }}
   {{- include "quorate.podSettings" . | nindent 2 }}
   # The longest time that a pod waits to be removed from the ensemble, or until the quorum can do without it.
   terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 300 | int }}

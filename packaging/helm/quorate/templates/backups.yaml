@@ -6,6 +6,14 @@ kind: PersistentVolumeClaim
 {{ include "quorate.metadata" (list . (printf "%s-backups" $name) nil (dict "helm.sh/resource-policy" "keep")) }}
 spec:
   {{- include "quorate.claim" .Values.backups.storage | nindent 2 }}
+{{- $account := $name }}
+{{- if .Values.backups.ownAccount }}
+{{- $account = include "quorate.backupName" . }}
+---
+apiVersion: v1
+kind: ServiceAccount
+{{ include "quorate.metadata" (list . $account nil nil) }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -24,6 +32,7 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
+          serviceAccountName: {{ $account }}
           {{- include "quorate.podSettings" . | nindent 10 }}
           containers:
           - name: backup

@@ -24,4 +24,10 @@ data:
     [[grant]]
     to = "jwt:k8s/system:serviceaccount:{{ .Release.Namespace }}:{{ include "quorate.name" . }}"
     scopes = ["cluster:read", "cluster:admin"]
+    {{- if and .Values.backups.enabled .Values.backups.ownAccount }}
+
+    [[grant]]
+    to = "jwt:k8s/system:serviceaccount:{{ .Release.Namespace }}:{{ include "quorate.backupName" . }}"
+    scopes = ["cluster:backup"]
+    {{- end }}
   {{- end }}
