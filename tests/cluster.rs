@@ -3,6 +3,7 @@
 
 pub(crate) mod auth_files;
 mod bad_input;
+mod certificates;
 mod changed_addresses;
 mod cli;
 mod curl;

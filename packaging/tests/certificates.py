@@ -11,6 +11,7 @@ def create_certificates(directory: Path, hosts: Iterable[str]) -> Path:
     names = ",".join(f"DNS:{host}" for host in hosts)
     new_key = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
     authority = ["-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.crt"]
+    authority += ["-addext", "keyUsage=critical,keyCertSign"]
     server = ["-subj", "/CN=server", "-keyout", "tls.key", "-out", "tls.crt", "-CA", "ca.crt", "-CAkey", "ca.key"]
     extensions = ["-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE"]
     for arguments in authority, server + extensions:

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_cli::Global;
 use quorate_net::tls::Store;
+use quorate_net::tls::files::key_pair_error;
 use quorate_server::config::find_store;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, RootCertStore};
@@ -58,8 +59,8 @@ impl Tls {
             Some((cert, key)) => {
                 let chain = cert.certificates().map_err(|error| error.to_string())?;
                 let private = key.key().map_err(|error| error.to_string())?;
-                let file = cert.path.display();
-                builder.with_client_auth_cert(chain, private).map_err(|error| format!("cannot use {file}: {error}"))?
+                let config = builder.with_client_auth_cert(chain, private);
+                config.map_err(|error| key_pair_error(&cert, &key, error).to_string())?
             }
         };
         Ok(Some(Tls { connector: Arc::new(config).into(), server_name: user.server_name.clone() }))

@@ -16,7 +16,7 @@ export class Authority {
   constructor(t) {
     this.home = directory(t);
     this.file = join(this.home, "ca.pem");
-    this.#create("ca");
+    this.#create("ca", "-addext", "keyUsage=critical,keyCertSign");
     this.certificate = readFileSync(this.file, "utf8");
     this.issue("proxy");
   }

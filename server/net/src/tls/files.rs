@@ -14,6 +14,9 @@ use super::trusted::TrustedCertificates;
 use super::x509_v1::V1Certificate;
 use super::{Store, TlsProfile, provider};
 
+const UNSUPPORTED_KEY: &str = "the key is invalid or not supported: \
+    use RSA with 2,048 to 4,096 bits, ECDSA with the curve P-256 or P-384, or Ed25519";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
     /// Server certificate, followed by intermediate certificates.
@@ -96,6 +99,7 @@ pub fn key_pair_error(cert: &Store, key: &Store, error: rustls::Error) -> TlsErr
     match error {
         rustls::Error::InconsistentKeys(_) => TlsError::Mismatch { cert: cert.path.clone(), key: key.path.clone() },
         rustls::Error::InvalidCertificate(_) => TlsError::unusable(&cert.path, error),
+        rustls::Error::General(_) => TlsError::unusable(&key.path, UNSUPPORTED_KEY),
         _ => TlsError::unusable(&key.path, error),
     }
 }
