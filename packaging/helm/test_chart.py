@@ -14,7 +14,7 @@ HELM = Path(__file__).parent
 CHART = HELM / "quorate"
 MANIFESTS = HELM.parent / "kubernetes"
 
-RELEASE = "eccdc6f0"
+RELEASES = ["eccdc6f0", "1bb3f034"]
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}
@@ -33,6 +33,7 @@ VALUES = {
         "env": {"QUORATE_FOLLOW_ZOOKEEPER": "a:2888,b:2888"},
         "secrets": ["zookeeper.example"],
     },
+    "own account": {"tls": ON, "tokens": ON, "backups": ON | {"ownAccount": True}},
     "platform": {
         "backups": ON | {"podLabels": {"mesh": "off"}, "podAnnotations": {"mesh": "off"}},
         "image": {"pullPolicy": "Always"},
@@ -119,6 +120,16 @@ def test_pod_of_backups_is_a_client_and_no_server():
     [clients] = manifests["NetworkPolicy/quorate"]["spec"]["ingress"][1]["from"]
     assert clients["podSelector"]["matchLabels"].items() <= labels
     assert not manifests["Service/quorate"]["spec"]["selector"].items() <= labels
+
+
+def test_only_an_own_account_for_backups_has_the_scope_that_releases_refuse():
+    assert "cluster:backup" not in render(VALUES["all"])["ConfigMap/quorate"]["data"]["auth.toml"]
+    manifests = render(VALUES["own account"])
+    job = manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]
+    account = job["template"]["spec"]["serviceAccountName"]
+    assert f"ServiceAccount/{account}" in manifests
+    assert account != server_pod(manifests)["spec"]["serviceAccountName"]
+    assert f':default:{account}"\nscopes = ["cluster:backup"]' in manifests["ConfigMap/quorate"]["data"]["auth.toml"]
 
 
 def test_image_has_the_version_of_the_program():
@@ -211,10 +222,10 @@ def test_long_names_fit_and_differ(length):
         assert "quorate" in name or kind == "CronJob"
 
 
-@pytest.fixture(scope="module")
-def released():
-    """The chart of the last release."""
-    sources = subprocess.check_output([HELM.parents[1] / "tests/released/checkout", "source", RELEASE], text=True)
+@pytest.fixture(scope="module", params=RELEASES)
+def released(request):
+    """The chart of a release."""
+    sources = subprocess.check_output([HELM.parents[1] / "tests/released/checkout", "source", request.param], text=True)
     return Path(sources.strip()) / "packaging/helm/quorate"
 
 

@@ -20,8 +20,8 @@ from conftest import PROGRAM, REPOSITORY, build_image
 from containers import run, wait_until
 
 CHART = "packaging/helm/quorate"
-RELEASE = "eccdc6f0"
-RELEASED_IMAGE = "quorate:0.1.0"
+RELEASE = "1bb3f034"
+RELEASED_IMAGE = "quorate:0.1.3"
 # Less than a pod takes to come back, and more than an election.
 PAUSE_MAX_SECONDS = 8
 SERVERS = [f"quorate-{number}.quorate-servers" for number in range(1, 6)]
@@ -136,7 +136,9 @@ class Ensemble:
             self.run("kubectl", "create", "job", name, "--from=cronjob/quorate-backup", "--dry-run=client", "-ojson")
         )
         container = job["spec"]["template"]["spec"]["containers"][0]
-        container["args"] = command or container["args"]
+        if command:
+            container["args"] = command
+            job["spec"]["template"]["spec"]["serviceAccountName"] = "quorate"
         job["spec"]["backoffLimit"] = 0
         run("kubectl", f"--namespace={self.namespace}", "create", "--filename=-", stdin=json.dumps(job))
 
@@ -363,7 +365,7 @@ def test_jobs_back_up_and_restore(ensemble: Ensemble, security: str) -> None:
     values = VALUES[security] | {"backups": ON | {"keep": 1}}
     if "tokens" in values:
         # Backups need no grant of the user.
-        values["tokens"] = ON
+        values |= {"tokens": ON, "backups": values["backups"] | {"ownAccount": True}}
     ensemble.install(values, 1)
     backups = []
     for job in "first", "second":

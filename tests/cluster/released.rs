@@ -20,12 +20,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The commits of the releases.
-const RELEASES: [&str; 3] = [FIRST_RELEASE, "15481274", TAKEOVER_RELEASE];
+const RELEASES: [&str; 4] = [FIRST_RELEASE, "15481274", TAKEOVER_RELEASE, PROTECTION_RELEASE];
 
 const FIRST_RELEASE: &str = "9f11184";
 
 /// The first release that can take over a ZooKeeper.
 const TAKEOVER_RELEASE: &str = "eccdc6f0";
+
+/// The first release with protected subtrees, the lock calls and labels of backups.
+const PROTECTION_RELEASE: &str = "1bb3f034";
 
 /// The recorded content of a data directory.
 #[derive(Deserialize)]
@@ -43,6 +46,9 @@ struct Recorded {
     access: Option<Access>,
     /// A session that ZooKeeper has opened before a takeover.
     zookeeper_session: Option<ZooKeeperSession>,
+    /// The answers to the requests for the locks `TOP/lock`, by the top of their protected subtree.
+    #[serde(default)]
+    locks: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -230,7 +236,9 @@ async fn released_logs_with_a_restore_are_read_completely() {
 #[tokio::test]
 async fn released_ensembles_that_have_taken_over_zookeeper_go_on() {
     for phase in ["leading", "ended"] {
-        check_takeover(TAKEOVER_RELEASE, phase).await;
+        for release in &RELEASES[2..] {
+            check_takeover(release, phase).await;
+        }
     }
 }
 
@@ -321,6 +329,63 @@ async fn check_tenants(release: &str) {
     }
 }
 
+#[test]
+fn released_auth_files_load() {
+    // The first release has no auth file.
+    let files = RELEASES[1..].iter().map(|release| recorded_file(release, "auth/auth.toml"));
+    let home = tempfile::tempdir().unwrap();
+    for file in files.chain([recorded_file(PROTECTION_RELEASE, "auth/all-keys.toml")]) {
+        let output =
+            quorate_command().args(["serve", "--check", "--auth"]).arg(&file).current_dir(&home).output().unwrap();
+        assert!(output.status.success(), "{file:?}: {output:?}");
+    }
+}
+
+#[tokio::test]
+async fn released_subtrees_stay_protected_and_their_locks_held() {
+    let (home, recorded) = (unpack(PROTECTION_RELEASE, "protected"), read_recorded(PROTECTION_RELEASE, "protected"));
+    let server = serve(&home);
+    let rest = server.rest();
+    assert_same_state(&rest, &recorded, PROTECTION_RELEASE).await;
+    for top in ["/before", "/after"] {
+        assert_protected(&server, top);
+        let (lock, held) = (format!("/v1/locks{top}/lock"), &recorded.locks[top]);
+        assert_eq!(get(&rest, &lock).await["holders"][0]["token"], held["token"]);
+        let hold = [("Quorate-Hold", held["hold"].as_str().unwrap())];
+        for (method, headers, status) in [
+            (Method::POST, &[][..], StatusCode::CONFLICT),
+            (Method::PUT, &hold, StatusCode::OK),
+            (Method::DELETE, &hold, StatusCode::NO_CONTENT),
+            (Method::POST, &[], StatusCode::CREATED),
+        ] {
+            let response = rest.send(method, &lock, headers, "").await.unwrap();
+            assert_eq!(response.status, status, "{response:?}");
+        }
+    }
+}
+
+fn assert_protected(server: &Server, top: &str) {
+    let new = format!("{top}/config/new");
+    run_cli(server, &["create", &new]);
+    assert_eq!(run_cli(server, &["getAcl", &new]), b"ip:127.0.0.1:cdrwa\nworld:anyone:cdr\n");
+}
+
+#[test]
+fn released_backup_keeps_its_label_and_its_protection() {
+    // With this data, the server has the cluster id of the backup, so only the label decides.
+    let (home, backup) =
+        (unpack(PROTECTION_RELEASE, "protected"), recorded_file(PROTECTION_RELEASE, "protected.qsnap"));
+    for (label, is_accepted) in [("other", false), ("released", true)] {
+        let (data_dir, arguments) = (Some(home.path().join("data")), vec![format!("--backup-label={label}")]);
+        let server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
+        let restore = ["--server", server.address("grpc"), "restore", "--yes"];
+        let output = quorate_command().args(restore).arg(&backup).output().unwrap();
+        let names_label = String::from_utf8_lossy(&output.stderr).contains("backup_label");
+        assert_eq!((output.status.success(), names_label), (is_accepted, !is_accepted), "{output:?}");
+        assert_protected(&server, "/before");
+    }
+}
+
 /// A release that cannot read the records of a later one says so, and changes nothing.
 #[test]
 fn server_names_the_record_of_a_later_release() {
@@ -348,7 +413,9 @@ async fn released_backups_are_restored_completely() {
     for release in RELEASES {
         check_backup(release, "data", "backup.qsnap").await;
     }
-    check_backup(TAKEOVER_RELEASE, "ended", "ended.qsnap").await;
+    for release in &RELEASES[2..] {
+        check_backup(release, "ended", "ended.qsnap").await;
+    }
 }
 
 async fn check_backup(release: &str, name: &str, file: &str) {

@@ -7,3 +7,6 @@ lint:
 breaking:
   use:
     - FILE
+  except:
+    # The released files have no `go_package`. Adding it changes nothing on the wire.
+    - FILE_SAME_GO_PACKAGE

@@ -27,7 +27,10 @@ const SECOND_RELEASE: &str = "15481274";
 
 const THIRD_RELEASE: &str = "eccdc6f0";
 
-const RELEASES: [&str; 3] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE];
+/// The first release with the lock calls, and with figures in the status.
+const FOURTH_RELEASE: &str = "1bb3f034";
+
+const RELEASES: [&str; 4] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -50,6 +53,13 @@ async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versi
 #[tokio::test]
 async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from eccdc6f0", THIRD_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+async fn rolling_update_from_the_fourth_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from 1bb3f034", FOURTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
 }
@@ -84,7 +94,7 @@ async fn updated_server_goes_back_to_its_release_with_the_same_data() {
 
 #[tokio::test]
 async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
-    for release in RELEASES.into_iter().rev() {
+    for release in [THIRD_RELEASE, SECOND_RELEASE, FIRST_RELEASE] {
         let program = Some(released_program(release).await);
         let mut ensemble = Ensemble::start_with(EnsembleOptions { program, ..EnsembleOptions::default() });
         ensemble.wait_until_serving(&[1, 2, 3]).await;
