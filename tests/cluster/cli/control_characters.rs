@@ -21,10 +21,14 @@ fn zk_cli(server: &Server, arguments: &[&str]) -> Command {
 fn text_is_escaped_and_json_is_not() {
     let server = Server::start();
     let cli = Cli::of(&server);
-    cli.run_ok(&["create", "/a", WRITTEN, &format!("world:anyone:cdrwa,sasl:{WRITTEN}:r")]);
+    let acl = format!("world:anyone:cdrwa,sasl:{WRITTEN}:r");
+    cli.run_ok(&["create", "/a", WRITTEN, &acl]);
+    cli.run_ok(&["create", "/b"]);
+    cli.run_ok(&["protect", "/b/inner", &acl]);
     let invalid = format!("ip:{WRITTEN}:r");
     for output in [
         cli.run(&["getAcl", "/a"]),
+        cli.run(&["protect", "/b", "ip:127.0.0.1:cdrwa"]),
         cli.run(&["history", "/a"]),
         cli.run(&["search", "2J"]),
         cli.run(&["setAcl", "/a", &invalid]),

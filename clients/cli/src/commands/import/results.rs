@@ -158,7 +158,7 @@ pub(super) fn describe_failure(results: &Results, overwrites: bool) -> String {
     let failed = count_of(unprotected.len() as u64, "znode");
     text.push_str(&format!("\nsetting the ACL and data failed for {failed}, which may be open to all clients:"));
     for (path, error) in unprotected.iter().take(NAMED_MAX) {
-        text.push_str(&format!("\n  {path}: {}", error.message()));
+        text.push_str(&format!("\n  {path}: {}", crate::escape_line(error.message())));
     }
     if unprotected.len() > NAMED_MAX {
         text.push_str(&format!("\n  and {} more", unprotected.len() - NAMED_MAX));
