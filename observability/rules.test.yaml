@@ -23,6 +23,7 @@ tests:
       - { series: 'quorate_applied_zxid{job="quorate", instance="b"}', values: "4294967296+1000x80" }
       - { series: 'quorate_applied_zxid{job="quorate", instance="c"}', values: "4294967200+1000x80" }
       - { series: 'quorate_disk_full{job="quorate", instance="a"}', values: "0x80" }
+      - { series: 'quorate_unusable_files{job="quorate", instance="a"}', values: "0x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="a", hash="0123abcd"}', values: "1x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="b", hash="0123abcd"}', values: "1x80" }
       - series: 'quorate_log_sync_duration_seconds_bucket{job="quorate", instance="a", le="0.0032"}'
@@ -252,6 +253,7 @@ tests:
       - { series: 'quorate_build_info{job="quorate", instance="b", version="0.1.3", commit="c0de"}', values: "1x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="a", hash="0123abcd"}', values: "1x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="b", hash="none"}', values: "1x80" }
+      - { series: 'quorate_unusable_files{job="quorate", instance="a"}', values: "1x80" }
       # The tenant `bank` has no limit of znodes.
       - { series: 'quorate_tenant_znodes{job="quorate", instance="a", tenant="bank"}', values: "95x80" }
       - { series: 'quorate_tenant_znodes{job="quorate", instance="a", tenant="shop"}', values: "5x80" }
@@ -264,6 +266,7 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="QuorateAuthFilesDiffer"}', value: 1 }
+          - { labels: '{alertname="QuorateFileUnusable"}', value: 1 }
           - { labels: '{alertname="QuorateBehind"}', value: 1 }
           - { labels: '{alertname="QuorateCertificateExpires"}', value: 1 }
           - { labels: '{alertname="QuorateConnectionsRefused"}', value: 1 }

@@ -32,7 +32,7 @@ info:
   license:
     name: Apache-2.0
     identifier: Apache-2.0
-  version: 0.1.3
+  version: 0.1.4
 servers:
 - url: http://localhost:7180
   description: A server on this machine
@@ -6719,7 +6719,7 @@ components:
         version:
           type: string
           description: The version of that server.
-          example: 0.1.3
+          example: 0.1.4
         watches:
           type: integer
           format: int64
@@ -7112,7 +7112,7 @@ components:
         version:
           type: string
           description: Release of the gateway.
-          example: 0.1.3
+          example: 0.1.4
     History:
       type: object
       description: A page of the changes of a znode.
@@ -8315,7 +8315,7 @@ components:
         version:
           type: string
           description: The version of the server.
-          example: 0.1.3
+          example: 0.1.4
         watches:
           type: integer
           format: int64
@@ -9104,6 +9104,15 @@ components:
           items:
             $ref: '#/components/schemas/Identity'
           description: All known identities. Without a token, there are none if the gateway runs inside the server or passes tokens on.
+        issuers:
+          type: array
+          items:
+            type: string
+          description: |-
+            The issuers in the servers' auth file, as ACL entries name them. Missing without a token, or if the servers are too
+            old to tell.
+          example:
+          - corp
         scopes:
           type: array
           items:

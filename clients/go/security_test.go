@@ -33,7 +33,9 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	check(t, s.connect(t, quorate.Config{TLS: tls, Token: operator}).Sync(ctx))
 	t.Setenv("QUORATE_TOKEN", operator)
 	s.run(t, "--server", s.address, "--ca", "cert.pem", "tenant", "create", "shop")
-	member := s.run(t, append(mint, "alice", "--tenant", "shop")...)
+	// With these roles, the token is larger than a frame of HTTP/2.
+	roles := strings.Fields(strings.Repeat(" --role="+strings.Repeat("r", 80), 200))
+	member := s.run(t, append(append(mint, "alice", "--tenant", "shop"), roles...)...)
 
 	token := func(context.Context) (string, error) { return member, nil }
 	alice := s.connect(t, quorate.Config{TLS: tls, TokenFunc: token})

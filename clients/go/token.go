@@ -20,7 +20,7 @@ const (
 	renewalWaitMax = time.Second
 
 	// tokenBytesMax is the servers' limit.
-	tokenBytesMax = 8 << 10
+	tokenBytesMax = 24 << 10
 )
 
 // authorizer has what a client sends to authenticate its caller and to choose its tenant, besides its certificate.
@@ -197,7 +197,7 @@ func parseToken(text string) (string, *Error) {
 	case token == "":
 		return "", newError(ErrAuthFailed, "the token is empty")
 	case len(token) > tokenBytesMax:
-		return "", newError(ErrAuthFailed, "the token is longer than 8 KiB, which servers do not accept")
+		return "", newError(ErrAuthFailed, "the token is longer than 24 KiB, which servers do not accept")
 	case !isGraphic(token):
 		return "", newError(ErrAuthFailed, "the token contains a space or another character that no token has: "+
 			"give only the token, without Bearer")

@@ -129,7 +129,7 @@ impl Default for Config {
             all_bodies_bytes_max: 128 * 1024 * 1024,
             responses_bytes_max: 256 * 1024 * 1024,
             uri_bytes_max: 16 * 1024,
-            header_bytes_max: 16 * 1024,
+            header_bytes_max: 32 * 1024,
             request_timeout: Duration::from_secs(10),
             slow_request: Duration::from_secs(1),
             body_timeout: Duration::from_secs(20),

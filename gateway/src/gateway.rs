@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use axum::extract::FromRequestParts;
+use axum::extract::{ConnectInfo, FromRequestParts};
 use bytes::Bytes;
 use http::header::{HeaderMap, HeaderValue};
 use http::request::Parts;
@@ -194,10 +194,6 @@ impl Deref for Gateway {
     }
 }
 
-/// The other end of a request's connection.
-#[derive(Clone, Copy)]
-pub(crate) struct ClientAddress(pub(crate) IpAddr);
-
 /// Extracts the gateway with the client for the request's caller, which the middleware has chosen. Routes that call the
 /// servers use it instead of `State`, whose client sends no credentials of callers.
 pub(crate) struct ForCaller(pub(crate) Gateway);
@@ -207,7 +203,7 @@ impl FromRequestParts<Gateway> for ForCaller {
 
     async fn from_request_parts(parts: &mut Parts, gateway: &Gateway) -> Result<ForCaller, Infallible> {
         let mut gateway: Gateway = parts.extensions.remove().unwrap_or_else(|| gateway.clone());
-        if let Some(ClientAddress(address)) = parts.extensions.get() {
+        if let Some(ConnectInfo(address)) = parts.extensions.get::<ConnectInfo<IpAddr>>() {
             gateway.client = gateway.client.forwarded_for(*address);
         }
         Ok(ForCaller(gateway))

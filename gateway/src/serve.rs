@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::ConnectInfo;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -30,7 +31,6 @@ use self::handshake::{BareHandshake, Handshake};
 use self::threads::Routers;
 use self::timeout_stream::TimeoutStream;
 use crate::config::Config;
-use crate::gateway::ClientAddress;
 
 /// Pause after a connection could not be accepted, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -200,7 +200,7 @@ async fn serve_connection(
     shutdown: CancellationToken,
 ) {
     let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: http::Request<Incoming>| {
-        request.extensions_mut().insert(ClientAddress(client));
+        request.extensions_mut().insert(ConnectInfo(client));
         if let Some(bare) = bare {
             request.extensions_mut().insert(bare);
         }

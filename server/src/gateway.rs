@@ -17,7 +17,7 @@ use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::threads::ApiThreads;
-use quorate_net::tls::{Acceptor, Expiries};
+use quorate_net::tls::{Acceptor, FileStatuses};
 use quorate_runtime::telemetry::process_metrics;
 use quorate_server::config::{self, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings};
 use serde::Serialize;
@@ -217,9 +217,9 @@ pub(crate) fn placement(threads: &ApiThreads) -> Placement {
 fn exposition(config: &quorate_gateway::Config, threads: &ApiThreads, tls: Option<&Acceptor>) -> Exposition {
     let mut registry = Registry::with_prefix("quorate");
     config.metrics.register(&mut registry);
-    let certificates = Expiries::default();
+    let certificates = FileStatuses::default();
     if let Some(tls) = tls {
-        certificates.add("http", tls.expiry());
+        certificates.add("http", tls.file_status());
     }
     registry.register_collector(Box::new(certificates));
     registry.register_collector(Box::new(threads.clone()));

@@ -166,7 +166,7 @@ async fn run_once(
     service_manager.ready();
 
     if let Some(tls) = &tls {
-        server.certificates().add("http", tls.expiry());
+        server.files().add("http", tls.file_status());
     }
     let gateway = gateway_config(config, &server);
     server.register_metrics(|registry| gateway.metrics.register(registry));

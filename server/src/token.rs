@@ -1,6 +1,7 @@
 //! `quorate token`: keys and tokens for servers with an auth file. These commands use the server's code; only `revoke`
 //! needs a server.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -180,6 +181,9 @@ struct ProofDocument {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tenants: Vec<String>,
     scopes: Vec<&'static str>,
+    /// For the tenants in which grants add to `scopes`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    scopes_in: BTreeMap<String, Vec<&'static str>>,
 }
 
 impl ProofDocument {
@@ -187,10 +191,14 @@ impl ProofDocument {
         let identities = verified.identities.iter();
         let identities =
             identities.map(|identity| IdentityDocument { scheme: identity.scheme.clone(), id: identity.id.clone() });
+        let rights = &verified.rights;
+        let scopes_in = rights.tenants.iter().map(|name| (name.to_string(), rights.scopes_in(Some(name.as_str()))));
+        let scopes_in = scopes_in.filter(|(_, scopes)| *scopes != rights.scopes());
         ProofDocument {
             identities: identities.collect(),
-            tenants: verified.tenants.iter().map(ToString::to_string).collect(),
-            scopes: verified.scopes.names().collect(),
+            tenants: rights.tenants.iter().map(ToString::to_string).collect(),
+            scopes: rights.scopes().names().collect(),
+            scopes_in: scopes_in.map(|(tenant, scopes)| (tenant, scopes.names().collect())).collect(),
         }
     }
 }

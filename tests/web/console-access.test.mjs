@@ -210,6 +210,7 @@ test("protection warns of widened znodes, and of an ACL without an administrator
   await shows(dialog(page), "/p/key gains jwt:local/web:r");
   await isGone(page.getByText("/p/a gains"));
   await page.getByLabel("Id", { exact: true }).first().fill("corp/alice");
+  await shows(dialog(page), "have no issuer corp");
   await shows(dialog(page), "change this ACL again");
 });
 

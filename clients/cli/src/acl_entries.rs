@@ -55,7 +55,7 @@ pub(crate) struct Issuers(pub(crate) Option<Vec<String>>);
 
 impl Issuers {
     pub(crate) async fn read(client: &Client) -> Result<Issuers, Error> {
-        client.who_am_i().await.map(|_| Issuers(None))
+        client.caller().await.map(|caller| Issuers(caller.issuers().map(<[String]>::to_vec)))
     }
 
     fn missing<'a>(&self, entry: &'a AclEntry) -> Option<&'a str> {

@@ -51,7 +51,7 @@ pub enum Command {
     /// Make a subtree private: its znodes, and those that are created in it later
     #[command(after_help = protect::EXAMPLES, after_long_help = with_exit_codes(protect::EXAMPLES))]
     Protect(protect::Protect),
-    /// Give an identity access to a subtree, or take it away
+    /// Give an identity access to a subtree, take it away, or explain it
     #[command(subcommand, after_help = access::EXAMPLES, after_long_help = with_exit_codes(access::EXAMPLES))]
     Access(access::AccessCommand),
     /// Show where the space goes: the size of a subtree, and its biggest parts

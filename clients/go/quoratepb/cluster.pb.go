@@ -710,12 +710,14 @@ type WhoAmIResponse struct {
 	// The caller's tenant; empty if it has none.
 	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The kinds of requests that the caller may make, as far as ACLs permit them: `znode:read`, `znode:write`,
-	// `tenant:admin`, `cluster:read`, `cluster:admin`, `super`.
+	// `tenant:admin`, `cluster:read`, `cluster:backup`, `cluster:admin`, `super`.
 	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	// When the caller's token expires, in milliseconds since 1970. Absent without a token.
 	TokenExpiresMs *uint64 `protobuf:"varint,5,opt,name=token_expires_ms,json=tokenExpiresMs,proto3,oneof" json:"token_expires_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Absent if the server is too old to tell.
+	Issuers       *IssuerNames `protobuf:"bytes,6,opt,name=issuers,proto3" json:"issuers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WhoAmIResponse) Reset() {
@@ -783,6 +785,59 @@ func (x *WhoAmIResponse) GetTokenExpiresMs() uint64 {
 	return 0
 }
 
+func (x *WhoAmIResponse) GetIssuers() *IssuerNames {
+	if x != nil {
+		return x.Issuers
+	}
+	return nil
+}
+
+// The issuers in a server's auth file.
+type IssuerNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in the ids of the ACL schemes `jwt` and `role`.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssuerNames) Reset() {
+	*x = IssuerNames{}
+	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssuerNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssuerNames) ProtoMessage() {}
+
+func (x *IssuerNames) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssuerNames.ProtoReflect.Descriptor instead.
+func (*IssuerNames) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *IssuerNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // See ClusterService.ListProviders.
 type ListProvidersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -792,7 +847,7 @@ type ListProvidersRequest struct {
 
 func (x *ListProvidersRequest) Reset() {
 	*x = ListProvidersRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +859,7 @@ func (x *ListProvidersRequest) String() string {
 func (*ListProvidersRequest) ProtoMessage() {}
 
 func (x *ListProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[11]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +872,7 @@ func (x *ListProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProvidersRequest.ProtoReflect.Descriptor instead.
 func (*ListProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 // See ClusterService.ListProviders.
@@ -831,7 +886,7 @@ type ListProvidersResponse struct {
 
 func (x *ListProvidersResponse) Reset() {
 	*x = ListProvidersResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +898,7 @@ func (x *ListProvidersResponse) String() string {
 func (*ListProvidersResponse) ProtoMessage() {}
 
 func (x *ListProvidersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[12]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +911,7 @@ func (x *ListProvidersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProvidersResponse.ProtoReflect.Descriptor instead.
 func (*ListProvidersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListProvidersResponse) GetProviders() []*Provider {
@@ -897,7 +952,7 @@ type Provider struct {
 
 func (x *Provider) Reset() {
 	*x = Provider{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +964,7 @@ func (x *Provider) String() string {
 func (*Provider) ProtoMessage() {}
 
 func (x *Provider) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[13]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +977,7 @@ func (x *Provider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Provider.ProtoReflect.Descriptor instead.
 func (*Provider) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Provider) GetName() string {
@@ -1016,7 +1071,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1083,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[14]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1096,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Identity) GetScheme() string {
@@ -1067,7 +1122,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1134,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[15]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1147,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 // See ClusterService.Status.
@@ -1148,7 +1203,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1215,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[16]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1228,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StatusResponse) GetHeader() *ReplyHeader {
@@ -1326,7 +1381,7 @@ type ConnectionFailure struct {
 
 func (x *ConnectionFailure) Reset() {
 	*x = ConnectionFailure{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1393,7 @@ func (x *ConnectionFailure) String() string {
 func (*ConnectionFailure) ProtoMessage() {}
 
 func (x *ConnectionFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[17]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1406,7 @@ func (x *ConnectionFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionFailure.ProtoReflect.Descriptor instead.
 func (*ConnectionFailure) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConnectionFailure) GetServerId() uint32 {
@@ -1395,7 +1450,7 @@ type CutLink struct {
 
 func (x *CutLink) Reset() {
 	*x = CutLink{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1462,7 @@ func (x *CutLink) String() string {
 func (*CutLink) ProtoMessage() {}
 
 func (x *CutLink) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[18]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1475,7 @@ func (x *CutLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutLink.ProtoReflect.Descriptor instead.
 func (*CutLink) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CutLink) GetFromId() uint32 {
@@ -1458,7 +1513,7 @@ type StateSummary struct {
 
 func (x *StateSummary) Reset() {
 	*x = StateSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1525,7 @@ func (x *StateSummary) String() string {
 func (*StateSummary) ProtoMessage() {}
 
 func (x *StateSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[19]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1538,7 @@ func (x *StateSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateSummary.ProtoReflect.Descriptor instead.
 func (*StateSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StateSummary) GetZnodes() uint64 {
@@ -1553,7 +1608,7 @@ type StorageSummary struct {
 
 func (x *StorageSummary) Reset() {
 	*x = StorageSummary{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1620,7 @@ func (x *StorageSummary) String() string {
 func (*StorageSummary) ProtoMessage() {}
 
 func (x *StorageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[20]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1633,7 @@ func (x *StorageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageSummary.ProtoReflect.Descriptor instead.
 func (*StorageSummary) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StorageSummary) GetLoggedZxid() uint64 {
@@ -1646,7 +1701,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1713,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[21]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1726,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 // See ClusterService.Members.
@@ -1698,7 +1753,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1765,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[22]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1778,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MembersResponse) GetHeader() *ReplyHeader {
@@ -1809,7 +1864,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1876,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[23]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1889,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Member) GetServerId() uint32 {
@@ -1938,7 +1993,7 @@ type MemberAddress struct {
 
 func (x *MemberAddress) Reset() {
 	*x = MemberAddress{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2005,7 @@ func (x *MemberAddress) String() string {
 func (*MemberAddress) ProtoMessage() {}
 
 func (x *MemberAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[24]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2018,7 @@ func (x *MemberAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberAddress.ProtoReflect.Descriptor instead.
 func (*MemberAddress) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MemberAddress) GetPeer() string {
@@ -2009,7 +2064,7 @@ type MemberSpec struct {
 
 func (x *MemberSpec) Reset() {
 	*x = MemberSpec{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2076,7 @@ func (x *MemberSpec) String() string {
 func (*MemberSpec) ProtoMessage() {}
 
 func (x *MemberSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[25]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2089,7 @@ func (x *MemberSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSpec.ProtoReflect.Descriptor instead.
 func (*MemberSpec) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MemberSpec) GetServerId() uint32 {
@@ -2076,7 +2131,7 @@ type ReconfigureRequest struct {
 
 func (x *ReconfigureRequest) Reset() {
 	*x = ReconfigureRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2143,7 @@ func (x *ReconfigureRequest) String() string {
 func (*ReconfigureRequest) ProtoMessage() {}
 
 func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[26]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2156,7 @@ func (x *ReconfigureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureRequest.ProtoReflect.Descriptor instead.
 func (*ReconfigureRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReconfigureRequest) GetChange() isReconfigureRequest_Change {
@@ -2165,7 +2220,7 @@ type MemberList struct {
 
 func (x *MemberList) Reset() {
 	*x = MemberList{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2232,7 @@ func (x *MemberList) String() string {
 func (*MemberList) ProtoMessage() {}
 
 func (x *MemberList) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[27]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2245,7 @@ func (x *MemberList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberList.ProtoReflect.Descriptor instead.
 func (*MemberList) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MemberList) GetMembers() []*MemberSpec {
@@ -2213,7 +2268,7 @@ type MemberSteps struct {
 
 func (x *MemberSteps) Reset() {
 	*x = MemberSteps{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2280,7 @@ func (x *MemberSteps) String() string {
 func (*MemberSteps) ProtoMessage() {}
 
 func (x *MemberSteps) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[28]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2293,7 @@ func (x *MemberSteps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberSteps.ProtoReflect.Descriptor instead.
 func (*MemberSteps) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MemberSteps) GetAdd() []*MemberSpec {
@@ -2270,7 +2325,7 @@ type ReconfigureResponse struct {
 
 func (x *ReconfigureResponse) Reset() {
 	*x = ReconfigureResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2337,7 @@ func (x *ReconfigureResponse) String() string {
 func (*ReconfigureResponse) ProtoMessage() {}
 
 func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[29]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2350,7 @@ func (x *ReconfigureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconfigureResponse.ProtoReflect.Descriptor instead.
 func (*ReconfigureResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReconfigureResponse) GetHeader() *ReplyHeader {
@@ -2330,7 +2385,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2397,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[30]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2410,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TransferLeadershipRequest) GetServerId() uint32 {
@@ -2378,7 +2433,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2445,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[31]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2458,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TransferLeadershipResponse) GetHeader() *ReplyHeader {
@@ -2429,7 +2484,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2496,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[32]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2509,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 // See ClusterService.Digest.
@@ -2472,7 +2527,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2539,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_cluster_proto_msgTypes[33]
+	mi := &file_quorate_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2552,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DigestResponse) GetHeader() *ReplyHeader {
@@ -2559,7 +2614,7 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x13ReportBackupRequest\"G\n" +
 	"\x14ReportBackupResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\"\x0f\n" +
-	"\rWhoAmIRequest\"\xeb\x01\n" +
+	"\rWhoAmIRequest\"\x9e\x02\n" +
 	"\x0eWhoAmIResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x124\n" +
 	"\n" +
@@ -2567,8 +2622,11 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"identities\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12-\n" +
-	"\x10token_expires_ms\x18\x05 \x01(\x04H\x00R\x0etokenExpiresMs\x88\x01\x01B\x13\n" +
-	"\x11_token_expires_ms\"\x16\n" +
+	"\x10token_expires_ms\x18\x05 \x01(\x04H\x00R\x0etokenExpiresMs\x88\x01\x01\x121\n" +
+	"\aissuers\x18\x06 \x01(\v2\x17.quorate.v1.IssuerNamesR\aissuersB\x13\n" +
+	"\x11_token_expires_ms\"#\n" +
+	"\vIssuerNames\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x16\n" +
 	"\x14ListProvidersRequest\"K\n" +
 	"\x15ListProvidersResponse\x122\n" +
 	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\"\x87\x03\n" +
@@ -2746,7 +2804,7 @@ func file_quorate_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_quorate_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_quorate_v1_cluster_proto_goTypes = []any{
 	(Membership)(0),                    // 0: quorate.v1.Membership
 	(*RestoreRequest)(nil),             // 1: quorate.v1.RestoreRequest
@@ -2760,90 +2818,92 @@ var file_quorate_v1_cluster_proto_goTypes = []any{
 	(*ReportBackupResponse)(nil),       // 9: quorate.v1.ReportBackupResponse
 	(*WhoAmIRequest)(nil),              // 10: quorate.v1.WhoAmIRequest
 	(*WhoAmIResponse)(nil),             // 11: quorate.v1.WhoAmIResponse
-	(*ListProvidersRequest)(nil),       // 12: quorate.v1.ListProvidersRequest
-	(*ListProvidersResponse)(nil),      // 13: quorate.v1.ListProvidersResponse
-	(*Provider)(nil),                   // 14: quorate.v1.Provider
-	(*Identity)(nil),                   // 15: quorate.v1.Identity
-	(*StatusRequest)(nil),              // 16: quorate.v1.StatusRequest
-	(*StatusResponse)(nil),             // 17: quorate.v1.StatusResponse
-	(*ConnectionFailure)(nil),          // 18: quorate.v1.ConnectionFailure
-	(*CutLink)(nil),                    // 19: quorate.v1.CutLink
-	(*StateSummary)(nil),               // 20: quorate.v1.StateSummary
-	(*StorageSummary)(nil),             // 21: quorate.v1.StorageSummary
-	(*MembersRequest)(nil),             // 22: quorate.v1.MembersRequest
-	(*MembersResponse)(nil),            // 23: quorate.v1.MembersResponse
-	(*Member)(nil),                     // 24: quorate.v1.Member
-	(*MemberAddress)(nil),              // 25: quorate.v1.MemberAddress
-	(*MemberSpec)(nil),                 // 26: quorate.v1.MemberSpec
-	(*ReconfigureRequest)(nil),         // 27: quorate.v1.ReconfigureRequest
-	(*MemberList)(nil),                 // 28: quorate.v1.MemberList
-	(*MemberSteps)(nil),                // 29: quorate.v1.MemberSteps
-	(*ReconfigureResponse)(nil),        // 30: quorate.v1.ReconfigureResponse
-	(*TransferLeadershipRequest)(nil),  // 31: quorate.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 32: quorate.v1.TransferLeadershipResponse
-	(*DigestRequest)(nil),              // 33: quorate.v1.DigestRequest
-	(*DigestResponse)(nil),             // 34: quorate.v1.DigestResponse
-	(*ReplyHeader)(nil),                // 35: quorate.v1.ReplyHeader
-	(*RequestOptions)(nil),             // 36: quorate.v1.RequestOptions
-	(Role)(0),                          // 37: quorate.v1.Role
+	(*IssuerNames)(nil),                // 12: quorate.v1.IssuerNames
+	(*ListProvidersRequest)(nil),       // 13: quorate.v1.ListProvidersRequest
+	(*ListProvidersResponse)(nil),      // 14: quorate.v1.ListProvidersResponse
+	(*Provider)(nil),                   // 15: quorate.v1.Provider
+	(*Identity)(nil),                   // 16: quorate.v1.Identity
+	(*StatusRequest)(nil),              // 17: quorate.v1.StatusRequest
+	(*StatusResponse)(nil),             // 18: quorate.v1.StatusResponse
+	(*ConnectionFailure)(nil),          // 19: quorate.v1.ConnectionFailure
+	(*CutLink)(nil),                    // 20: quorate.v1.CutLink
+	(*StateSummary)(nil),               // 21: quorate.v1.StateSummary
+	(*StorageSummary)(nil),             // 22: quorate.v1.StorageSummary
+	(*MembersRequest)(nil),             // 23: quorate.v1.MembersRequest
+	(*MembersResponse)(nil),            // 24: quorate.v1.MembersResponse
+	(*Member)(nil),                     // 25: quorate.v1.Member
+	(*MemberAddress)(nil),              // 26: quorate.v1.MemberAddress
+	(*MemberSpec)(nil),                 // 27: quorate.v1.MemberSpec
+	(*ReconfigureRequest)(nil),         // 28: quorate.v1.ReconfigureRequest
+	(*MemberList)(nil),                 // 29: quorate.v1.MemberList
+	(*MemberSteps)(nil),                // 30: quorate.v1.MemberSteps
+	(*ReconfigureResponse)(nil),        // 31: quorate.v1.ReconfigureResponse
+	(*TransferLeadershipRequest)(nil),  // 32: quorate.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 33: quorate.v1.TransferLeadershipResponse
+	(*DigestRequest)(nil),              // 34: quorate.v1.DigestRequest
+	(*DigestResponse)(nil),             // 35: quorate.v1.DigestResponse
+	(*ReplyHeader)(nil),                // 36: quorate.v1.ReplyHeader
+	(*RequestOptions)(nil),             // 37: quorate.v1.RequestOptions
+	(Role)(0),                          // 38: quorate.v1.Role
 }
 var file_quorate_v1_cluster_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.RestoreRequest.head:type_name -> quorate.v1.RestoreHead
-	35, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
-	36, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
+	36, // 1: quorate.v1.RestoreResponse.header:type_name -> quorate.v1.ReplyHeader
+	37, // 2: quorate.v1.SnapshotRequest.options:type_name -> quorate.v1.RequestOptions
 	6,  // 3: quorate.v1.SnapshotResponse.head:type_name -> quorate.v1.SnapshotHead
 	7,  // 4: quorate.v1.SnapshotResponse.end:type_name -> quorate.v1.SnapshotEnd
-	35, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
-	35, // 6: quorate.v1.ReportBackupResponse.header:type_name -> quorate.v1.ReplyHeader
-	35, // 7: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
-	15, // 8: quorate.v1.WhoAmIResponse.identities:type_name -> quorate.v1.Identity
-	14, // 9: quorate.v1.ListProvidersResponse.providers:type_name -> quorate.v1.Provider
-	35, // 10: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
-	20, // 11: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
-	21, // 12: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
-	24, // 13: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
-	18, // 14: quorate.v1.StatusResponse.connection_failures:type_name -> quorate.v1.ConnectionFailure
-	19, // 15: quorate.v1.StatusResponse.cut_links:type_name -> quorate.v1.CutLink
-	35, // 16: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
-	24, // 17: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
-	37, // 18: quorate.v1.Member.role:type_name -> quorate.v1.Role
-	0,  // 19: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
-	25, // 20: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
-	0,  // 21: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
-	25, // 22: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
-	28, // 23: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
-	29, // 24: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
-	26, // 25: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
-	26, // 26: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
-	35, // 27: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
-	26, // 28: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
-	35, // 29: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
-	35, // 30: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
-	16, // 31: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
-	22, // 32: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
-	27, // 33: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
-	31, // 34: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
-	10, // 35: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
-	12, // 36: quorate.v1.ClusterService.ListProviders:input_type -> quorate.v1.ListProvidersRequest
-	33, // 37: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
-	4,  // 38: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
-	8,  // 39: quorate.v1.ClusterService.ReportBackup:input_type -> quorate.v1.ReportBackupRequest
-	1,  // 40: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
-	17, // 41: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
-	23, // 42: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
-	30, // 43: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
-	32, // 44: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
-	11, // 45: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
-	13, // 46: quorate.v1.ClusterService.ListProviders:output_type -> quorate.v1.ListProvidersResponse
-	34, // 47: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
-	5,  // 48: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
-	9,  // 49: quorate.v1.ClusterService.ReportBackup:output_type -> quorate.v1.ReportBackupResponse
-	3,  // 50: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
-	41, // [41:51] is the sub-list for method output_type
-	31, // [31:41] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	36, // 5: quorate.v1.SnapshotHead.header:type_name -> quorate.v1.ReplyHeader
+	36, // 6: quorate.v1.ReportBackupResponse.header:type_name -> quorate.v1.ReplyHeader
+	36, // 7: quorate.v1.WhoAmIResponse.header:type_name -> quorate.v1.ReplyHeader
+	16, // 8: quorate.v1.WhoAmIResponse.identities:type_name -> quorate.v1.Identity
+	12, // 9: quorate.v1.WhoAmIResponse.issuers:type_name -> quorate.v1.IssuerNames
+	15, // 10: quorate.v1.ListProvidersResponse.providers:type_name -> quorate.v1.Provider
+	36, // 11: quorate.v1.StatusResponse.header:type_name -> quorate.v1.ReplyHeader
+	21, // 12: quorate.v1.StatusResponse.state:type_name -> quorate.v1.StateSummary
+	22, // 13: quorate.v1.StatusResponse.storage:type_name -> quorate.v1.StorageSummary
+	25, // 14: quorate.v1.StatusResponse.members:type_name -> quorate.v1.Member
+	19, // 15: quorate.v1.StatusResponse.connection_failures:type_name -> quorate.v1.ConnectionFailure
+	20, // 16: quorate.v1.StatusResponse.cut_links:type_name -> quorate.v1.CutLink
+	36, // 17: quorate.v1.MembersResponse.header:type_name -> quorate.v1.ReplyHeader
+	25, // 18: quorate.v1.MembersResponse.members:type_name -> quorate.v1.Member
+	38, // 19: quorate.v1.Member.role:type_name -> quorate.v1.Role
+	0,  // 20: quorate.v1.Member.membership:type_name -> quorate.v1.Membership
+	26, // 21: quorate.v1.Member.address:type_name -> quorate.v1.MemberAddress
+	0,  // 22: quorate.v1.MemberSpec.membership:type_name -> quorate.v1.Membership
+	26, // 23: quorate.v1.MemberSpec.address:type_name -> quorate.v1.MemberAddress
+	29, // 24: quorate.v1.ReconfigureRequest.members:type_name -> quorate.v1.MemberList
+	30, // 25: quorate.v1.ReconfigureRequest.steps:type_name -> quorate.v1.MemberSteps
+	27, // 26: quorate.v1.MemberList.members:type_name -> quorate.v1.MemberSpec
+	27, // 27: quorate.v1.MemberSteps.add:type_name -> quorate.v1.MemberSpec
+	36, // 28: quorate.v1.ReconfigureResponse.header:type_name -> quorate.v1.ReplyHeader
+	27, // 29: quorate.v1.ReconfigureResponse.members:type_name -> quorate.v1.MemberSpec
+	36, // 30: quorate.v1.TransferLeadershipResponse.header:type_name -> quorate.v1.ReplyHeader
+	36, // 31: quorate.v1.DigestResponse.header:type_name -> quorate.v1.ReplyHeader
+	17, // 32: quorate.v1.ClusterService.Status:input_type -> quorate.v1.StatusRequest
+	23, // 33: quorate.v1.ClusterService.Members:input_type -> quorate.v1.MembersRequest
+	28, // 34: quorate.v1.ClusterService.Reconfigure:input_type -> quorate.v1.ReconfigureRequest
+	32, // 35: quorate.v1.ClusterService.TransferLeadership:input_type -> quorate.v1.TransferLeadershipRequest
+	10, // 36: quorate.v1.ClusterService.WhoAmI:input_type -> quorate.v1.WhoAmIRequest
+	13, // 37: quorate.v1.ClusterService.ListProviders:input_type -> quorate.v1.ListProvidersRequest
+	34, // 38: quorate.v1.ClusterService.Digest:input_type -> quorate.v1.DigestRequest
+	4,  // 39: quorate.v1.ClusterService.Snapshot:input_type -> quorate.v1.SnapshotRequest
+	8,  // 40: quorate.v1.ClusterService.ReportBackup:input_type -> quorate.v1.ReportBackupRequest
+	1,  // 41: quorate.v1.ClusterService.Restore:input_type -> quorate.v1.RestoreRequest
+	18, // 42: quorate.v1.ClusterService.Status:output_type -> quorate.v1.StatusResponse
+	24, // 43: quorate.v1.ClusterService.Members:output_type -> quorate.v1.MembersResponse
+	31, // 44: quorate.v1.ClusterService.Reconfigure:output_type -> quorate.v1.ReconfigureResponse
+	33, // 45: quorate.v1.ClusterService.TransferLeadership:output_type -> quorate.v1.TransferLeadershipResponse
+	11, // 46: quorate.v1.ClusterService.WhoAmI:output_type -> quorate.v1.WhoAmIResponse
+	14, // 47: quorate.v1.ClusterService.ListProviders:output_type -> quorate.v1.ListProvidersResponse
+	35, // 48: quorate.v1.ClusterService.Digest:output_type -> quorate.v1.DigestResponse
+	5,  // 49: quorate.v1.ClusterService.Snapshot:output_type -> quorate.v1.SnapshotResponse
+	9,  // 50: quorate.v1.ClusterService.ReportBackup:output_type -> quorate.v1.ReportBackupResponse
+	3,  // 51: quorate.v1.ClusterService.Restore:output_type -> quorate.v1.RestoreResponse
+	42, // [42:52] is the sub-list for method output_type
+	32, // [32:42] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_cluster_proto_init() }
@@ -2862,21 +2922,21 @@ func file_quorate_v1_cluster_proto_init() {
 		(*SnapshotResponse_End)(nil),
 	}
 	file_quorate_v1_cluster_proto_msgTypes[10].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[22].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[17].OneofWrappers = []any{}
 	file_quorate_v1_cluster_proto_msgTypes[23].OneofWrappers = []any{}
-	file_quorate_v1_cluster_proto_msgTypes[26].OneofWrappers = []any{
+	file_quorate_v1_cluster_proto_msgTypes[24].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*ReconfigureRequest_Members)(nil),
 		(*ReconfigureRequest_Steps)(nil),
 	}
-	file_quorate_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{}
+	file_quorate_v1_cluster_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_cluster_proto_rawDesc), len(file_quorate_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

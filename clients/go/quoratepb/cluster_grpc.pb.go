@@ -72,6 +72,7 @@ type ClusterServiceClient interface {
 	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the root's
 	// ACL grants the caller every permission, as it does by default; THROTTLED while the server streams 4 other
 	// snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a backup is restored.
+	// A caller with the scope `cluster:backup` needs no permission.
 	Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error)
 	// Reports that a backup is verified and stored. The server shows the time in `quorate_backup_timestamp_seconds`.
 	ReportBackup(ctx context.Context, in *ReportBackupRequest, opts ...grpc.CallOption) (*ReportBackupResponse, error)
@@ -254,6 +255,7 @@ type ClusterServiceServer interface {
 	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the root's
 	// ACL grants the caller every permission, as it does by default; THROTTLED while the server streams 4 other
 	// snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a backup is restored.
+	// A caller with the scope `cluster:backup` needs no permission.
 	Snapshot(*SnapshotRequest, grpc.ServerStreamingServer[SnapshotResponse]) error
 	// Reports that a backup is verified and stored. The server shows the time in `quorate_backup_timestamp_seconds`.
 	ReportBackup(context.Context, *ReportBackupRequest) (*ReportBackupResponse, error)

@@ -348,7 +348,9 @@ type ServerFigures struct {
 	// The certificates that the server presents.
 	Certificates []*Certificate `protobuf:"bytes,11,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	// The requested samples, oldest first. They are 10 s apart, and begin anew when the server starts.
-	History       []*ServerSample `protobuf:"bytes,12,rep,name=history,proto3" json:"history,omitempty"`
+	History []*ServerSample `protobuf:"bytes,12,rep,name=history,proto3" json:"history,omitempty"`
+	// Why the server cannot use the present content of its auth file, of keys or of certificates, for people.
+	UnusableFiles []string `protobuf:"bytes,13,rep,name=unusable_files,json=unusableFiles,proto3" json:"unusable_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,13 @@ func (x *ServerFigures) GetCertificates() []*Certificate {
 func (x *ServerFigures) GetHistory() []*ServerSample {
 	if x != nil {
 		return x.History
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetUnusableFiles() []string {
+	if x != nil {
+		return x.UnusableFiles
 	}
 	return nil
 }
@@ -1143,7 +1152,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xf5\x03\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x9c\x04\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1158,7 +1167,8 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x0fquotas_exceeded\x18\n" +
 	" \x01(\x04R\x0equotasExceeded\x12;\n" +
 	"\fcertificates\x18\v \x03(\v2\x17.quorate.v1.CertificateR\fcertificates\x122\n" +
-	"\ahistory\x18\f \x03(\v2\x18.quorate.v1.ServerSampleR\ahistory\"\x8e\x04\n" +
+	"\ahistory\x18\f \x03(\v2\x18.quorate.v1.ServerSampleR\ahistory\x12%\n" +
+	"\x0eunusable_files\x18\r \x03(\tR\runusableFiles\"\x8e\x04\n" +
 	"\fServerSample\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x04R\x06timeMs\x12(\n" +
 	"\x10reads_per_second\x18\x02 \x01(\x02R\x0ereadsPerSecond\x12*\n" +

@@ -3178,6 +3178,310 @@ func (x *CheckAccessResponse) GetEntries() []*AclEntry {
 	return nil
 }
 
+// See ZnodeService.ExplainAccess.
+type ExplainAccessRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The znode, which need not exist.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Asks about another caller, who has these identities, each as `SCHEME:ID`. If they are those of a token, that token
+	// asks for `znode:read` and `znode:write`, and names the tenant of this call. Needs the scope `cluster:admin`, and
+	// the right to read the ACLs of the znode and of its parent.
+	Identities []string `protobuf:"bytes,2,rep,name=identities,proto3" json:"identities,omitempty"`
+	// Default: none.
+	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainAccessRequest) Reset() {
+	*x = ExplainAccessRequest{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainAccessRequest) ProtoMessage() {}
+
+func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
+func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ExplainAccessRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ExplainAccessRequest) GetIdentities() []string {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *ExplainAccessRequest) GetOptions() *RequestOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// See ZnodeService.ExplainAccess.
+type ExplainAccessResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The identities of the caller, each as `SCHEME:ID`. Digests are masked.
+	Identities []string `protobuf:"bytes,2,rep,name=identities,proto3" json:"identities,omitempty"`
+	// The caller's tenant; empty if it has none.
+	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The caller's scopes there.
+	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The scopes of its token or connection, before any grant.
+	OwnScopes []string `protobuf:"bytes,5,rep,name=own_scopes,json=ownScopes,proto3" json:"own_scopes,omitempty"`
+	// The grants of the auth file that name one of its identities.
+	Grants []*CallerGrant `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
+	// One for each action.
+	Verdicts      []*Verdict `protobuf:"bytes,7,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainAccessResponse) Reset() {
+	*x = ExplainAccessResponse{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainAccessResponse) ProtoMessage() {}
+
+func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
+func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ExplainAccessResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ExplainAccessResponse) GetIdentities() []string {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *ExplainAccessResponse) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ExplainAccessResponse) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *ExplainAccessResponse) GetOwnScopes() []string {
+	if x != nil {
+		return x.OwnScopes
+	}
+	return nil
+}
+
+func (x *ExplainAccessResponse) GetGrants() []*CallerGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *ExplainAccessResponse) GetVerdicts() []*Verdict {
+	if x != nil {
+		return x.Verdicts
+	}
+	return nil
+}
+
+// A grant of the auth file.
+type CallerGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The identity, as `SCHEME:ID`.
+	To string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	// The scopes that the grant adds.
+	Scopes []string `protobuf:"bytes,2,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The tenant into which it puts the caller; empty for none. Absent if it leaves that to the token.
+	Tenant *string `protobuf:"bytes,3,opt,name=tenant,proto3,oneof" json:"tenant,omitempty"`
+	// Whether its scopes count in the caller's present tenant.
+	Counts        bool `protobuf:"varint,4,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallerGrant) Reset() {
+	*x = CallerGrant{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallerGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallerGrant) ProtoMessage() {}
+
+func (x *CallerGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallerGrant.ProtoReflect.Descriptor instead.
+func (*CallerGrant) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *CallerGrant) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *CallerGrant) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *CallerGrant) GetTenant() string {
+	if x != nil && x.Tenant != nil {
+		return *x.Tenant
+	}
+	return ""
+}
+
+func (x *CallerGrant) GetCounts() bool {
+	if x != nil {
+		return x.Counts
+	}
+	return false
+}
+
+// What would happen to one action.
+type Verdict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// `read`, `write`, `create`, `delete` or `admin`, which changes the ACL. `create` is that of the znode with its
+	// parents, or that of a child if the znode exists.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// `OK`, or the reason of the error, such as `NO_AUTH` or `NO_NODE`.
+	Result string `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	// The error, or what allows the action, for people.
+	Why           string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdict) Reset() {
+	*x = Verdict{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdict) ProtoMessage() {}
+
+func (x *Verdict) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
+func (*Verdict) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Verdict) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *Verdict) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *Verdict) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
 // See ZnodeService.CountDescendants.
 type CountDescendantsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3191,7 +3495,7 @@ type CountDescendantsRequest struct {
 
 func (x *CountDescendantsRequest) Reset() {
 	*x = CountDescendantsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3507,7 @@ func (x *CountDescendantsRequest) String() string {
 func (*CountDescendantsRequest) ProtoMessage() {}
 
 func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3520,7 @@ func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsRequest.ProtoReflect.Descriptor instead.
 func (*CountDescendantsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CountDescendantsRequest) GetPath() string {
@@ -3246,7 +3550,7 @@ type CountDescendantsResponse struct {
 
 func (x *CountDescendantsResponse) Reset() {
 	*x = CountDescendantsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3562,7 @@ func (x *CountDescendantsResponse) String() string {
 func (*CountDescendantsResponse) ProtoMessage() {}
 
 func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3575,7 @@ func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsResponse.ProtoReflect.Descriptor instead.
 func (*CountDescendantsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CountDescendantsResponse) GetHeader() *ReplyHeader {
@@ -3303,7 +3607,7 @@ type GetSizeRequest struct {
 
 func (x *GetSizeRequest) Reset() {
 	*x = GetSizeRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3619,7 @@ func (x *GetSizeRequest) String() string {
 func (*GetSizeRequest) ProtoMessage() {}
 
 func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3632,7 @@ func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeRequest.ProtoReflect.Descriptor instead.
 func (*GetSizeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetSizeRequest) GetPath() string {
@@ -3359,7 +3663,7 @@ type GetSizeResponse struct {
 	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The size of the whole subtree.
 	Total *Size `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
-	// Number of znodes that the caller may not read. No size includes them or their descendants.
+	// Number of znodes that are left out with their descendants, because the caller may not read them.
 	Unreadable uint64 `protobuf:"varint,3,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// The children whose subtrees take the most memory, in descending order.
 	Biggest       []*ChildSize `protobuf:"bytes,4,rep,name=biggest,proto3" json:"biggest,omitempty"`
@@ -3369,7 +3673,7 @@ type GetSizeResponse struct {
 
 func (x *GetSizeResponse) Reset() {
 	*x = GetSizeResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3685,7 @@ func (x *GetSizeResponse) String() string {
 func (*GetSizeResponse) ProtoMessage() {}
 
 func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3698,7 @@ func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeResponse.ProtoReflect.Descriptor instead.
 func (*GetSizeResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetSizeResponse) GetHeader() *ReplyHeader {
@@ -3440,7 +3744,7 @@ type Size struct {
 
 func (x *Size) Reset() {
 	*x = Size{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3756,7 @@ func (x *Size) String() string {
 func (*Size) ProtoMessage() {}
 
 func (x *Size) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3769,7 @@ func (x *Size) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Size.ProtoReflect.Descriptor instead.
 func (*Size) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Size) GetZnodes() uint64 {
@@ -3504,7 +3808,7 @@ type ChildSize struct {
 
 func (x *ChildSize) Reset() {
 	*x = ChildSize{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3820,7 @@ func (x *ChildSize) String() string {
 func (*ChildSize) ProtoMessage() {}
 
 func (x *ChildSize) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3833,7 @@ func (x *ChildSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChildSize.ProtoReflect.Descriptor instead.
 func (*ChildSize) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ChildSize) GetPath() string {
@@ -3804,7 +4108,36 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x13CheckAccessResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x14\n" +
 	"\x05perms\x18\x02 \x01(\rR\x05perms\x12.\n" +
-	"\aentries\x18\x03 \x03(\v2\x14.quorate.v1.AclEntryR\aentries\"t\n" +
+	"\aentries\x18\x03 \x03(\v2\x14.quorate.v1.AclEntryR\aentries\"\x91\x01\n" +
+	"\x14ExplainAccessRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1e\n" +
+	"\n" +
+	"identities\x18\x02 \x03(\tR\n" +
+	"identities\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
+	"\n" +
+	"\b_options\"\x99\x02\n" +
+	"\x15ExplainAccessResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x1e\n" +
+	"\n" +
+	"identities\x18\x02 \x03(\tR\n" +
+	"identities\x12\x16\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x1d\n" +
+	"\n" +
+	"own_scopes\x18\x05 \x03(\tR\townScopes\x12/\n" +
+	"\x06grants\x18\x06 \x03(\v2\x17.quorate.v1.CallerGrantR\x06grants\x12/\n" +
+	"\bverdicts\x18\a \x03(\v2\x13.quorate.v1.VerdictR\bverdicts\"u\n" +
+	"\vCallerGrant\x12\x0e\n" +
+	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
+	"\x06scopes\x18\x02 \x03(\tR\x06scopes\x12\x1b\n" +
+	"\x06tenant\x18\x03 \x01(\tH\x00R\x06tenant\x88\x01\x01\x12\x16\n" +
+	"\x06counts\x18\x04 \x01(\bR\x06countsB\t\n" +
+	"\a_tenant\"K\n" +
+	"\aVerdict\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
+	"\x06result\x18\x02 \x01(\tR\x06result\x12\x10\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\"t\n" +
 	"\x17CountDescendantsRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
@@ -3840,7 +4173,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\fSearchTarget\x12\x1d\n" +
 	"\x19SEARCH_TARGET_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SEARCH_TARGET_NAMES\x10\x01\x12\x16\n" +
-	"\x12SEARCH_TARGET_DATA\x10\x022\x90\n" +
+	"\x12SEARCH_TARGET_DATA\x10\x022\xe6\n" +
 	"\n" +
 	"\fZnodeService\x12?\n" +
 	"\x06Create\x12\x19.quorate.v1.CreateRequest\x1a\x1a.quorate.v1.CreateResponse\x126\n" +
@@ -3859,7 +4192,8 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\tMultiRead\x12\x1c.quorate.v1.MultiReadRequest\x1a\x1d.quorate.v1.MultiReadResponse\x129\n" +
 	"\x04Sync\x12\x17.quorate.v1.SyncRequest\x1a\x18.quorate.v1.SyncResponse\x12T\n" +
 	"\rGetEphemerals\x12 .quorate.v1.GetEphemeralsRequest\x1a!.quorate.v1.GetEphemeralsResponse\x12N\n" +
-	"\vCheckAccess\x12\x1e.quorate.v1.CheckAccessRequest\x1a\x1f.quorate.v1.CheckAccessResponse\x12]\n" +
+	"\vCheckAccess\x12\x1e.quorate.v1.CheckAccessRequest\x1a\x1f.quorate.v1.CheckAccessResponse\x12T\n" +
+	"\rExplainAccess\x12 .quorate.v1.ExplainAccessRequest\x1a!.quorate.v1.ExplainAccessResponse\x12]\n" +
 	"\x10CountDescendants\x12#.quorate.v1.CountDescendantsRequest\x1a$.quorate.v1.CountDescendantsResponse\x12B\n" +
 	"\aGetSize\x12\x1a.quorate.v1.GetSizeRequest\x1a\x1b.quorate.v1.GetSizeResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
@@ -3876,7 +4210,7 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_quorate_v1_znode_proto_goTypes = []any{
 	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
 	(*CreateRequest)(nil),            // 1: quorate.v1.CreateRequest
@@ -3919,74 +4253,78 @@ var file_quorate_v1_znode_proto_goTypes = []any{
 	(*GetEphemeralsResponse)(nil),    // 38: quorate.v1.GetEphemeralsResponse
 	(*CheckAccessRequest)(nil),       // 39: quorate.v1.CheckAccessRequest
 	(*CheckAccessResponse)(nil),      // 40: quorate.v1.CheckAccessResponse
-	(*CountDescendantsRequest)(nil),  // 41: quorate.v1.CountDescendantsRequest
-	(*CountDescendantsResponse)(nil), // 42: quorate.v1.CountDescendantsResponse
-	(*GetSizeRequest)(nil),           // 43: quorate.v1.GetSizeRequest
-	(*GetSizeResponse)(nil),          // 44: quorate.v1.GetSizeResponse
-	(*Size)(nil),                     // 45: quorate.v1.Size
-	(*ChildSize)(nil),                // 46: quorate.v1.ChildSize
-	(CreateMode)(0),                  // 47: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 48: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 49: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 50: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 51: quorate.v1.Stat
-	(*Event)(nil),                    // 52: quorate.v1.Event
-	(*Error)(nil),                    // 53: quorate.v1.Error
-	(*AclEntry)(nil),                 // 54: quorate.v1.AclEntry
+	(*ExplainAccessRequest)(nil),     // 41: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),    // 42: quorate.v1.ExplainAccessResponse
+	(*CallerGrant)(nil),              // 43: quorate.v1.CallerGrant
+	(*Verdict)(nil),                  // 44: quorate.v1.Verdict
+	(*CountDescendantsRequest)(nil),  // 45: quorate.v1.CountDescendantsRequest
+	(*CountDescendantsResponse)(nil), // 46: quorate.v1.CountDescendantsResponse
+	(*GetSizeRequest)(nil),           // 47: quorate.v1.GetSizeRequest
+	(*GetSizeResponse)(nil),          // 48: quorate.v1.GetSizeResponse
+	(*Size)(nil),                     // 49: quorate.v1.Size
+	(*ChildSize)(nil),                // 50: quorate.v1.ChildSize
+	(CreateMode)(0),                  // 51: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 52: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 53: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 54: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 55: quorate.v1.Stat
+	(*Event)(nil),                    // 56: quorate.v1.Event
+	(*Error)(nil),                    // 57: quorate.v1.Error
+	(*AclEntry)(nil),                 // 58: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	47,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	48,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	49,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	49,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	49,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	48,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	49,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	49,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	49,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	52,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	53,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	53,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	53,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	52,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	53,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	53,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	53,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
 	13,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	51,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	51,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	49,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	55,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	53,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
 	16,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	51,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	48,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	47,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	55,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	52,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	51,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
 	0,   // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
-	49,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	53,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
 	19,  // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
-	51,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
-	49,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	52,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
-	49,  // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	48,  // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	51,  // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	48,  // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	49,  // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	55,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	53,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	56,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	53,  // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	52,  // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	55,  // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	52,  // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	53,  // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
 	29,  // 44: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	49,  // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	53,  // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
 	1,   // 46: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
 	9,   // 47: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
 	7,   // 48: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
 	24,  // 49: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
 	26,  // 50: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	50,  // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	54,  // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
 	31,  // 52: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
 	2,   // 53: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
 	10,  // 54: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
@@ -3997,70 +4335,76 @@ var file_quorate_v1_znode_proto_depIdxs = []int32{
 	6,   // 59: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
 	12,  // 60: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
 	23,  // 61: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	53,  // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	57,  // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
 	33,  // 63: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	49,  // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	53,  // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
 	3,   // 65: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
 	5,   // 66: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
 	11,  // 67: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
 	22,  // 68: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	50,  // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	54,  // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
 	31,  // 70: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	49,  // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	49,  // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	49,  // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	54,  // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	49,  // 78: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 79: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	49,  // 80: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
-	50,  // 81: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
-	45,  // 82: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
-	46,  // 83: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
-	45,  // 84: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
-	1,   // 85: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	3,   // 86: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	5,   // 87: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	7,   // 88: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	9,   // 89: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	11,  // 90: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	14,  // 91: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	17,  // 92: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
-	20,  // 93: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	22,  // 94: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	24,  // 95: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	28,  // 96: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	32,  // 97: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	35,  // 98: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	37,  // 99: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	39,  // 100: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	41,  // 101: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	43,  // 102: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
-	2,   // 103: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	4,   // 104: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	6,   // 105: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	8,   // 106: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	10,  // 107: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	12,  // 108: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	15,  // 109: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	18,  // 110: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
-	21,  // 111: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
-	23,  // 112: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	25,  // 113: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	30,  // 114: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	34,  // 115: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	36,  // 116: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	38,  // 117: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	40,  // 118: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	42,  // 119: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	44,  // 120: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
-	103, // [103:121] is the sub-list for method output_type
-	85,  // [85:103] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	53,  // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	53,  // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	53,  // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	53,  // 78: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 79: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	43,  // 80: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
+	44,  // 81: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
+	53,  // 82: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 83: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	53,  // 84: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
+	54,  // 85: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 86: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
+	50,  // 87: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
+	49,  // 88: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
+	1,   // 89: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	3,   // 90: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	5,   // 91: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	7,   // 92: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	9,   // 93: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	11,  // 94: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	14,  // 95: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	17,  // 96: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	20,  // 97: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	22,  // 98: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	24,  // 99: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	28,  // 100: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	32,  // 101: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	35,  // 102: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	37,  // 103: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	39,  // 104: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	41,  // 105: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	45,  // 106: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	47,  // 107: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
+	2,   // 108: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	4,   // 109: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	6,   // 110: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	8,   // 111: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	10,  // 112: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	12,  // 113: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	15,  // 114: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	18,  // 115: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	21,  // 116: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	23,  // 117: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	25,  // 118: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	30,  // 119: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	34,  // 120: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	36,  // 121: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	38,  // 122: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	40,  // 123: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	42,  // 124: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	46,  // 125: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	48,  // 126: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
+	108, // [108:127] is the sub-list for method output_type
+	89,  // [89:108] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -4133,14 +4477,16 @@ func file_quorate_v1_znode_proto_init() {
 	file_quorate_v1_znode_proto_msgTypes[38].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[40].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[42].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[45].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[44].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[46].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[49].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   46,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

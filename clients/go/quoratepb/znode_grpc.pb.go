@@ -37,6 +37,7 @@ const (
 	ZnodeService_Sync_FullMethodName             = "/quorate.v1.ZnodeService/Sync"
 	ZnodeService_GetEphemerals_FullMethodName    = "/quorate.v1.ZnodeService/GetEphemerals"
 	ZnodeService_CheckAccess_FullMethodName      = "/quorate.v1.ZnodeService/CheckAccess"
+	ZnodeService_ExplainAccess_FullMethodName    = "/quorate.v1.ZnodeService/ExplainAccess"
 	ZnodeService_CountDescendants_FullMethodName = "/quorate.v1.ZnodeService/CountDescendants"
 	ZnodeService_GetSize_FullMethodName          = "/quorate.v1.ZnodeService/GetSize"
 )
@@ -84,10 +85,13 @@ type ZnodeServiceClient interface {
 	GetEphemerals(ctx context.Context, in *GetEphemeralsRequest, opts ...grpc.CallOption) (*GetEphemeralsResponse, error)
 	// Returns the caller's permissions on a znode and the ACL entries that grant them. Needs no permission.
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
+	// Tries each action at a path without changing anything, and says why it is allowed or not. Needs no scope.
+	ExplainAccess(ctx context.Context, in *ExplainAccessRequest, opts ...grpc.CallOption) (*ExplainAccessResponse, error)
 	// Counts the descendants of a znode.
 	CountDescendants(ctx context.Context, in *CountDescendantsRequest, opts ...grpc.CallOption) (*CountDescendantsResponse, error)
 	// Measures a subtree as of one zxid, and lists the children whose subtrees are the biggest. Needs READ on the znode.
-	// The server visits every descendant, while it serves other requests.
+	// The server visits every descendant, while it serves other requests. With the scope `cluster:read`, private subtrees
+	// count too, without the names below their tops.
 	GetSize(ctx context.Context, in *GetSizeRequest, opts ...grpc.CallOption) (*GetSizeResponse, error)
 }
 
@@ -277,6 +281,16 @@ func (c *znodeServiceClient) CheckAccess(ctx context.Context, in *CheckAccessReq
 	return out, nil
 }
 
+func (c *znodeServiceClient) ExplainAccess(ctx context.Context, in *ExplainAccessRequest, opts ...grpc.CallOption) (*ExplainAccessResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExplainAccessResponse)
+	err := c.cc.Invoke(ctx, ZnodeService_ExplainAccess_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *znodeServiceClient) CountDescendants(ctx context.Context, in *CountDescendantsRequest, opts ...grpc.CallOption) (*CountDescendantsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CountDescendantsResponse)
@@ -340,10 +354,13 @@ type ZnodeServiceServer interface {
 	GetEphemerals(context.Context, *GetEphemeralsRequest) (*GetEphemeralsResponse, error)
 	// Returns the caller's permissions on a znode and the ACL entries that grant them. Needs no permission.
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
+	// Tries each action at a path without changing anything, and says why it is allowed or not. Needs no scope.
+	ExplainAccess(context.Context, *ExplainAccessRequest) (*ExplainAccessResponse, error)
 	// Counts the descendants of a znode.
 	CountDescendants(context.Context, *CountDescendantsRequest) (*CountDescendantsResponse, error)
 	// Measures a subtree as of one zxid, and lists the children whose subtrees are the biggest. Needs READ on the znode.
-	// The server visits every descendant, while it serves other requests.
+	// The server visits every descendant, while it serves other requests. With the scope `cluster:read`, private subtrees
+	// count too, without the names below their tops.
 	GetSize(context.Context, *GetSizeRequest) (*GetSizeResponse, error)
 	mustEmbedUnimplementedZnodeServiceServer()
 }
@@ -402,6 +419,9 @@ func (UnimplementedZnodeServiceServer) GetEphemerals(context.Context, *GetEpheme
 }
 func (UnimplementedZnodeServiceServer) CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckAccess not implemented")
+}
+func (UnimplementedZnodeServiceServer) ExplainAccess(context.Context, *ExplainAccessRequest) (*ExplainAccessResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExplainAccess not implemented")
 }
 func (UnimplementedZnodeServiceServer) CountDescendants(context.Context, *CountDescendantsRequest) (*CountDescendantsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountDescendants not implemented")
@@ -704,6 +724,24 @@ func _ZnodeService_CheckAccess_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ZnodeService_ExplainAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExplainAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ZnodeServiceServer).ExplainAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ZnodeService_ExplainAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ZnodeServiceServer).ExplainAccess(ctx, req.(*ExplainAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ZnodeService_CountDescendants_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CountDescendantsRequest)
 	if err := dec(in); err != nil {
@@ -802,6 +840,10 @@ var ZnodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckAccess",
 			Handler:    _ZnodeService_CheckAccess_Handler,
+		},
+		{
+			MethodName: "ExplainAccess",
+			Handler:    _ZnodeService_ExplainAccess_Handler,
 		},
 		{
 			MethodName: "CountDescendants",

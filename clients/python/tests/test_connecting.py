@@ -221,3 +221,8 @@ def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(ensemble, start_r
 
     with Client(f"https://{start_raw(serve).address}", ca=pems[0], cert=cert, key=key) as client:
         assert client.exists("/")
+
+
+def test_token_can_be_larger_than_a_frame(ensemble):
+    with Client(ensemble.addresses[0], token="x" * 24 * 1024) as client:
+        assert client.exists("/")

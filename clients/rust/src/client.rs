@@ -62,9 +62,12 @@ impl Client {
     }
 
     /// Makes the servers count the load of this client's calls for another address, as a gateway does for its callers.
-    /// The address grants no rights. Everything else stays as it is.
+    /// The audit log has the address, too. It grants no rights. Everything else stays as it is.
     #[must_use]
     pub fn forwarded_for(mut self, address: std::net::IpAddr) -> Client {
+        if self.core.credentials.is_forwarding {
+            *self.core.credentials.last_sender.lock() = Some(address.to_canonical());
+        }
         let bits = match address {
             std::net::IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
             std::net::IpAddr::V6(address) => address.to_bits(),

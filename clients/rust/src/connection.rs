@@ -99,7 +99,7 @@ impl Connection {
             }
             _ => {
                 let (grpc_channel, check) = (self.grpc_channel.clone(), self.response_check.clone());
-                Ok(AuthorizedChannel::new(grpc_channel, token, tenant, credentials.is_forwarding, check))
+                Ok(AuthorizedChannel::new(grpc_channel, token, tenant, credentials, check))
             }
         }
     }

@@ -82,7 +82,8 @@ impl Core {
     }
 
     /// Returns the state of another client with the same settings and the same observed state.
-    fn derive(&self, credentials: Credentials, pool: impl Fn(&Arc<ConnectionPool>) -> Arc<ConnectionPool>) -> Core {
+    fn derive(&self, mut credentials: Credentials, pool: impl Fn(&Arc<ConnectionPool>) -> Arc<ConnectionPool>) -> Core {
+        credentials.last_sender = Arc::default();
         Core {
             channel_connections: pool(&self.channel_connections),
             watch_connections: pool(&self.watch_connections),

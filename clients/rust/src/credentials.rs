@@ -4,10 +4,12 @@
 pub(crate) mod token;
 mod token_file;
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tonic::codegen::http::HeaderValue;
 
 use self::token::Token;
@@ -24,6 +26,9 @@ pub(crate) struct Credentials {
     tenant: Option<Result<HeaderValue, Error>>,
     /// See [`crate::Builder::forwards_tokens`].
     pub(crate) is_forwarding: bool,
+    /// While forwarding: the address that last sent these credentials. Callers share a stream, and if the servers refuse
+    /// that, they read none of the addresses in its requests.
+    pub(crate) last_sender: Arc<Mutex<Option<IpAddr>>>,
     /// See [`crate::Builder::allow_token_without_tls`].
     pub(crate) allows_token_without_tls: bool,
 }

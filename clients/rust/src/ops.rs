@@ -2,6 +2,7 @@
 
 mod call;
 mod cluster;
+mod explanation;
 mod history;
 mod lock;
 mod lost_data;
@@ -26,6 +27,7 @@ pub use self::cluster::{
     ClusterCall, GetCaller, GetDigest, GetIdentities, GetMembers, GetQuotaEnforcement, GetStatus, ListProviders,
     Reconfigure, StatusDetails, TransferLeadership,
 };
+pub use self::explanation::ExplainAccess;
 pub use self::history::{History, ListChanges};
 pub use self::lock::{
     AcquireLock, Acquired, Hold, HoldCall, Holder, Holders, LockMode, ObserveLock, Released, Renewed,

@@ -9,7 +9,7 @@ import type { Logger, TokenSource } from "./options.js";
 const RENEWAL_INTERVAL_MS = 60_000;
 
 /** The servers' limit, in bytes. */
-const TOKEN_LENGTH_MAX = 8 * 1024;
+const TOKEN_LENGTH_MAX = 24 * 1024;
 
 /** Opens a stream with these headers, which contain the token. */
 type AuthorizedCall<T> = (headers: Record<string, string>, token: string | undefined) => Promise<T>;
@@ -146,7 +146,7 @@ function parseToken(text: string): string {
   if (typeof text !== "string") throw invalid("the token is not text");
   const token = text.trim();
   if (token === "") throw invalid("the token is empty");
-  if (token.length > TOKEN_LENGTH_MAX) throw invalid("the token is longer than 8 KiB, which servers do not accept");
+  if (token.length > TOKEN_LENGTH_MAX) throw invalid("the token is longer than 24 KiB, which servers do not accept");
   if (!/^[!-~]+$/.test(token)) {
     throw invalid("the token contains a space or another invalid character: give only the token, without `Bearer`");
   }

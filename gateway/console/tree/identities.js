@@ -28,7 +28,7 @@ export function resolved(acl) {
 
 /** The issuers that an ACL names, but that the servers say they do not have. @param {Entries} acl */
 export function missingIssuers(acl) {
-  const known = /** @type {{ issuers?: string[] | null } | undefined} */ (account.caller)?.issuers;
+  const known = account.caller?.issuers;
   const named = acl.flatMap(({ scheme, id }) => (["jwt", "role"].includes(scheme) && id?.match(/^[^/]+(?=\/)/)) || []);
   return [...new Set(named)].filter((issuer) => known && !known.includes(issuer));
 }

@@ -115,7 +115,7 @@ async fn invalid_http_gets_a_status() {
         ("GET /v1/znodes/a b HTTP/1.1\r\nHost: localhost\r\n\r\n".to_owned(), "400"),
         ("nonsense\r\n\r\n".to_owned(), "400"),
         (format!("GET /{} HTTP/1.1\r\n\r\n", "x".repeat(63 * 1024)), "414"),
-        (format!("GET / HTTP/1.1\r\nX: {}\r\n\r\n", "x".repeat(30 * 1024)), "431"),
+        (format!("GET / HTTP/1.1\r\nX: {}\r\n\r\n", "x".repeat(40 * 1024)), "431"),
     ] {
         let mut connection = gateway.connect().await;
         connection.write(&request).await;

@@ -443,6 +443,7 @@ impl ClusterService for FakeServer {
         let requires_tokens = self.0.requires_tokens;
         let (scheme, id) = if requires_tokens { ("jwt", "corp/alice") } else { ("x509", "CN=gateway") };
         Ok(Response::new(v1::WhoAmIResponse {
+            issuers: None,
             header: header(),
             identities: vec![v1::Identity { scheme: scheme.to_owned(), id: id.to_owned() }],
             tenant: request.metadata().get("quorate-tenant").map_or("", |name| name.to_str().unwrap()).to_owned(),

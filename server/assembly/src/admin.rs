@@ -1,10 +1,12 @@
 //! HTTP endpoints for operators: metrics for Prometheus, and `/commands` as in ZooKeeper's AdminServer.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{self, Path, State};
+use axum::extract::{self, ConnectInfo, Path, State};
+use axum::http::request::Parts;
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{self, MethodFilter};
@@ -15,7 +17,7 @@ use quorate_runtime::admission;
 use quorate_runtime::inbox::Inbox;
 use quorate_runtime::telemetry::metrics::callers::Proof;
 use quorate_runtime::telemetry::metrics::{Metrics, tenants};
-use quorate_types::{Caller, Code, LocalOp, Reply, Request, Scopes};
+use quorate_types::{Caller, Code, LocalOp, Origin, Reply, Request, Scopes};
 use quorate_zookeeper::Api;
 use quorate_zookeeper::commands::{self, CommandResponse};
 use thiserror::Error;
@@ -51,32 +53,30 @@ pub fn routes(api: Api, metrics: Router) -> Router {
 
 async fn authorize_metrics(State(api): State<Api>, request: extract::Request, next: Next) -> Result<Response, Refusal> {
     let (parts, body) = request.into_parts();
-    authorize(&api, &parts.headers).await?;
+    authorize(&api, &parts).await?;
     Ok(next.run(extract::Request::from_parts(parts, body)).await)
 }
 
-async fn list_commands(State(api): State<Api>, headers: HeaderMap) -> Result<Html<String>, Refusal> {
-    authorize(&api, &headers).await?;
+async fn list_commands(State(api): State<Api>, request: Parts) -> Result<Html<String>, Refusal> {
+    authorize(&api, &request).await?;
     let link = |name| format!("<a href=\"/commands/{name}\">{name}</a>\n<br/>\n");
     Ok(Html(commands::names().map(link).collect()))
 }
 
-async fn run_command(
-    State(api): State<Api>,
-    headers: HeaderMap,
-    Path(name): Path<String>,
-) -> Result<Response, Refusal> {
-    authorize(&api, &headers).await?;
+async fn run_command(State(api): State<Api>, request: Parts, Path(name): Path<String>) -> Result<Response, Refusal> {
+    authorize(&api, &request).await?;
     let CommandResponse { status, text } = api.command(&name).await;
     Ok((status, [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")], text).into_response())
 }
 
 /// Checks the scope of the caller, and records refusals in the audit log.
-async fn authorize(api: &Api, headers: &HeaderMap) -> Result<(), Refusal> {
-    let authorized = check_scope(api, headers).await;
+async fn authorize(api: &Api, request: &Parts) -> Result<(), Refusal> {
+    let authorized = check_scope(api, &request.headers).await;
     if let (Err(refusal), Some(audit)) = (&authorized, api.audit_log()) {
         let (code, reason) = refusal.code_and_reason();
-        audit.record_refused("http", None, code, reason);
+        let forwarded_for = request.extensions.get::<ConnectInfo<IpAddr>>().map(|client| client.0.to_canonical());
+        let subject = if let Refusal::Token(error) = refusal { error.subject() } else { None };
+        audit.record_refused(Origin { forwarded_for, ..Origin::new("http", None) }, code, reason, subject);
     }
     authorized
 }
@@ -98,10 +98,10 @@ async fn check_scope(api: &Api, headers: &HeaderMap) -> Result<(), Refusal> {
             // Only refuses revoked tokens. The state of a tenant does not matter here, because a token with a tenant
             // lacks the scope `cluster:read`.
             admission::check(api.published(), None, Some(&token))?;
-            (token.scopes, Proof::Token)
+            (token.rights.scopes(), Proof::Token)
         }
         None if password.as_deref().is_some_and(|password| api.is_super_user(password)) => (Scopes::SUPER, Proof::None),
-        None => (authenticator.rights_without_token(&[]).scopes, Proof::None),
+        None => (authenticator.rights_without_token(&[]).scopes(), Proof::None),
     };
     if scopes.contains(Scopes::CLUSTER_READ) || scopes.contains(Scopes::SUPER) {
         api.metrics().callers().count_call(proof);
@@ -136,7 +136,7 @@ impl IntoResponse for Refusal {
             Refusal::NoToken | Refusal::Header(_) => {
                 (StatusCode::UNAUTHORIZED, (WWW_AUTHENTICATE, r#"Bearer realm="quorate""#))
             }
-            Refusal::Token(TokenError::Expired | TokenError::Invalid(_) | TokenError::Revoked) => {
+            Refusal::Token(TokenError::Expired | TokenError::Invalid(_) | TokenError::Revoked(_)) => {
                 (StatusCode::UNAUTHORIZED, (WWW_AUTHENTICATE, r#"Bearer realm="quorate", error="invalid_token""#))
             }
             Refusal::NoScope => {

@@ -188,7 +188,7 @@ impl Settings {
         let tls = tls::tls_files(TlsSettings::from(&self))?;
         let is_insecure = self.insecure.unwrap_or(false);
         let authenticator = self.auth.as_deref().map(Authenticator::load).transpose()?;
-        let has_authentication = authenticator.is_some_and(|authenticator| !authenticator.allows_anonymous());
+        let has_authentication = authenticator.as_ref().is_some_and(|authenticator| !authenticator.allows_anonymous());
         // Without TLS, tokens could be read on the network.
         let has_tokens = has_authentication && tls.is_some();
         let allow_unauthenticated = is_insecure || tls::requires_client_certificates(tls.as_ref());
@@ -239,6 +239,7 @@ impl Settings {
         } = self.zoo_cfg;
         let allow_remote_zookeeper = is_insecure || self.zoo_cfg.allow_remote;
         warnings.extend(warning);
+        warnings.extend(authenticator.iter().flat_map(Authenticator::warnings));
         match (&self.zookeeper.zookeeper_config, data_dirs.is_empty()) {
             (Some(_), false) => warnings.push("zookeeper_config has no effect with a zoo.cfg as --config".to_owned()),
             (None, true) if self.takeover.follows() => warnings.push(

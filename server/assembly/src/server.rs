@@ -24,7 +24,7 @@ use prometheus_client::registry::Registry;
 use quorate_auth::Authenticator;
 use quorate_net::connections::descriptors::{Descriptors, raise_limit};
 use quorate_net::threads::ApiThreads;
-use quorate_net::tls::Expiries;
+use quorate_net::tls::FileStatuses;
 use quorate_replica::Halted;
 use quorate_runtime::driver::Driver;
 use quorate_runtime::handles::Handles;
@@ -167,9 +167,9 @@ impl Server {
         self.tasks.connect(|io, connection, stop| async move { api.serve(io, connection, None, stop).await })
     }
 
-    /// Certificates whose expiry `/metrics` reports.
-    pub fn certificates(&self) -> &Expiries {
-        &self.handles.metrics.certificates
+    /// The files about which `/metrics` and `quorate status` report.
+    pub fn files(&self) -> &FileStatuses {
+        &self.handles.metrics.files
     }
 
     /// Adds metrics to `/metrics`.

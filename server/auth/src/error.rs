@@ -41,8 +41,9 @@ pub enum TokenError {
     /// The keys of this issuer were not fetched yet.
     #[error("the keys of issuer {0} are not available yet: retry later")]
     KeysUnavailable(String),
+    /// With the token's `ISSUER/SUBJECT`.
     #[error("the token was revoked: get a new one")]
-    Revoked,
+    Revoked(String),
     #[error("there is no tenant {0}: an operator creates it with `quorate tenant create {0}`")]
     UnknownTenant(TenantName),
     /// The caller has these names, but no tenant has one of them.
@@ -74,7 +75,7 @@ impl TokenError {
     /// Returns the code of the error for the sender of the token.
     pub fn code(&self) -> Code {
         match self {
-            TokenError::Expired | TokenError::Invalid(_) | TokenError::Revoked => Code::AuthFailed,
+            TokenError::Expired | TokenError::Invalid(_) | TokenError::Revoked(_) => Code::AuthFailed,
             TokenError::Throttled => Code::Throttled,
             TokenError::KeysUnavailable(_) | TokenError::TenantUncertain(_) => Code::Unavailable,
             TokenError::UnknownTenant(_)
@@ -91,7 +92,7 @@ impl TokenError {
     pub fn name(&self) -> Option<&'static str> {
         match self {
             TokenError::Expired => Some("TOKEN_EXPIRED"),
-            TokenError::Invalid(_) | TokenError::Revoked => Some("TOKEN_REFUSED"),
+            TokenError::Invalid(_) | TokenError::Revoked(_) => Some("TOKEN_REFUSED"),
             TokenError::TenantSuspended(_) => Some("TENANT_SUSPENDED"),
             TokenError::Throttled
             | TokenError::KeysUnavailable(_)
@@ -110,6 +111,11 @@ impl TokenError {
         (!names.is_empty()).then(|| join(names))
     }
 
+    /// Returns whose token was refused, for the audit log. Only a verified signature makes that known.
+    pub fn subject(&self) -> Option<&str> {
+        if let TokenError::Revoked(subject) = self { Some(subject) } else { None }
+    }
+
     /// Returns the reason in metrics and in the audit log.
     pub fn reason(&self) -> &'static str {
         match self {
@@ -117,7 +123,7 @@ impl TokenError {
             TokenError::Invalid(_) => "invalid",
             TokenError::Throttled => "throttled",
             TokenError::KeysUnavailable(_) => "keys_unavailable",
-            TokenError::Revoked => "revoked",
+            TokenError::Revoked(_) => "revoked",
             TokenError::UnknownTenant(_) | TokenError::UnknownTenants(_) => "unknown_tenant",
             TokenError::TenantIgnored(..) => "tenant_ignored",
             TokenError::TenantSuspended(_) => "tenant_suspended",

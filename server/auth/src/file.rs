@@ -10,8 +10,8 @@ use serde::Deserialize;
 
 use super::AuthFileError;
 use super::duration::parse_duration;
-use super::grants::{Grant, Grants};
-use crate::tokens::claims::{ROLES_CLAIM, SCOPE_CLAIM, TENANT_CLAIM};
+use super::grants::{Grant, Grants, Placement};
+use crate::tokens::claims::{AUDIENCE_CLAIM, ROLES_CLAIM, SCOPE_CLAIM, TENANT_CLAIM};
 use crate::tokens::key_client::KeyLocation;
 use crate::tokens::key_url::KeyUrl;
 use crate::tokens::provider::{ConsoleClient, ConsoleToken};
@@ -34,6 +34,7 @@ const TOP_LEVEL_SETTINGS: &[&str] = &["anonymous", "sasl_users", "issuer", "gran
 const ISSUER_SETTINGS: &[&str] = &[
     "issuer",
     "audience",
+    "audience_claim",
     "keys",
     "keys_ca",
     "keys_token_file",
@@ -44,6 +45,8 @@ const ISSUER_SETTINGS: &[&str] = &[
     "roles_claim",
     "roles",
     "scope_claim",
+    "scope_prefix",
+    "scope_required",
     "scopes",
     "lifetime_max",
     "console_client_id",
@@ -65,6 +68,8 @@ pub(super) struct AuthFile {
     pub(super) sasl_users: Option<PathBuf>,
     pub(super) issuers: Vec<IssuerSettings>,
     pub(super) grants: Grants,
+    /// What is valid, but probably not meant.
+    pub(super) warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -73,8 +78,10 @@ pub(super) struct IssuerSettings {
     pub(super) name: String,
     /// Claim `iss` of the tokens.
     pub(super) issuer: String,
-    /// The claim `aud` must contain one of these.
+    /// The audience of a token must contain one of these.
     pub(super) audience: Vec<String>,
+    /// JSON pointers to the audience, of which the first one in a token counts. Not empty.
+    pub(super) audience_claims: Vec<String>,
     pub(super) keys: KeySource,
     /// JSON pointers to the name of the caller, of which the first one in a token counts. Empty for the claim `sub`.
     pub(super) subject_claims: Vec<String>,
@@ -92,6 +99,10 @@ pub(super) struct IssuerSettings {
     pub(super) roles: Option<Vec<String>>,
     /// JSON pointer to the scopes in a token.
     pub(super) scope_claim: String,
+    /// What precedes the name of a scope in that claim.
+    pub(super) scope_prefix: String,
+    /// Whether a token that names no scope asks for none.
+    pub(super) scope_required: bool,
     /// The scopes that a token may have.
     pub(super) scopes: Scopes,
     /// Maximum time from `iat` to `exp`.
@@ -121,6 +132,7 @@ struct RawFile {
 struct RawIssuer {
     issuer: Option<String>,
     audience: Option<Vec<String>>,
+    audience_claim: Option<Pointers>,
     keys: Option<String>,
     keys_ca: Option<PathBuf>,
     keys_token_file: Option<PathBuf>,
@@ -131,6 +143,8 @@ struct RawIssuer {
     roles_claim: Option<String>,
     roles: Option<Vec<String>>,
     scope_claim: Option<String>,
+    scope_prefix: Option<String>,
+    scope_required: Option<bool>,
     scopes: Option<Vec<String>>,
     lifetime_max: Option<String>,
     console_client_id: Option<String>,
@@ -190,10 +204,11 @@ impl AuthFile {
         check_setting_names(&table)?;
         let file: RawFile = toml::from_str(text).map_err(malformed)?;
         let anonymous = parse_scopes("anonymous", &file.anonymous)?;
-        let excess = anonymous.intersection(Scopes::SUPER.union(Scopes::TENANT_ADMIN));
+        let excess = anonymous.intersection(Scopes::SUPER.union(Scopes::TENANT_ADMIN).union(Scopes::CLUSTER_BACKUP));
         if !excess.is_empty() {
             return Err(format!("anonymous: callers without a token cannot have the scope {excess}"));
         }
+        let mut warnings: Vec<String> = file.issuer.iter().filter_map(|(name, issuer)| issuer.warning(name)).collect();
         let issuers = file.issuer.into_iter().map(|(name, issuer)| issuer.complete(name, dir));
         let issuers: Vec<IssuerSettings> = issuers.collect::<Result<_, _>>()?;
         for (index, IssuerSettings { name, issuer, .. }) in issuers.iter().enumerate() {
@@ -204,19 +219,33 @@ impl AuthFile {
         let mut grants = Grants::default();
         for RawGrant { to, scopes, tenant } in file.grant {
             let scopes = parse_scopes(&format!("grant to {to:?}"), &scopes)?;
-            let tenants = tenant.map(|name| match name.as_str() {
-                "" => Ok(Vec::new()),
-                name => TenantName::new(name).map(|name| vec![name]),
-            });
-            let tenants = tenants.transpose().map_err(|error| format!("grant to {to:?}: {}", error.detail()))?;
-            grants.add(parse_identity(&to, &issuers)?, &Grant { scopes, tenants });
+            let placement = match tenant.as_deref() {
+                None => Ok(Placement::Unchanged),
+                Some("") => Ok(Placement::Outside),
+                Some(name) => TenantName::new(name).map(Placement::In),
+            };
+            let placement = placement.map_err(|error| format!("grant to {to:?}: {}", error.detail()))?;
+            if to == "x509:" {
+                let remedy = "`quorate whoami` shows the name of a certificate without a subject";
+                warnings.push(format!("grant to {to:?}: no caller has an empty name; {remedy}"));
+            }
+            grants.add(Grant { to: parse_identity(&to, &issuers)?, scopes, placement });
         }
         let sasl_users = file.sasl_users.map(|file| dir.join(file));
-        Ok(AuthFile { hash: Fingerprint::of(text).short(), anonymous, sasl_users, issuers, grants })
+        Ok(AuthFile { hash: Fingerprint::of(text).short(), anonymous, sasl_users, issuers, grants, warnings })
     }
 }
 
 impl RawIssuer {
+    fn warning(&self, name: &str) -> Option<String> {
+        let claim =
+            self.scope_claim.as_ref().filter(|_| self.scope_required.is_none() && self.scope_prefix.is_none())?;
+        Some(format!(
+            "issuer.{name}: a token without a scope at {claim} asks for znode:read and znode:write: set scope_required \
+             to true to give it only its grants, or to false if this is meant"
+        ))
+    }
+
     /// Adds the defaults, and validates the settings.
     fn complete(self, name: String, dir: &Path) -> Result<IssuerSettings, String> {
         let is_name_character = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
@@ -247,18 +276,23 @@ impl RawIssuer {
                 return Err(in_issuer(format!("{key}: set tenant_claim, too")));
             }
         }
-        let subject_claims = match self.subject_claim {
-            None => Vec::new(),
-            Some(Pointers::One(claim)) => vec![claim],
-            Some(Pointers::List(claims)) => claims,
+        let pointers = |key: &str, claims: Option<Pointers>, example: &str| {
+            let claims = match claims {
+                None => Vec::new(),
+                Some(Pointers::One(claim)) => vec![claim],
+                Some(Pointers::List(claims)) => claims,
+            };
+            claims.into_iter().map(|claim| pointer(key, Some(claim), example)).collect::<Result<Vec<String>, String>>()
         };
-        let subject_claims = subject_claims.into_iter();
-        let subject_claims = subject_claims.map(|claim| pointer("subject_claim", Some(claim), "/preferred_username"));
-        let subject_claims = subject_claims.collect::<Result<Vec<String>, String>>()?;
+        let subject_claims = pointers("subject_claim", self.subject_claim, "/preferred_username")?;
+        let mut audience_claims = pointers("audience_claim", self.audience_claim, "/client_id")?;
+        if audience_claims.is_empty() {
+            audience_claims.push(AUDIENCE_CLAIM.to_owned());
+        }
         let roles_claim = pointer("roles_claim", self.roles_claim, ROLES_CLAIM)?;
         let scope_claim = pointer("scope_claim", self.scope_claim, SCOPE_CLAIM)?;
         let scopes = match &self.scopes {
-            None => Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE),
+            None => Scopes::ZNODES,
             Some(scopes) => parse_scopes("scopes", scopes).map_err(in_issuer)?,
         };
         let lifetime_max = self.lifetime_max.as_deref().map_or(Ok(DEFAULT_LIFETIME_MAX), parse_duration);
@@ -271,6 +305,7 @@ impl RawIssuer {
             name,
             issuer,
             audience,
+            audience_claims,
             keys,
             subject_claims,
             tenant_claim,
@@ -280,6 +315,8 @@ impl RawIssuer {
             roles_claim,
             roles,
             scope_claim,
+            scope_required: self.scope_required.unwrap_or(self.scope_prefix.is_some()),
+            scope_prefix: self.scope_prefix.unwrap_or_default(),
             scopes,
             lifetime_max,
             console,
@@ -351,7 +388,7 @@ fn check_setting_names(file: &toml::Table) -> Result<(), String> {
 pub(super) fn parse_scopes(setting: &str, names: &[String]) -> Result<Scopes, String> {
     let parse = |name: &String| {
         Scopes::from_name(name).ok_or_else(|| {
-            let known = Scopes::WITHOUT_AUTHENTICATION.union(Scopes::TENANT_ADMIN).union(Scopes::SUPER);
+            let known = Scopes::ALL;
             let advice = match find_nearest(name, known.names()) {
                 None => format!("; the scopes are {}", known.to_string().replace(' ', ", ")),
                 nearest => suggestion(nearest),

@@ -3,7 +3,8 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `file`, `file_info` | the auth file: parsing and validation, and its metric |
-//! | `grants` | the rights that the auth file gives to identities |
+//! | `named_file` | the files with keys and users that it names |
+//! | `grants`, `rights` | what the auth file gives to identities, and what a caller has in all |
 //! | `rules` | the auth file with its keys, in use |
 //! | `tokens` | signed tokens, and the keys of their issuers |
 //! | [`sasl`] | logins with a password or with Kerberos, as in ZooKeeper |
@@ -28,6 +29,8 @@ mod file_info;
 mod grants;
 mod held_token;
 mod logins;
+mod named_file;
+mod rights;
 mod rule_changes;
 mod rules;
 pub mod sasl;
@@ -39,6 +42,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use quorate_net::tls::FileStatus;
 use quorate_net::tls::rotating::Rotating;
 use quorate_types::limits::IDENTITIES_MAX;
 use quorate_types::{Caller, Identity, Scopes, TenantName};
@@ -50,8 +54,10 @@ pub use self::digests::Digests;
 pub use self::duration::parse_duration;
 pub use self::error::{AuthFileError, TokenError};
 pub use self::file_info::AuthFileInfo;
+pub use self::grants::{Grant, Placement};
 pub use self::held_token::HeldToken;
 pub use self::logins::Logins;
+pub use self::rights::Rights;
 use self::rule_changes::RuleChanges;
 pub use self::rule_changes::RuleListener;
 use self::rules::Rules;
@@ -81,14 +87,7 @@ pub struct Authenticator(Option<AuthState>);
 struct AuthState {
     rules: Arc<Rotating<Arc<Rules>, AuthFileError>>,
     changes: Arc<RuleChanges>,
-}
-
-/// What a caller without a token may request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rights {
-    pub scopes: Scopes,
-    /// As in [`VerifiedToken`].
-    pub tenants: Vec<TenantName>,
+    status: FileStatus,
 }
 
 /// What a token proves.
@@ -100,10 +99,7 @@ pub struct VerifiedToken {
     /// `ISSUER/SUB` with the claim `sub`, if the auth file takes the subject from another claim. Revocations of this
     /// subject apply too, so that choosing that claim makes no revoked token valid again.
     pub replaced_subject: Option<String>,
-    pub scopes: Scopes,
-    /// The tenants of the caller, who uses one at a time. Empty for a caller without a tenant. These may be the names of
-    /// the caller's groups, of which only some are registered as tenants.
-    pub tenants: Vec<TenantName>,
+    pub rights: Rights,
     /// Not empty only for a caller without a tenant.
     pub ignored_tenants: IgnoredTenants,
     /// The claim `iat`, in seconds since the Unix epoch.
@@ -187,12 +183,17 @@ impl Authenticator {
     ) -> Result<Authenticator, AuthFileError> {
         tokens::crypto::install();
         let (file, data_dir) = (file.to_owned(), data_dir.map(Path::to_owned));
-        let rules = Rotating::<Arc<Rules>, AuthFileError>::load("tokens", move |files, previous| {
-            let rules = Rules::load(&file, data_dir.as_deref(), files, previous)?;
+        let status = FileStatus::default();
+        let of_named_files = status.clone();
+        let rules = Rotating::<Arc<Rules>, AuthFileError>::load("auth file", &status, move |files, previous| {
+            let rules = Rules::load(&file, data_dir.as_deref(), &of_named_files, files, previous)?;
             check(&rules)?;
+            if previous.is_some() {
+                rules.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+            }
             Ok(Arc::new(rules))
         })?;
-        Ok(Authenticator(Some(AuthState { rules: Arc::new(rules), changes: Arc::default() })))
+        Ok(Authenticator(Some(AuthState { rules: Arc::new(rules), changes: Arc::default(), status })))
     }
 
     /// Reads changed files again, fetches keys at URLs, and notifies listeners of changes, until `stop`.
@@ -200,8 +201,13 @@ impl Authenticator {
         self.keep_fresh_and_report(stop, || {}).await;
     }
 
-    /// As [`Authenticator::keep_fresh`]. Calls `on_auth_file` for the auth file in use, and for each new one.
-    pub async fn keep_fresh_and_report(self, stop: impl Future<Output = ()>, on_auth_file: impl Fn()) {
+    /// As [`Authenticator::keep_fresh`]. Calls `on_auth_file` for the auth file in use, and for each change of it
+    /// or of a file that it names.
+    pub async fn keep_fresh_and_report(
+        self,
+        stop: impl Future<Output = ()>,
+        on_auth_file: impl Fn() + Clone + Send + 'static,
+    ) {
         let Some(state) = self.0 else { return };
         tokio::select! {
             () = stop => {}
@@ -228,6 +234,21 @@ impl Authenticator {
         self.0.is_some()
     }
 
+    /// Says which changes of the auth file, its keys and its users could not be applied. `None` without an auth file.
+    pub fn file_status(&self) -> Option<FileStatus> {
+        self.0.as_ref().map(|state| state.status.clone())
+    }
+
+    /// Returns what is valid in the auth file, but probably not meant.
+    pub fn warnings(&self) -> Vec<String> {
+        self.rules().map(|rules| rules.warnings.clone()).unwrap_or_default()
+    }
+
+    /// Returns the names of the issuers, as they appear in identities.
+    pub fn issuers(&self) -> Vec<String> {
+        self.rules().map(|rules| rules.issuer_names()).unwrap_or_default()
+    }
+
     /// Identifies the content of the auth file in use; `None` without one.
     #[must_use]
     pub fn file_hash(&self) -> Option<String> {
@@ -245,8 +266,20 @@ impl Authenticator {
     pub fn rights_without_token(&self, identities: &[Identity]) -> Rights {
         match self.rules() {
             Some(rules) => rules.rights_without_token(identities),
-            None => Rights { scopes: Scopes::default(), tenants: Vec::new() },
+            None => Rights::new(Scopes::default(), Vec::new()),
         }
+    }
+
+    /// Returns the rights that a caller with these identities would have. If they are those of a token, that token asks
+    /// for `znode:read` and `znode:write`, and names `tenant`.
+    ///
+    /// # Errors
+    /// Why there can be no such caller.
+    pub fn suppose(&self, identities: &[Identity], tenant: Option<&TenantName>) -> Result<Rights, String> {
+        let of_token = identities.iter().find(|identity| matches!(identity.scheme.as_str(), "jwt" | "role"));
+        let Some(Identity { id, .. }) = of_token else { return Ok(self.rights_without_token(identities)) };
+        let issuer = id.split('/').next().unwrap_or_default();
+        self.rules().ok_or("this server has no auth file")?.suppose_token(issuer, identities, tenant)
     }
 
     /// Returns the missing setting if the auth file puts no caller into the tenant.
@@ -273,7 +306,7 @@ impl Authenticator {
 
     /// Returns the users of SASL from the file that the auth file names; `None` if it names none.
     pub fn sasl_users(&self) -> Option<Arc<SaslUsers>> {
-        self.rules()?.sasl_users.clone()
+        self.rules()?.sasl_users()
     }
 
     /// Verifies a token. If its key is unknown, waits for a fetch of the issuer's keys, for at most [`KEY_WAIT_MAX`].
@@ -326,13 +359,11 @@ impl Authenticator {
 
 impl AuthState {
     /// Reads changed files again, and fetches keys at URLs, forever.
-    async fn keep_fresh(&self, on_auth_file: impl Fn()) {
+    async fn keep_fresh(&self, on_auth_file: impl Fn() + Clone + Send + 'static) {
         loop {
             on_auth_file();
-            let _fetches = self.rules.current().fetch_keys(&self.changes);
-            while let Err(error) = self.rules.next_reload().await {
-                tracing::error!(%error, "cannot use the new auth file; the previous one stays in use");
-            }
+            let _tasks = self.rules.current().keep_fresh(&self.changes, on_auth_file.clone());
+            self.rules.next_reload().await;
             tracing::info!("new auth file in use");
             self.changes.announce();
         }

@@ -3,19 +3,20 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_net::tls::FileStatus;
 use quorate_net::tls::rotating::FileList;
 use quorate_types::{Caller, Identity, Scopes, TenantName};
 use tokio::task::JoinSet;
 
 use super::file::{AuthFile, IssuerSettings};
-use super::grants::{Grant, Grants};
+use super::grants::Grants;
+use super::named_file::NamedFile;
 use super::rule_changes::RuleChanges;
-use super::tenant::{self, IgnoredTenants, TENANT_SCOPES};
+use super::tenant::{IgnoredTenants, TENANT_SCOPES};
 use super::{AuthFileError, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken};
 use crate::tokens::claim_reports::ClaimReports;
 use crate::tokens::claims;
 use crate::tokens::issuer::{Issuer, Keys, Refusal};
-use crate::tokens::remote_keys::RemoteKeys;
 use crate::tokens::token::{UnverifiedToken, quote};
 use crate::tokens::verified_tokens::{Entry, Fingerprint, VerifiedTokens};
 
@@ -25,7 +26,8 @@ pub(super) struct Rules {
     /// Scopes of callers without a token.
     pub(super) anonymous: Scopes,
     /// `None` if the auth file names no file with users.
-    pub(super) sasl_users: Option<Arc<SaslUsers>>,
+    sasl_users: Option<NamedFile<SaslUsers>>,
+    pub(super) warnings: Vec<String>,
     issuers: Vec<Issuer>,
     grants: Grants,
     verified: VerifiedTokens,
@@ -37,20 +39,18 @@ impl Rules {
     pub(super) fn load(
         path: &Path,
         data_dir: Option<&Path>,
+        status: &FileStatus,
         files: &mut FileList,
         previous: Option<&Arc<Rules>>,
     ) -> Result<Rules, AuthFileError> {
         files.add(path);
-        let AuthFile { hash, anonymous, sasl_users, mut issuers, grants } = AuthFile::read(path)?;
+        let AuthFile { hash, anonymous, sasl_users, mut issuers, grants, mut warnings } = AuthFile::read(path)?;
         let sasl_users = sasl_users.map(|file| {
-            files.add(&file);
-            let missing = || AuthFileError::new(&file, format!("the section {} is missing", SaslUsers::SECTION));
-            SaslUsers::read(&file, SaslUsers::SECTION)?.map(Arc::new).ok_or_else(missing)
+            let in_use = previous.into_iter().flat_map(|rules| &rules.sasl_users);
+            NamedFile::load(&file, status, in_use, SaslUsers::read_for_server, SaslUsers::salvage)
         });
         let sasl_users = sasl_users.transpose()?;
-        if let Some(warning) = sasl_users.as_ref().and_then(|users| users.keytab_warning()) {
-            tracing::warn!("{warning}");
-        }
+        warnings.extend(sasl_users.as_ref().and_then(|users| users.current().keytab_warning()));
         for settings in &mut issuers {
             let mut earlier = previous.iter().flat_map(|rules| &rules.issuers).map(Issuer::settings);
             if let Some(earlier) = earlier.find(|earlier| earlier.name == settings.name) {
@@ -58,20 +58,17 @@ impl Rules {
             }
         }
         let reports = ClaimReports::new(&issuers);
-        let issuers = issuers.into_iter().map(|settings| {
-            let earlier = previous.into_iter().flat_map(|rules| rules.remote_keys());
-            Issuer::load(settings, data_dir, files, earlier)
-        });
+        let earlier = previous.map_or(&[][..], |rules| &rules.issuers);
+        let issuers = issuers.into_iter().map(|settings| Issuer::load(settings, data_dir, status, files, earlier));
         let issuers = issuers.collect::<Result<Vec<Issuer>, _>>()?;
         for IssuerSettings { name, .. } in issuers.iter().map(Issuer::settings).filter(|issuer| issuer.takes_over()) {
-            tracing::warn!(
-                issuer = %name,
-                "tenant_claim is new: until the next start, callers without a tenant are accepted as before; set \
-                 tenant_required to false to go on so, or to true to refuse them now"
-            );
+            warnings.push(format!(
+                "issuer.{name}: tenant_claim is new: until the next start, callers without a tenant are accepted as \
+                 before; set tenant_required to false to go on so, or to true to refuse them now"
+            ));
         }
         let verified = previous.map(|rules| VerifiedTokens::successor_of(&rules.verified)).unwrap_or_default();
-        Ok(Rules { hash, anonymous, sasl_users, issuers, grants, verified, reports })
+        Ok(Rules { hash, anonymous, sasl_users, warnings, issuers, grants, verified, reports })
     }
 
     /// Whether a caller can be in this tenant.
@@ -88,42 +85,95 @@ impl Rules {
         self.issuers.iter().filter_map(Issuer::provider).collect()
     }
 
-    fn remote_keys(&self) -> impl Iterator<Item = &Arc<RemoteKeys>> {
-        self.issuers.iter().filter_map(|issuer| match &issuer.keys {
-            Keys::Remote(keys) => Some(keys),
-            Keys::File(_) => None,
-        })
+    pub(super) fn issuer_names(&self) -> Vec<String> {
+        self.issuers.iter().map(|issuer| issuer.settings().name.clone()).collect()
     }
 
-    /// Starts to fetch keys by URL, until the returned set is dropped. Announces replaced keys in `changes`.
-    pub(super) fn fetch_keys(&self, changes: &Arc<RuleChanges>) -> JoinSet<()> {
-        let mut fetches = JoinSet::new();
-        for keys in self.remote_keys() {
-            let (keys, changes) = (Arc::clone(keys), Arc::clone(changes));
-            fetches.spawn(async move { keys.keep_fresh(|| changes.announce()).await });
+    pub(super) fn sasl_users(&self) -> Option<Arc<SaslUsers>> {
+        self.sasl_users.as_ref().map(NamedFile::current)
+    }
+
+    /// Follows the keys and the users, until the returned set is dropped. Announces new ones in `changes`.
+    pub(super) fn keep_fresh(
+        &self,
+        changes: &Arc<RuleChanges>,
+        on_file: impl Fn() + Clone + Send + 'static,
+    ) -> JoinSet<()> {
+        let (mut tasks, announced) = (JoinSet::new(), Arc::clone(changes));
+        let on_file = move || {
+            announced.announce();
+            on_file();
+        };
+        for issuer in &self.issuers {
+            match &issuer.keys {
+                Keys::File(file) => tasks.spawn(file.clone().keep_fresh(on_file.clone())),
+                Keys::Remote(keys) => {
+                    let (keys, changes) = (Arc::clone(keys), Arc::clone(changes));
+                    tasks.spawn(async move { keys.keep_fresh(|| changes.announce()).await })
+                }
+            };
         }
-        fetches
+        tasks.extend(self.sasl_users.clone().map(|users| users.keep_fresh(on_file)));
+        tasks
     }
 
     /// Returns the rights of a caller without a token. Only a certificate and SASL prove an identity then. A principal
     /// of Kerberos also needs a grant, because a realm has many who are not users of this ensemble.
     pub(super) fn rights_without_token(&self, identities: &[Identity]) -> Rights {
-        let with_kerberos = self.sasl_users.as_ref().filter(|users| users.kerberos.is_some());
         let is_proven = |identity: &&Identity| match identity.scheme.as_str() {
             "x509" => true,
             "sasl" => {
+                let with_kerberos = self.sasl_users().filter(|users| users.kerberos.is_some());
                 with_kerberos.is_none_or(|users| users.password(&identity.id).is_some()) || self.grants.has(identity)
             }
             _ => false,
         };
         let mut proven = identities.iter().filter(is_proven).peekable();
-        if proven.peek().is_none() {
-            return Rights { scopes: self.anonymous, tenants: Vec::new() };
+        let own = if proven.peek().is_some() { self.anonymous.union(Scopes::ZNODES) } else { self.anonymous };
+        Rights::new(own, self.grants.of(proven))
+    }
+
+    /// Returns the rights of a token with the scopes `own`. `claimed` returns the tenants that it names.
+    fn rights_of_token(
+        &self,
+        issuer: &Issuer,
+        identities: &[Identity],
+        own: Scopes,
+        claimed: impl FnOnce() -> Result<Vec<TenantName>, String>,
+    ) -> Result<Rights, String> {
+        let mut rights = Rights::new(own, self.grants.of(identities));
+        if !rights.is_placed_by_grant() {
+            rights.tenants = claimed()?;
+            if rights.tenants.is_empty() {
+                issuer.check_missing_tenant(rights.scopes())?;
+            }
+        } else if own.contains(Scopes::TENANT_ADMIN) && !rights.tenants.is_empty() {
+            rights.administered = claimed().unwrap_or_default();
         }
-        let Grant { scopes, tenants } = self.grants.of(proven);
-        let scopes = scopes.union(self.anonymous).union(Scopes::ZNODE_READ).union(Scopes::ZNODE_WRITE);
-        let tenants = tenants.unwrap_or_default();
-        Rights { scopes: tenant::limit_scopes(scopes, tenants.first()), tenants }
+        Ok(rights)
+    }
+
+    /// See [`crate::Authenticator::suppose`].
+    pub(super) fn suppose_token(
+        &self,
+        issuer: &str,
+        identities: &[Identity],
+        tenant: Option<&TenantName>,
+    ) -> Result<Rights, String> {
+        let found = self.issuers.iter().find(|known| known.settings().name == issuer);
+        let found = found.ok_or_else(|| format!("the auth file has no issuer {issuer:?}"))?;
+        let IssuerSettings { scopes, tenant_claim, roles, .. } = found.settings();
+        let is_kept = |Identity { scheme, id }: &Identity| {
+            id.split_once('/').is_some_and(|(of, name)| {
+                of == issuer && (scheme == "jwt" || scheme == "role" && claims::is_kept(name, roles.as_deref()))
+            })
+        };
+        if let Some(Identity { scheme, id }) = identities.iter().find(|identity| !is_kept(identity)) {
+            return Err(format!("no token of issuer {issuer} proves {scheme}:{id}: see its `roles` in the auth file"));
+        }
+        let claimed = || Ok(tenant_claim.as_ref().and(tenant).cloned().into_iter().collect());
+        let rights = self.rights_of_token(found, identities, scopes.intersection(Scopes::ZNODES), claimed);
+        rights.map_err(|reason| format!("such a token is refused: {reason}"))
     }
 
     /// Verifies a token, or returns the cached result of an earlier verification.
@@ -163,19 +213,16 @@ impl Rules {
         })?;
         let (mut token, keys) = self.issuers[issuer].verify(token, content)?;
         self.reports.check(issuer, self.issuers[issuer].settings(), &content.claims);
-        let Grant { scopes, tenants } = self.grants.of(&token.identities);
-        let scopes = token.scopes.union(scopes);
-        let is_placed_by_grant = tenants.is_some();
-        token.tenants = tenants.map_or_else(|| self.issuers[issuer].tenants(&content.claims), Ok)?;
-        if token.tenants.is_empty() && !is_placed_by_grant {
-            self.issuers[issuer].check_missing_tenant(scopes)?;
+        let claimed = || self.issuers[issuer].tenants(&content.claims);
+        token.rights = self.rights_of_token(&self.issuers[issuer], &token.identities, token.rights.own, claimed)?;
+        let scopes = token.rights.scopes();
+        if token.rights.tenants.is_empty() && !token.rights.is_placed_by_grant() {
             if self.issuers[issuer].settings().tenant_claim.is_some() && TENANT_SCOPES.contains(scopes) {
                 self.reports.report_missing_tenant(&token);
             }
             token.ignored_tenants = IgnoredTenants::new(claims::minted_tenants(&content.claims));
         }
-        token.scopes = tenant::limit_scopes(scopes, token.tenants.first());
-        if token.scopes.contains(Scopes::SUPER) {
+        if scopes.contains(Scopes::SUPER) {
             token.identities.extend(Caller::server().identities);
         }
         Ok(Entry { token: Arc::new(token), issuer, keys })

@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use quorate_tree::Tenants;
 use quorate_types::{Scopes, TenantName, TenantState};
 
-use super::{TokenError, VerifiedToken};
+use super::{Rights, TokenError, VerifiedToken};
 
 /// The scopes that a caller can have in a tenant. The others concern all tenants.
-pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE).union(Scopes::TENANT_ADMIN);
+pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODES.union(Scopes::TENANT_ADMIN);
 
 /// Maximum number of tenants that an error lists. Their names have to fit into the metadata of a gRPC status.
 const LISTED_MAX: usize = 32;
@@ -46,10 +46,28 @@ impl VerifiedToken {
     /// Returns this token for one of its tenants alone.
     #[must_use]
     pub fn only_in(&self, tenant: &TenantName) -> VerifiedToken {
+        self.with(Rights { tenants: vec![tenant.clone()], ..self.rights.clone() })
+    }
+
+    /// A grant may map a group or an organization to a tenant of another name. If the token names no real tenant, its
+    /// scope `tenant:admin` can only be meant for those of its grants.
+    #[must_use]
+    pub fn compared_with(self: Arc<Self>, registry: impl FnOnce() -> Option<Arc<Tenants>>) -> Arc<VerifiedToken> {
+        let Rights { tenants, administered, .. } = &self.rights;
+        let Some(registry) = (!administered.is_empty()).then(registry).flatten() else { return self };
+        let has_any = |names: &[TenantName]| names.iter().any(|name| registry.get(name).is_some());
+        // A registry without the caller's tenants is not the latest.
+        if has_any(administered) || !has_any(tenants) {
+            return self;
+        }
+        Arc::new(self.with(Rights { administered: Vec::new(), ..self.rights.clone() }))
+    }
+
+    fn with(&self, rights: Rights) -> VerifiedToken {
         VerifiedToken {
             identities: self.identities.clone(),
             replaced_subject: self.replaced_subject.clone(),
-            tenants: vec![tenant.clone()],
+            rights,
             ignored_tenants: IgnoredTenants::default(),
             ..*self
         }
@@ -65,11 +83,6 @@ impl VerifiedToken {
     pub fn end_uncertainty(&self) {
         self.ignored_tenants.are_unknown.store(true, Ordering::Relaxed);
     }
-}
-
-/// Returns the scopes that a caller keeps: in a tenant, only [`TENANT_SCOPES`].
-pub fn limit_scopes(scopes: Scopes, tenant: Option<&TenantName>) -> Scopes {
-    if tenant.is_some() { scopes.intersection(TENANT_SCOPES) } else { scopes }
 }
 
 /// Returns the tenant that a caller uses. `tenants` are the caller's own, and `requested` is its choice. With
@@ -106,7 +119,7 @@ pub fn find_only(
 }
 
 /// Whether a caller with these tenants and scopes may still use the tenant that it has chosen before.
-pub fn keeps_choice(tenants: &[TenantName], scopes: Scopes, chosen: Option<&TenantName>) -> bool {
+pub(crate) fn keeps_choice(tenants: &[TenantName], scopes: Scopes, chosen: Option<&TenantName>) -> bool {
     chosen.map_or(tenants.is_empty(), |name| may_choose(tenants, scopes, name.as_str()))
 }
 
@@ -147,11 +160,11 @@ pub fn check(
     {
         return Err(TokenError::TenantIgnored(name.clone(), token.issuer().to_owned()));
     }
-    let is_revoked = registry.zip(token).is_some_and(|(registry, token)| {
+    let revoked = registry.zip(token).filter(|(registry, token)| {
         // Revoking the tokens of a tenant does not affect the super user, whose token names no tenant.
-        let tenant = tenant.filter(|_| !token.tenants.is_empty());
+        let tenant = tenant.filter(|_| !token.rights.tenants.is_empty());
         let mut subjects = std::iter::once(token.subject()).chain(token.replaced_subject.as_deref());
         subjects.any(|subject| registry.is_revoked(tenant, subject, token.issued_s))
     });
-    if is_revoked { Err(TokenError::Revoked) } else { Ok(()) }
+    revoked.map_or(Ok(()), |(_, token)| Err(TokenError::Revoked(token.subject().to_owned())))
 }

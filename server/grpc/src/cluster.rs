@@ -44,14 +44,14 @@ async fn status(incoming: IncomingCall<'_>) -> Response<Body> {
 
 /// Returns the status, and whether a reconfiguration is in progress.
 pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::StatusResponse, bool), tonic::Status> {
-    let Router { handles, config, started, authenticator, .. } = router;
+    let Router { handles, config, started, .. } = router;
     let status = route::call_replica(handles, call, status_request(v1::StatusRequest {}), status_response);
     let members =
         route::call_replica(handles, call, convert::members(v1::MembersRequest {}), convert::members_response);
     let (mut response, members) = tokio::try_join!(status, members)?;
     response.members = add_missing_addresses(members.members, config);
     response.uptime_ms = u64::try_from(Instant::now().duration_since(*started).as_millis()).unwrap_or(u64::MAX);
-    response.new_tenant_claims = authenticator.as_ref().map(|auth| auth.new_tenant_claims()).unwrap_or_default();
+    response.new_tenant_claims = router.auth_file().new_tenant_claims();
     response.time_ms = unix_ms(SystemTime::now());
     let (own, is_serving) = (u32::from(handles.published.header().server.0), response.serving);
     response.connection_failures = handles.published.connection_failures();
@@ -75,7 +75,7 @@ async fn members(incoming: IncomingCall<'_>) -> Response<Body> {
 }
 
 async fn who_am_i(incoming: IncomingCall<'_>) -> Response<Body> {
-    let handles = Arc::clone(&incoming.router.handles);
+    let (handles, names) = (Arc::clone(&incoming.router.handles), incoming.router.auth_file().issuers());
     let handler = async move |call: Call, v1::WhoAmIRequest {}: v1::WhoAmIRequest| {
         let identity = |Identity { scheme, id }: &Identity| {
             // As in ZooKeeper, without the hash.
@@ -88,13 +88,14 @@ async fn who_am_i(incoming: IncomingCall<'_>) -> Response<Body> {
             tenant: call.caller.tenant.as_ref().map(ToString::to_string).unwrap_or_default(),
             scopes: call.caller.scopes.names().map(str::to_owned).collect(),
             token_expires_ms: call.token.map(|token| unix_ms(token.expires)),
+            issuers: Some(v1::IssuerNames { names }),
         })
     };
     incoming.unary(handler).await
 }
 
 async fn list_providers(incoming: IncomingCall<'_>) -> Response<Body> {
-    let providers = incoming.router.authenticator.as_ref().map(|auth| auth.providers()).unwrap_or_default();
+    let providers = incoming.router.auth_file().providers();
     let handler = async move |_: Call, v1::ListProvidersRequest {}: v1::ListProvidersRequest| {
         Ok(v1::ListProvidersResponse { providers: providers.into_iter().map(provider).collect() })
     };

@@ -68,7 +68,7 @@ impl Default for Config {
             receive_timeout: Duration::from_secs(20),
             receive_bytes_max: 128 * 1024 * 1024,
             concurrent_streams_max: 1_000,
-            header_list_bytes_max: 16 * 1024,
+            header_list_bytes_max: 32 * 1024,
             handshake_timeout: Duration::from_secs(10),
             keepalive_interval: Duration::from_secs(30),
             keepalive_timeout: Duration::from_secs(10),

@@ -152,8 +152,11 @@ pub(super) fn wire_stat(stat: &Stat) -> v1::Stat {
 
 /// Converts a client's ACL, and checks its size. The replica checks the schemes and ids.
 pub(super) fn acl_entries(acl: v1::Acl) -> Result<Vec<AclEntry>, Refusal> {
-    if acl.entries.len() > ACL_ENTRIES_MAX {
-        let detail = format!("{} entries, more than the maximum of {ACL_ENTRIES_MAX}", acl.entries.len());
+    // This instruction is not stored.
+    let keeps_descendants = acl.entries.last().is_some_and(|last| last.scheme == "subtree" && last.id == "unchanged");
+    let count = acl.entries.len() - usize::from(keeps_descendants);
+    if count > ACL_ENTRIES_MAX {
+        let detail = format!("{count} entries, more than the maximum of {ACL_ENTRIES_MAX}");
         return Err(Refusal::new("acl", Code::TooLarge, detail));
     }
     acl.entries.into_iter().map(acl_entry).collect()

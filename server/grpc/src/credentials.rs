@@ -6,14 +6,14 @@
 //! those of the super user give rights.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
 use http::HeaderMap;
 use parking_lot::Mutex;
 use quorate_auth::{
-    Authenticator, Digests, HeaderError, HeldToken, Provider, Rights, RuleListener, TokenError, VerificationBudget,
+    Authenticator, Digests, HeaderError, HeldToken, Rights, RuleListener, TokenError, VerificationBudget,
     VerifiedToken, basic_credentials, bearer_token, requested_tenant, set_scopes,
 };
 use quorate_net::log_rate_limiter::LogRateLimiter;
@@ -21,7 +21,7 @@ use quorate_runtime::admission;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_runtime::telemetry::metrics::callers::Proof;
-use quorate_types::{Caller, Code, Error, Identity, TenantName};
+use quorate_types::{Caller, Code, Error, Identity, Origin, TenantName};
 use tonic::Status;
 
 use super::api::api_name;
@@ -29,6 +29,9 @@ use super::error;
 
 /// Header that marks the calls that a gateway passes on for its clients.
 pub(super) const FORWARDED: &str = "quorate-forwarded";
+
+/// Header with the address of such a client. The options of a request are not read if its credentials are refused.
+const FORWARDED_FOR: &str = "quorate-forwarded-for";
 
 /// Maximum number of [`Caller`]s with a token that a connection stores. A gateway may send the calls of several callers
 /// on one connection.
@@ -173,7 +176,7 @@ impl CallAuthenticator {
                 Ok(credentials)
             }
             Err(refused) => {
-                self.report_refused(&refused);
+                self.report_refused(&refused, forwarded_for(headers));
                 Err(error::unauthenticated(&refused))
             }
         }
@@ -189,9 +192,9 @@ impl CallAuthenticator {
             let token = self.shared.authenticator.verify(token, budget).await?;
             if requested.is_none() {
                 let Handles { inbox, published, .. } = &*self.shared.handles;
-                admission::await_tenants(inbox, published, &token.tenants).await?;
+                admission::await_tenants(inbox, published, &token.rights.tenants).await?;
             }
-            self.credentials_of(token, requested)?
+            self.credentials_of(self.compare(token), requested)?
         } else {
             self.without_token(is_forwarded, requested)?
         };
@@ -208,12 +211,16 @@ impl CallAuthenticator {
 
     /// Verifies a newer token that a client has sent on a stream.
     pub(super) fn verify_newer(&self, token: &str) -> Result<Arc<VerifiedToken>, TokenError> {
-        self.shared.authenticator.verify_now(token, &self.budget)
+        self.shared.authenticator.verify_now(token, &self.budget).map(|token| self.compare(token))
     }
 
     /// Verifies the token of an open stream again.
     pub(super) fn verify_again(&self, token: &HeldToken) -> Result<Arc<VerifiedToken>, TokenError> {
-        token.verify_again(&self.shared.authenticator)
+        token.verify_again(&self.shared.authenticator).map(|token| self.compare(token))
+    }
+
+    fn compare(&self, token: Arc<VerifiedToken>) -> Arc<VerifiedToken> {
+        token.compared_with(|| self.shared.handles.published.tenants())
     }
 
     /// Returns a listener for changes of the rules. After each one, an open stream verifies its credentials again.
@@ -233,22 +240,11 @@ impl CallAuthenticator {
     pub(super) fn rights_without_token(&self, identities: &[Identity]) -> Result<Rights, CredentialError> {
         let rights = self.shared.authenticator.rights_without_token(identities);
         let is_super = identities.iter().any(|identity| identity.scheme == "super");
-        if rights.scopes.is_empty() && !is_super { Err(CredentialError::Missing) } else { Ok(rights) }
+        if rights.scopes().is_empty() && !is_super { Err(CredentialError::Missing) } else { Ok(rights) }
     }
 
-    /// See [`Authenticator::find_obstacle`].
-    pub(super) fn find_obstacle(&self, tenant: &TenantName) -> Option<String> {
-        self.shared.authenticator.find_obstacle(tenant)
-    }
-
-    /// See [`Authenticator::providers`].
-    pub(super) fn providers(&self) -> Vec<Provider> {
-        self.shared.authenticator.providers()
-    }
-
-    /// See [`Authenticator::new_tenant_claims`].
-    pub(super) fn new_tenant_claims(&self) -> Vec<String> {
-        self.shared.authenticator.new_tenant_claims()
+    pub(super) fn auth_file(&self) -> &Authenticator {
+        &self.shared.authenticator
     }
 
     pub(super) fn metrics(&self) -> &Metrics {
@@ -256,14 +252,16 @@ impl CallAuthenticator {
     }
 
     /// Counts and logs refused credentials.
-    pub(super) fn report_refused(&self, refused: &CredentialError) {
+    pub(super) fn report_refused(&self, refused: &CredentialError, forwarded_for: Option<IpAddr>) {
         let reason = refused.reason();
         self.metrics().callers().count_refused(reason);
         if let Some(audit) = &self.shared.handles.audit {
-            audit.record_refused(api_name(self.peer), self.peer, refused.to_error().code(), reason);
+            let origin = Origin { forwarded_for, ..Origin::new(api_name(self.peer), self.peer) };
+            let subject = if let CredentialError::Token(error) = refused { error.subject() } else { None };
+            audit.record_refused(origin, refused.to_error().code(), reason, subject);
         }
         if self.allow_log(reason) {
-            tracing::info!(client = ?self.peer, error = %refused, "credentials refused");
+            tracing::info!(client = ?self.peer, ?forwarded_for, error = %refused, "credentials refused");
         }
     }
 
@@ -279,15 +277,15 @@ impl CallAuthenticator {
         token: Arc<VerifiedToken>,
         requested: Option<&str>,
     ) -> Result<Credentials, CredentialError> {
-        let tenant = admission::choose(&self.shared.handles.published, &token.tenants, token.scopes, requested)?;
+        let tenant = admission::choose(&self.shared.handles.published, &token.rights, requested)?;
         let mut known = self.known.lock();
         let found =
             known.by_token.iter().find(|(earlier, caller)| Arc::ptr_eq(earlier, &token) && is_in(caller, tenant));
         let caller = match found {
             Some((_, caller)) => Arc::clone(caller),
             None => {
-                let (identities, tenant) = (token.identities.clone(), parse_tenant(tenant)?);
-                let caller = Arc::new(Caller { identities, scopes: token.scopes, tenant });
+                let (identities, scopes) = (token.identities.clone(), token.rights.scopes_in(tenant));
+                let caller = Arc::new(Caller { identities, scopes, tenant: parse_tenant(tenant)? });
                 if known.by_token.len() == CALLERS_MAX {
                     known.by_token.pop_front();
                 }
@@ -307,17 +305,18 @@ impl CallAuthenticator {
     ) -> Result<Credentials, CredentialError> {
         let mut identities = if is_forwarded { Vec::new() } else { self.identities.clone() };
         identities.extend(self.shared.digests.identities(password));
-        let Rights { scopes, tenants } = self.rights_without_token(&identities)?;
-        let tenant = parse_tenant(admission::choose(&self.shared.handles.published, &tenants, scopes, requested)?)?;
-        let mut caller = Caller { tenant, ..Caller::new(identities) };
-        set_scopes(&mut caller, scopes);
+        let rights = self.rights_without_token(&identities)?;
+        let tenant = admission::choose(&self.shared.handles.published, &rights, requested)?;
+        let mut caller = Caller { tenant: parse_tenant(tenant)?, ..Caller::new(identities) };
+        set_scopes(&mut caller, rights.scopes_in(tenant));
         Ok(Credentials::without_token(Arc::new(caller)))
     }
 
     fn without_token(&self, is_forwarded: bool, requested: Option<&str>) -> Result<Credentials, CredentialError> {
         let identities: &[Identity] = if is_forwarded { &[] } else { &self.identities };
-        let Rights { scopes, tenants } = self.rights_without_token(identities)?;
-        let tenant = admission::choose(&self.shared.handles.published, &tenants, scopes, requested)?;
+        let rights = self.rights_without_token(identities)?;
+        let tenant = admission::choose(&self.shared.handles.published, &rights, requested)?;
+        let scopes = rights.scopes_in(tenant);
         let mut known = self.known.lock();
         let caller = if is_forwarded { &mut known.forwarded } else { &mut known.client };
         // The rights change with the auth file.
@@ -335,6 +334,11 @@ impl CallAuthenticator {
         }
         Ok(credentials)
     }
+}
+
+/// Returns the address of a gateway's client. It proves nothing.
+pub(super) fn forwarded_for(headers: &HeaderMap) -> Option<IpAddr> {
+    headers.get(FORWARDED_FOR)?.to_str().ok()?.parse().ok()
 }
 
 /// Whether this is the caller's tenant; `None` for no tenant.

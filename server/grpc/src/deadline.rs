@@ -160,7 +160,7 @@ mod tests {
             .filter(|path| path.starts_with("/quorate.v1"))
             .partition(|path| idempotency_of(path) != Idempotency::Read);
         assert_eq!(writes.len(), 20, "{writes:?}");
-        assert_eq!(reads.len(), 33, "a method was added: classify it in `idempotency_of`: {reads:?}");
+        assert_eq!(reads.len(), 34, "a method was added: classify it in `idempotency_of`: {reads:?}");
     }
 
     #[test]

@@ -32,6 +32,7 @@ mod credentials;
 mod deadline;
 mod error;
 mod exchange;
+mod explanation;
 mod health;
 mod keep_alive;
 mod lock;

@@ -85,6 +85,11 @@ impl Call {
             deadline_ms: self.deadline_ms,
         };
         let forwarded_for = forwarded_for(options.as_ref()).or(self.forwarded_for);
+        if let Some(origin) =
+            request.origin.as_mut().filter(|_| forwarded_for.is_some() && self.origin.audited().is_some())
+        {
+            Arc::make_mut(origin).forwarded_for = forwarded_for;
+        }
         if let Some(options) = options {
             self.apply(&mut request, options).map_err(|refusal| refusal.within("options"))?;
         }

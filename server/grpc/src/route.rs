@@ -12,7 +12,7 @@ use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use http::{Method, Version};
 use http_body::Frame;
 use prost::{Message, Name};
-use quorate_auth::{basic_credentials, requested_tenant};
+use quorate_auth::{Authenticator, basic_credentials, requested_tenant};
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::memory_budget::MemoryBudget;
 use quorate_proto::v1;
@@ -124,6 +124,11 @@ impl Router {
             _ => None,
         };
         response.unwrap_or_else(|| unknown_method(path))
+    }
+
+    /// For questions about the auth file, which may be missing.
+    pub(super) fn auth_file(&self) -> Authenticator {
+        self.authenticator.as_ref().map_or_else(Authenticator::disabled, |calls| calls.auth_file().clone())
     }
 
     async fn authenticate(&self, headers: &HeaderMap) -> Result<Credentials, Status> {

@@ -3,17 +3,18 @@
 //! client has not replaced.
 
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Context;
 
 use http::HeaderMap;
-use quorate_auth::{HeldToken, Rights, RuleListener, TokenError, VerifiedToken, bearer_token, tenant};
+use quorate_auth::{HeldToken, RuleListener, TokenError, bearer_token};
 use quorate_runtime::telemetry::metrics::callers::Proof;
 use quorate_types::Caller;
 use tokio::time::{Instant, Sleep};
 
-use super::credentials::{CallAuthenticator, CredentialError, Credentials};
+use super::credentials::{CallAuthenticator, CredentialError, Credentials, forwarded_for};
 
 /// Maximum number of batches of deliveries that a stream sends after its credentials have ended. This is enough for all
 /// deliveries in an outbox with the default limit, 16 MiB: two successive batches together exceed 64 KiB, so a batch
@@ -24,6 +25,7 @@ const LAST_BATCHES_MAX: u32 = 512;
 pub(super) struct StreamCredentials {
     authenticator: Arc<CallAuthenticator>,
     proof: Proof,
+    forwarded_for: Option<IpAddr>,
     /// The caller of all requests on the stream.
     caller: Arc<Caller>,
     /// Whether the stream ends when the caller's token expires or is refused. Otherwise it ends early only if the
@@ -69,7 +71,8 @@ impl StreamCredentials {
         });
         let follows_changes = ends_with_token || caller.tenant.is_some();
         let changes = if follows_changes { authenticator.listen_for_changes() } else { RuleListener::default() };
-        StreamCredentials { authenticator, proof, caller, ends_with_token, lease, changes, end: None }
+        let forwarded_for = forwarded_for(headers);
+        StreamCredentials { authenticator, proof, forwarded_for, caller, ends_with_token, lease, changes, end: None }
     }
 
     /// Whether the client may send no more requests, because the credentials have ended. Wakes the task when the
@@ -107,18 +110,14 @@ impl StreamCredentials {
             self.authenticator.check_registry(&self.caller, None)?;
             return Ok(());
         }
-        let chosen = self.caller.tenant.as_ref();
         let is_unchanged = match &mut self.lease {
             Some(lease) => {
                 let verified = self.authenticator.verify_again(&lease.token)?;
                 let earlier = std::mem::replace(&mut lease.token.verified, verified);
                 let verified = &lease.token.verified;
-                has_same_rights(verified, &earlier) && tenant::keeps_choice(&verified.tenants, verified.scopes, chosen)
+                verified.has_same_identities(&earlier) && verified.rights.are_those_of(&self.caller)
             }
-            None => {
-                let Rights { scopes, tenants } = self.authenticator.rights_without_token(&self.caller.identities)?;
-                scopes == self.caller.scopes && tenant::keeps_choice(&tenants, scopes, chosen)
-            }
+            None => self.authenticator.rights_without_token(&self.caller.identities)?.are_those_of(&self.caller),
         };
         if !is_unchanged {
             return Err(CredentialError::OtherRights);
@@ -134,7 +133,7 @@ impl StreamCredentials {
         match self.renew_or_keep(token) {
             Ok(None) => true,
             Ok(Some(refusal)) => {
-                self.authenticator.report_refused(&refusal);
+                self.authenticator.report_refused(&refusal, self.forwarded_for);
                 true
             }
             Err(refused) => {
@@ -169,11 +168,10 @@ impl StreamCredentials {
         let newer = self.authenticator.verify_newer(token)?;
         let Some(lease) = &mut self.lease else { return Err(CredentialError::OtherCaller) };
         let older = &lease.token.verified;
-        let is_same_tenant = tenant::keeps_choice(&newer.tenants, newer.scopes, self.caller.tenant.as_ref());
-        if newer.identities.first() != older.identities.first() || !is_same_tenant {
+        if newer.identities.first() != older.identities.first() || !newer.rights.keep_tenant_of(&self.caller) {
             return Err(CredentialError::OtherCaller);
         }
-        if !has_same_rights(&newer, older) {
+        if !newer.has_same_identities(older) || !newer.rights.are_those_of(&self.caller) {
             return Err(CredentialError::OtherRights);
         }
         self.authenticator.check_registry(&self.caller, Some(&newer))?;
@@ -188,7 +186,7 @@ impl StreamCredentials {
     /// Ends the credentials, because they were refused or have other rights.
     fn refuse(&mut self, cause: CredentialError) {
         if !matches!(cause, CredentialError::OtherRights) {
-            self.authenticator.report_refused(&cause);
+            self.authenticator.report_refused(&cause, self.forwarded_for);
         }
         self.end_with(cause);
     }
@@ -216,9 +214,4 @@ impl Drop for StreamCredentials {
     fn drop(&mut self) {
         self.authenticator.metrics().callers().stream_closed(self.proof);
     }
-}
-
-/// Whether both tokens prove the same identities, and have the same scopes.
-fn has_same_rights(newer: &VerifiedToken, older: &VerifiedToken) -> bool {
-    newer.scopes == older.scopes && newer.has_same_identities(older)
 }

@@ -22,11 +22,10 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
     }
     Some(match method {
         "CreateTenant" => {
-            let authenticator = call.router.authenticator.clone();
+            let auth_file = call.router.auth_file();
             let response = move |v1::GetTenantResponse { header, tenant }| {
                 let name = tenant.as_ref().and_then(|tenant| TenantName::new(&tenant.name).ok());
-                let warning =
-                    authenticator.zip(name).and_then(|(authenticator, name)| authenticator.find_obstacle(&name));
+                let warning = name.and_then(|name| auth_file.find_obstacle(&name));
                 v1::CreateTenantResponse { header, tenant, warning: warning.unwrap_or_default() }
             };
             change(call, convert::create_tenant, response).await

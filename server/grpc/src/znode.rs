@@ -5,7 +5,7 @@ use tonic::body::Body;
 
 use super::convert::{self, response};
 use super::route::IncomingCall;
-use super::{search, tree};
+use super::{explanation, search, tree};
 
 /// Returns `None` for an unknown method.
 pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
@@ -26,6 +26,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         "Sync" => call.request(convert::sync, response::sync).await,
         "GetEphemerals" => call.request(convert::get_ephemerals, response::get_ephemerals).await,
         "CheckAccess" => call.request(convert::check_access, response::check_access).await,
+        "ExplainAccess" => Box::pin(explanation::serve(call)).await,
         "CountDescendants" => call.request(convert::count_descendants, response::count_descendants).await,
         "GetSize" => call.request(convert::get_size, response::get_size).await,
         _ => return None,

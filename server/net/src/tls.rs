@@ -14,13 +14,13 @@
 //! | [`refusal`] | why a handshake was refused, in words |
 //! | [`io`] | a byte stream with or without TLS |
 //! | [`subject`] | the identity in a client's certificate |
-//! | [`expiry`] | expiry of the certificates in use |
+//! | [`file_status`] | expiry of the certificates in use, and files that cannot be used |
 //!
 //! Servers use TLS 1.3 among themselves. The APIs also accept TLS 1.2, with forward secrecy and authenticated encryption.
 
 pub mod acceptor;
 mod client_verifier;
-pub(crate) mod expiry;
+pub mod file_status;
 pub mod files;
 pub mod io;
 pub mod refusal;
@@ -36,7 +36,7 @@ use std::sync::Arc;
 use rustls::crypto::CryptoProvider;
 
 pub use acceptor::{Acceptor, accept_if_required};
-pub use expiry::{Expiries, Expiry};
+pub use file_status::{FileStatus, FileStatuses};
 pub use files::{ClientVerification, TlsError, TlsFiles};
 pub use io::is_bare;
 pub use store::{Password, Store};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorate_net::tls::rotating::Rotating;
 use quorate_net::tls::server_verifier::{ServerVerifier, is_name_mismatch};
 use quorate_net::tls::trusted::TrustedCertificates;
-use quorate_net::tls::{self, ClientVerification, Expiry, Store, TlsError, TlsFiles, files, refusal};
+use quorate_net::tls::{self, ClientVerification, FileStatus, Store, TlsError, TlsFiles, files, refusal};
 use quorate_types::ServerId;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, Error, SupportedProtocolVersion};
@@ -71,7 +71,7 @@ pub(super) struct CallerCertificate {
 #[derive(Clone)]
 pub(super) struct Tls {
     endpoints: Arc<Rotating<Endpoints>>,
-    expiry: Expiry,
+    file_status: FileStatus,
 }
 
 impl PeerTlsFiles {
@@ -136,19 +136,19 @@ impl Tls {
     pub(super) fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
         let paths = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
         let files = files.clone();
-        let expiry = Expiry::default();
-        let updated = expiry.clone();
-        let endpoints = Rotating::new("peers", paths, move || {
+        let file_status = FileStatus::default();
+        let updated = file_status.clone();
+        let endpoints = Rotating::new("peers", &file_status, paths, move || {
             let endpoints = files.endpoints(tls::VERSIONS)?;
             updated.set_chain(&files.cert.certificates()?);
             Ok(endpoints)
         })?;
-        Ok(Tls { endpoints: Arc::new(endpoints), expiry })
+        Ok(Tls { endpoints: Arc::new(endpoints), file_status })
     }
 
-    /// Returns the expiry of this server's certificate.
-    pub(super) fn expiry(&self) -> Expiry {
-        self.expiry.clone()
+    /// Returns the status of this server's certificate.
+    pub(super) fn file_status(&self) -> FileStatus {
+        self.file_status.clone()
     }
 
     /// Reloads changed files, until `stop`. Existing connections keep their certificates.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
-use quorate_net::tls::{Expiry, TlsError};
+use quorate_net::tls::{FileStatus, TlsError};
 use quorate_replica::MemberLines;
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::{LogPosition, Members, ServerId, Zxid};
@@ -59,9 +59,9 @@ impl Peers {
         Ok(Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)) })
     }
 
-    /// Returns the expiry of the certificate for connections between servers.
-    pub fn expiry(&self) -> Option<Expiry> {
-        self.shared.tls.as_ref().map(Tls::expiry)
+    /// Returns the status of the certificate for connections between servers.
+    pub fn file_status(&self) -> Option<FileStatus> {
+        self.shared.tls.as_ref().map(Tls::file_status)
     }
 
     /// Sets what answers the queries of other servers, and returns the means to ask them.

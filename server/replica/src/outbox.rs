@@ -537,6 +537,7 @@ pub fn response_bytes(response: &Response) -> usize {
             responses.iter().map(|response| ELEMENT_BYTES + response_bytes(response)).sum()
         }
         Ok(Reply::History(page)) => page.changes.iter().map(event_bytes).sum(),
+        Ok(Reply::Verdicts(verdicts)) => verdicts.iter().map(|verdict| ELEMENT_BYTES + verdict.text_bytes()).sum(),
         Ok(Reply::Size(size)) => size.biggest.iter().map(|child| ELEMENT_BYTES + child.path_bytes()).sum(),
         Ok(Reply::SessionPage(page)) => {
             page.sessions.iter().map(|session| 2 * ELEMENT_BYTES + path_list_bytes(&session.ephemerals)).sum()

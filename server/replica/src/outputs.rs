@@ -398,7 +398,7 @@ impl Replica {
             ToLeader::Clients(reports) => self.sessions.on_clients_reported(reports, &self.cx),
             ToLeader::Claim { outbox, tag, session } => {
                 let requester = Requester::Remote { connection, server, outbox, tag };
-                self.sessions.grant_after_read_index(requester, session, &mut self.cx);
+                self.sessions.on_claim(requester, session, &mut self.cx);
             }
             ToLeader::Owns(sessions) => {
                 for (session, owner) in sessions {

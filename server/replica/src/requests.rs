@@ -81,6 +81,9 @@ impl Replica {
             Op::Leader(op) => {
                 lane.add_request(tag);
                 let cx = &mut self.cx;
+                if let Err(error) = writes::check_caller(&request.caller, cx) {
+                    return cx.answer(outbox, tag, Err(error));
+                }
                 match op {
                     LeaderOp::Members => {
                         self.membership.request_list(outbox, tag, request, self.disk_space.low_disks(cx), cx)
@@ -519,6 +522,13 @@ impl Replica {
             LocalOp::MultiRead(read) => {
                 reads::multi_read(&cx.tree, &read, &request.caller, session, &mut cx.pipeline.budget)
             }
+            LocalOp::Explain(query) => {
+                // A create adds the missing parents, and the check of a quota visits its subtree.
+                let path = query.path.as_str();
+                let visited = if path.starts_with("/zookeeper/") { limits::SLICE_ITEMS } else { 0 };
+                cx.pipeline.budget.charge_updates(path.matches('/').count() + visited);
+                cx.pending.explain(&cx.tree, &query, &request.caller).map(Reply::Verdicts)
+            }
             LocalOp::Sync => Ok(Reply::Synced),
             LocalOp::AttachSession { exclusive: true } if cx.tree.session(session).is_some() => {
                 self.sessions.claim(outbox, tag, request, cx);
@@ -555,7 +565,7 @@ impl Replica {
                 cx.pipeline.budget.charge_response(&response);
                 response
             }
-            LocalOp::Snapshot => match cx.tree.check_full_access(&request.caller) {
+            LocalOp::Snapshot => match cx.tree.check_backup(&request.caller) {
                 Ok(()) => self.snapshots.request(outbox, tag, cx)?,
                 Err(error) => Err(error),
             },
@@ -590,7 +600,9 @@ fn use_of_local(op: &LocalOp) -> SessionUse {
         | LocalOp::Sync
         | LocalOp::Watch(_)
         | LocalOp::History(_)
+        | LocalOp::Explain(_)
         | LocalOp::Size(_) => SessionUse::Read,
+        LocalOp::Touch => SessionUse::KeepAlive,
         _ => SessionUse::Write,
     }
 }

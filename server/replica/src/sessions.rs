@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 
 use quorate_tree::{GradualMap, Prepared, Session, Tree};
 use quorate_types::{
-    Caller, Code, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId,
+    Caller, Code, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Response, Scopes, ServerId, SessionId,
     SessionQuery, SessionSecret, Tag, Update, Zxid,
 };
 use quorate_zab::ConnectionId;
@@ -56,6 +56,8 @@ pub(crate) enum SessionUse {
     Write,
     /// Like [`SessionUse::Write`], also for a session that belongs to no tenant yet.
     Bind,
+    /// Like [`SessionUse::Write`], but only for a caller that [`sustains`] the session.
+    KeepAlive,
 }
 
 #[derive(Debug)]
@@ -221,7 +223,12 @@ impl Sessions {
             // A caller in another tenant gets the same text, even with the right secret.
             return Err(Error::new(Code::AuthFailed, "wrong secret for this session; send the one it was opened with"));
         }
-        let is_ending = !self.touch(*id, request, cx);
+        let is_sustained = sustains(&session, &request.caller);
+        if !is_sustained && session_use == SessionUse::KeepAlive {
+            let detail = "your credentials cannot keep this session alive: send a token with the rights that it had";
+            return Err(Error::new(Code::NoAuth, detail));
+        }
+        let is_ending = if is_sustained { !self.touch(*id, request, cx) } else { self.table.is_closing(*id) };
         if is_ending && cx.agreement.is_established_leader() && session_use != SessionUse::Read {
             return Err(session_expired());
         }
@@ -237,7 +244,8 @@ impl Sessions {
         cx: &Context,
     ) -> Option<SessionId> {
         let (id, secret) = request.session?;
-        if !may_use(&cx.tree.session(id)?, &secret, &request.caller, session_use, &cx.tree) {
+        let session = cx.tree.session(id)?;
+        if !may_use(&session, &secret, &request.caller, session_use, &cx.tree) || !sustains(&session, &request.caller) {
             return None;
         }
         self.touch(id, request, cx);
@@ -381,14 +389,14 @@ impl Sessions {
             Serving::Following(_) => {
                 cx.forwarded.insert((outbox, tag), 0);
                 // The client counts the timeout of its session from this request, as from a keep-alive.
-                cx.agreement.send_to_leader(&ToLeader::Touched(alloc::vec![session]));
+                if cx.tree.session(session).is_some_and(|session| sustains(&session, &request.caller))
+                    || !cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::EXTENDING_CLAIMS)
+                {
+                    cx.agreement.send_to_leader(&ToLeader::Touched(alloc::vec![session]));
+                }
                 cx.agreement.send_to_leader(&ToLeader::Claim { outbox, tag, session });
             }
-            // No other server can lead, so no read index is needed.
-            Serving::Leading(_) if cx.agreement.is_standalone => {
-                self.grant(Requester::Local(outbox, tag), session, cx.agreement.zab.commit(), cx);
-            }
-            Serving::Leading(_) => self.grant_after_read_index(Requester::Local(outbox, tag), session, cx),
+            Serving::Leading(_) => self.on_claim(Requester::Local(outbox, tag), session, cx),
             Serving::No => {
                 let wait_until_ms = request.deadline_ms.min(cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
                 let arrival = cx.arrival();
@@ -398,8 +406,21 @@ impl Sessions {
         }
     }
 
+    /// On a leader: handles a request for ownership.
+    pub(crate) fn on_claim(&mut self, requester: Requester, session: SessionId, cx: &mut Context) {
+        if !self.table.claim(session) {
+            let detail = "the session is about to expire, because its client has not authenticated again";
+            cx.answer_requester(requester, cx.tree.applied(), Err(Error::new(Code::Unavailable, detail)));
+        } else if cx.agreement.is_standalone && requester.local().is_some() {
+            // No other server can lead, so no read index is needed.
+            self.grant(requester, session, cx.agreement.zab.commit(), cx);
+        } else {
+            self.grant_after_read_index(requester, session, cx);
+        }
+    }
+
     /// On a leader: grants ownership after a read index has confirmed that this server still leads.
-    pub(crate) fn grant_after_read_index(&mut self, requester: Requester, session: SessionId, cx: &mut Context) {
+    fn grant_after_read_index(&mut self, requester: Requester, session: SessionId, cx: &mut Context) {
         cx.wait(Awaits::ReadIndex(cx.pipeline.turn), Waiting::Claim { requester, session });
     }
 
@@ -560,6 +581,14 @@ fn may_use(session: &Session, secret: &SessionSecret, caller: &Caller, session_u
         tree.tenant_of(caller) == Some(session.tenant) || session_use == SessionUse::Bind && !session.tenant.is_some()
     };
     session.secret.matches(secret) && (caller.tenant.is_none() || is_of_tenant())
+}
+
+/// Whether the requests of a caller extend a session that it may use. The secret is not enough: a client whose token
+/// has lapsed still knows it, and must not keep what it holds with the rights of an anonymous reader, or with none.
+fn sustains(session: &Session, caller: &Caller) -> bool {
+    let may_hold = caller.scopes.contains(Scopes::ZNODE_WRITE)
+        || !caller.scopes.is_empty() && (session.ephemerals == 0 || caller.is_vouched_for());
+    may_hold && (caller.tenant.is_some() || !session.tenant.is_some()) || quorate_tree::acl::is_super(caller)
 }
 
 /// Notifies and closes an outbox that no longer owns its session.

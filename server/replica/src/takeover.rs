@@ -358,7 +358,12 @@ pub(crate) fn check_local(request: &Request<LocalOp>, cx: &Context) -> Result<()
     }
     let reads_znodes = matches!(
         request.op,
-        LocalOp::Read { .. } | LocalOp::MultiRead(_) | LocalOp::StreamTree(_) | LocalOp::Size(_) | LocalOp::Watch(_)
+        LocalOp::Read { .. }
+            | LocalOp::MultiRead(_)
+            | LocalOp::StreamTree(_)
+            | LocalOp::Size(_)
+            | LocalOp::Explain(_)
+            | LocalOp::Watch(_)
     );
     if request.session.is_some() {
         Err(undecided(cx))

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use quorate_tree::{PrepareRequest, Prepared, Tree};
 use quorate_types::codec::DecodeError;
 use quorate_types::limits::{
-    DATA_BYTES_MAX, DELETE_TREE_MAX, HIGHEST_MULTI_OPS, HIGHEST_TXN_BYTES, MULTI_OPS_MAX, PATH_BYTES_MAX,
+    DATA_BYTES_MAX, DELETE_TREE_MAX, HIGHEST_MULTI_OPS, HIGHEST_TXN_BYTES, MULTI_OPS_MAX, PATH_BYTES_MAX, PROOFS_MAX,
     TXN_BYTES_MAX, WriteLimits,
 };
 use quorate_types::{
-    Code, Error, Features, Member, Proposal, Request, Restore, ServerId, SessionId, Txn, Update, WriteOp, Zxid,
+    Caller, Code, Error, Features, Member, Proposal, Request, Restore, ServerId, SessionId, Txn, Update, WriteOp, Zxid,
 };
 
 use crate::context::Context;
@@ -62,6 +62,10 @@ pub(crate) fn work_of(op: &Update, prepared: &Prepared, cx: &Context) -> WorkBud
         // Also the descendants that keep their ACLs were visited.
         work.charge_updates(DELETE_TREE_MAX as usize);
     }
+    if op.changes_quota() {
+        // The check of access may have visited the whole subtree.
+        work.charge_updates(cx.tree.znode_count().min(DELETE_TREE_MAX as usize));
+    }
     if matches!(op, Update::DeleteTree { .. }) {
         work.charge_changes(cx.pending.changed_znodes());
     }
@@ -107,6 +111,7 @@ pub(crate) fn decode(zxid: Zxid, payload: Bytes) -> Result<Txn, UnknownTxn> {
 
 /// On a learner: rejects a write that the leader cannot decode. The leader would not answer it.
 pub(crate) fn check_leader(request: &Request<Proposal>, cx: &Context) -> Result<(), Error> {
+    check_caller(&request.caller, cx)?;
     let ops: &[WriteOp] = match &request.op {
         Proposal::Update(Update::Write(op)) => core::slice::from_ref(op),
         Proposal::Update(Update::Multi(ops)) => ops,
@@ -121,6 +126,18 @@ pub(crate) fn check_leader(request: &Request<Proposal>, cx: &Context) -> Result<
         return Ok(());
     }
     let detail = "the write exceeds the limits of the leader, which has an older release: update all servers first";
+    Err(Error::new(Code::TooLarge, detail))
+}
+
+/// On a learner: the same for the caller of any forwarded request.
+pub(crate) fn check_caller(caller: &Caller, cx: &Context) -> Result<(), Error> {
+    if caller.identities.len() <= PROOFS_MAX
+        || !cx.agreement.is_following()
+        || cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::MANY_ROLES)
+    {
+        return Ok(());
+    }
+    let detail = "you have too many roles for the leader, which has an older release: update all servers first";
     Err(Error::new(Code::TooLarge, detail))
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_auth::{TokenError, VerifiedToken, tenant};
-use quorate_types::{Caller, LocalOp, Request, Scopes, TenantName};
+use quorate_auth::{Rights, TokenError, VerifiedToken, tenant};
+use quorate_types::{Caller, LocalOp, Request, TenantName};
 
 use crate::inbox::Inbox;
 use crate::published::Published;
@@ -15,17 +15,17 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 /// Returns the tenant that a caller uses: see [`tenant::choose`].
 pub fn choose<'a>(
     published: &Published,
-    tenants: &'a [TenantName],
-    scopes: Scopes,
+    rights: &'a Rights,
     requested: Option<&'a str>,
 ) -> Result<Option<&'a str>, TokenError> {
-    tenant::choose(tenants, scopes, requested, || published.tenants())
+    tenant::choose(&rights.tenants, rights.scopes(), requested, || published.tenants())
 }
 
 /// Returns a token for a caller that cannot choose a tenant: it has at most one. See [`tenant::find_only`].
 pub fn narrow(published: &Published, token: Arc<VerifiedToken>) -> Result<Arc<VerifiedToken>, TokenError> {
-    match tenant::find_only(&token.tenants, || published.tenants())? {
-        Some(only) if token.tenants.len() > 1 => Ok(Arc::new(token.only_in(only))),
+    let token = token.compared_with(|| published.tenants());
+    match tenant::find_only(&token.rights.tenants, || published.tenants())? {
+        Some(only) if token.rights.tenants.len() > 1 => Ok(Arc::new(token.only_in(only))),
         Some(_) | None => Ok(token),
     }
 }

@@ -23,7 +23,6 @@ mod tests;
 mod writer;
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -79,10 +78,11 @@ impl AuditLog {
         }
     }
 
-    /// Records that a client's credentials were refused. `address` is `None` for requests to the HTTP API.
-    pub fn record_refused(&self, api: &'static str, address: Option<SocketAddr>, code: Code, reason: &'static str) {
+    /// Records that a client's credentials were refused. `subject` is that of a revoked token.
+    pub fn record_refused(&self, origin: Origin, code: Code, reason: &'static str, subject: Option<&str>) {
         let event = Event {
-            origin: Some(Arc::new(Origin { api, address, trace: None })),
+            origin: Some(Arc::new(origin)),
+            subject: subject.map(str::to_owned),
             result: Some(code.reason()),
             reason: Some(reason),
             ..Event::new("authenticate")

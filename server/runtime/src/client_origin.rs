@@ -28,11 +28,7 @@ impl ClientOrigin {
         is_audited: bool,
         sampler: Arc<Sampler>,
     ) -> ClientOrigin {
-        ClientOrigin(Arc::new(Connection {
-            origin: Arc::new(Origin { api, address, trace: None }),
-            is_audited,
-            sampler,
-        }))
+        ClientOrigin(Arc::new(Connection { origin: Arc::new(Origin::new(api, address)), is_audited, sampler }))
     }
 
     pub(crate) fn get(&self) -> Arc<Origin> {

@@ -128,7 +128,8 @@ impl Published {
     }
 
     /// Returns the tenants and the revoked tokens; `None` if there are neither.
-    pub(crate) fn tenants(&self) -> Option<Arc<Tenants>> {
+    #[must_use]
+    pub fn tenants(&self) -> Option<Arc<Tenants>> {
         self.has_tenants().then(|| Arc::clone(&self.tenants.read()))
     }
 

@@ -142,7 +142,7 @@ fn contains_address(id: &str, address: &str) -> bool {
 }
 
 /// Whether the id has the form of a distinguished name (RFC 2253): `type=value` pairs, separated by `,`, `;` or `+`
-/// outside of quotes and not after a backslash. It is empty for certificates without a subject.
+/// outside of quotes and not after a backslash. No caller has the empty name, but ACLs from ZooKeeper may.
 fn is_distinguished_name(id: &str) -> bool {
     if id.is_empty() {
         return true;
@@ -233,7 +233,7 @@ pub fn normalize(entries: &[AclEntry], caller: &Caller) -> Result<Acl, Error> {
 }
 
 /// As [`normalize`], with another maximum number of entries.
-pub(crate) fn normalize_within<'a>(
+pub fn normalize_within<'a>(
     entries: impl Iterator<Item = &'a AclEntry> + Clone,
     caller: &'a Caller,
     entries_max: usize,
@@ -313,15 +313,17 @@ fn check_entry(name: &str, id: &str) -> Result<(), Error> {
 /// The entries, with secrets masked unless the caller may change the ACL.
 #[must_use]
 pub fn masked_entries(acl: &Acl, caller: &Caller) -> Vec<AclEntry> {
-    let mut entries = acl.entries();
-    if !permits(acl, caller, Perms::ADMIN) {
-        for entry in &mut entries {
-            if let Some(scheme) = scheme(&entry.scheme) {
-                entry.id = (scheme.mask)(&entry.id);
-            }
-        }
+    let entries = acl.entries();
+    if permits(acl, caller, Perms::ADMIN) { entries } else { entries.into_iter().map(masked_entry).collect() }
+}
+
+/// The entry without its secret.
+#[must_use]
+pub fn masked_entry(mut entry: AclEntry) -> AclEntry {
+    if let Some(scheme) = scheme(&entry.scheme) {
+        entry.id = (scheme.mask)(&entry.id);
     }
-    entries
+    entry
 }
 
 /// The identity as `scheme:id`, with its secret masked as in [`masked_entries`].

@@ -1,6 +1,8 @@
 //! `Measurement`: sums up a subtree and finds its biggest children, a slice at a time, like [`crate::DescendantCount`].
 //!
 //! Its memory depends on the depth of the subtree and on the limit of the query, not on the number of znodes.
+//!
+//! A subtree that the caller may not read is left out. For operators it is *opaque*: it counts, but only its top is named.
 
 use alloc::collections::BinaryHeap;
 use alloc::string::String;
@@ -9,7 +11,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use quorate_types::limits::PAGE_BYTES_MAX;
-use quorate_types::{Caller, ChildSize, Error, Perms, Size, SizeQuery, SubtreeSize, Zxid, path};
+use quorate_types::{Caller, ChildSize, Error, Perms, Scopes, Size, SizeQuery, SubtreeSize, Zxid, path};
 use smallvec::SmallVec;
 
 use crate::children::ChildCursor;
@@ -40,6 +42,7 @@ struct Level {
     size: Size,
     /// The [`Part::bulk`] of the biggest of these children.
     bulk: Bulk,
+    is_opaque: bool,
 }
 
 /// Znodes with the memory of their subtrees. Each is the parent of the one before it.
@@ -56,10 +59,10 @@ struct Part {
 }
 
 impl Level {
-    fn new(id: ZnodeId, znode: &Znode) -> Level {
+    fn new(id: ZnodeId, znode: &Znode, is_opaque: bool) -> Level {
         let memory_bytes = (size_of::<Znode>() + ZNODE_EXTRA_BYTES + znode.body_len()) as u64;
         let size = Size { memory_bytes, data_bytes: znode.bytes().len() as u64, znodes: 1 };
-        Level { id, next: ChildCursor::default(), size, bulk: Bulk::new() }
+        Level { id, next: ChildCursor::default(), size, bulk: Bulk::new(), is_opaque }
     }
 }
 
@@ -90,22 +93,27 @@ impl Measurement {
     fn enter(&mut self, tree: &Tree, parent: ZnodeId, child: ZnodeId) {
         let (znode, acl) = tree.in_view(Some(self.view), child);
         let is_hidden = self.hidden_below == Some(parent) && tree.is_tenant_root(znode);
-        if is_hidden || !acl::permits(acl, &self.caller, Perms::READ) {
+        let is_inside = self.stack.last().is_some_and(|parent| parent.is_opaque);
+        let is_opaque = is_inside || is_hidden || !acl::permits(acl, &self.caller, Perms::READ);
+        if is_opaque && !is_inside && !shows_total(znode, acl.protects_subtree() && !is_hidden, &self.caller) {
             self.unreadable += 1;
         } else if znode.num_children() == 0 {
-            self.add(Level::new(child, znode));
+            self.add(Level::new(child, znode, is_opaque));
         } else {
-            self.stack.push(Level::new(child, znode));
+            self.stack.push(Level::new(child, znode, is_opaque));
         }
     }
 
     /// Adds a complete subtree to its parent.
-    fn add(&mut self, Level { id, size, mut bulk, next: _ }: Level) {
+    fn add(&mut self, Level { id, size, mut bulk, .. }: Level) {
         bulk.retain(|(_, bytes)| *bytes > size.memory_bytes / 2);
         bulk.push((id, size.memory_bytes));
         let is_child_of_top = self.stack.len() == 1;
         let parent = self.stack.last_mut().expect("the top stays");
         parent.size += size;
+        if parent.is_opaque {
+            return;
+        }
         if !is_child_of_top {
             if parent.bulk.last().is_none_or(|(_, biggest)| *biggest < size.memory_bytes) {
                 parent.bulk = bulk;
@@ -138,21 +146,36 @@ impl Measurement {
     }
 }
 
+/// Whether a caller gets the total of a subtree that it may not read. Without an auth file every client has the scope.
+/// The total of a single private znode would be the length of its value.
+fn shows_total(top: &Znode, is_protected: bool, caller: &Caller) -> bool {
+    caller.scopes.contains(Scopes::CLUSTER_READ) && (is_protected || caller.is_vouched_for() && top.num_children() > 0)
+}
+
 impl Tree {
     /// # Errors
     /// [`quorate_types::Code::NoNode`] or [`quorate_types::Code::NoAuth`].
     pub fn begin_measurement(&mut self, query: &SizeQuery, caller: &Arc<Caller>) -> Result<Measurement, Error> {
         self.check_tenant(query.path.as_str(), caller)?;
-        let top = self.readable(&query.path, caller, Perms::READ)?;
+        let readable = self.readable(&query.path, caller, Perms::READ);
+        let is_opaque = readable.is_err();
+        let top = readable.or_else(|denied| self.opaque_top(query.path.as_str(), caller).ok_or(denied))?;
         Ok(Measurement {
             query: query.clone(),
             caller: Arc::clone(caller),
             view: self.open_view(),
             hidden_below: self.parent_of_hidden_tenants(caller),
-            stack: alloc::vec![Level::new(top, &self.slab[top])],
+            stack: alloc::vec![Level::new(top, &self.slab[top], is_opaque)],
             biggest: BinaryHeap::new(),
             unreadable: 0,
         })
+    }
+
+    /// The znode at `path`, if the caller would also see its total by measuring its parent.
+    fn opaque_top(&self, path: &str, caller: &Caller) -> Option<ZnodeId> {
+        let id = self.lookup(path)?;
+        let is_listed = id == ZnodeId::ROOT || acl::permits(self.acl_of(self.slab[id].parent), caller, Perms::READ);
+        (is_listed && shows_total(&self.slab[id], self.acl_of(id).protects_subtree(), caller)).then_some(id)
     }
 
     pub fn end_measurement(&mut self, measurement: Measurement) {

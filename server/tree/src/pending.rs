@@ -9,10 +9,12 @@ mod change;
 mod create;
 mod delete;
 mod expiry;
+mod explanation;
 mod overhead;
 mod overlay;
 mod preparation;
 mod protection;
+mod quota_access;
 mod request_ids;
 mod restore;
 mod session;
@@ -230,6 +232,7 @@ impl Pending {
             time_ms,
             policy: self.policy,
             ops: SmallVec::new(),
+            quota_visits: 0,
         };
         let decision = prepare(&mut preparation).map(|()| preparation.into_decision(kind));
         let response = match decision {

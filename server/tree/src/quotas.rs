@@ -147,6 +147,12 @@ pub(crate) fn target_of_limits(path: &str) -> Option<&str> {
     path.strip_prefix(reserved::QUOTA)?.strip_suffix(LIMITS).filter(|top| top.starts_with('/'))
 }
 
+/// The same for the znode that shows the usage, too.
+pub(crate) fn target_of(path: &str) -> Option<&str> {
+    let (top, name) = path.strip_prefix(reserved::QUOTA)?.rsplit_once('/')?;
+    (top.starts_with('/') && [&LIMITS[1..], STATS].contains(&name)).then_some(top)
+}
+
 impl Tree {
     /// All quotas with the paths that they limit, sorted by path.
     pub fn quotas(&self) -> impl Iterator<Item = (&str, &Quota)> {

@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Caller, Code, Error, Restore, RestoreTarget, SessionId, Zxid};
+use quorate_types::{Caller, Code, Error, Restore, RestoreTarget, Scopes, SessionId, Zxid};
 
 use crate::apply::Context;
 use crate::digest::Digest;
@@ -75,6 +75,14 @@ impl Tree {
     /// [`Code::NoAuth`] unless the ACL of the root grants all permissions.
     pub fn check_full_access(&self, caller: &Caller) -> Result<(), Error> {
         acl::check_full_access(self.acl_of(ZnodeId::ROOT), caller)
+    }
+
+    /// Checks that the caller may take a backup. No client can stop one with the scope for that by changing an ACL.
+    ///
+    /// # Errors
+    /// As for [`Tree::check_full_access`].
+    pub fn check_backup(&self, caller: &Caller) -> Result<(), Error> {
+        if caller.scopes.contains(Scopes::CLUSTER_BACKUP) { Ok(()) } else { self.check_full_access(caller) }
     }
 
     /// Checks whether a step can be applied at `zxid`. No other step may be pending.

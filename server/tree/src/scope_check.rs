@@ -22,12 +22,20 @@ pub fn check_scope(op: &Op, caller: &Caller) -> Result<(), Error> {
         }
         // They may also list and end its sessions.
         Op::Leader(LeaderOp::Sessions(_)) | Op::EndSession(_) if caller.tenant.is_some() => Scopes::TENANT_ADMIN,
+        Op::Local(LocalOp::Snapshot) if caller.scopes.contains(Scopes::CLUSTER_BACKUP) => Scopes::CLUSTER_BACKUP,
+        // A ZooKeeper client resumes its session before it can authenticate.
+        Op::Local(LocalOp::AttachSession { exclusive: true })
+            if caller.scopes.is_empty() && !caller.is_vouched_for() =>
+        {
+            Scopes::NONE
+        }
         _ => required_scope(op),
     };
     if scopes_of(caller).contains(required) || is_super(caller) {
         return Ok(());
     }
-    Err(Error::new(Code::NoAuth, format!("this needs the scope {required}, which you do not have")))
+    let other = if matches!(op, Op::Local(LocalOp::Snapshot)) { "; cluster:backup is enough" } else { "" };
+    Err(Error::new(Code::NoAuth, format!("this needs the scope {required}, which you do not have{other}")))
 }
 
 /// The permissions on znodes that the caller's scopes allow it to use.
@@ -43,8 +51,7 @@ pub(crate) fn usable_permissions(caller: &Caller) -> Perms {
 
 /// The scopes of the caller, including those that [`Scopes::TENANT_ADMIN`] implies.
 fn scopes_of(caller: &Caller) -> Scopes {
-    let implied = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
-    if is_tenant_admin(caller) { caller.scopes.union(implied) } else { caller.scopes }
+    if is_tenant_admin(caller) { caller.scopes.union(Scopes::ZNODES) } else { caller.scopes }
 }
 
 /// The scope that the operation needs.
@@ -73,7 +80,8 @@ pub fn required_scope(op: &Op) -> Scopes {
             | LocalOp::Size(_)
             | LocalOp::Tenants(TenantQuery::Own),
         ) => Scopes::ZNODE_READ,
-        Op::Local(LocalOp::Snapshot) => Scopes::CLUSTER_ADMIN,
+        Op::Local(LocalOp::Explain(query)) if query.other.is_none() => Scopes::NONE,
+        Op::Local(LocalOp::Snapshot | LocalOp::Explain(_)) => Scopes::CLUSTER_ADMIN,
         Op::Local(
             LocalOp::Status | LocalOp::Inspect(_) | LocalOp::Tenants(TenantQuery::One(_) | TenantQuery::All { .. }),
         ) => Scopes::CLUSTER_READ,

@@ -3,6 +3,7 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt;
 
 use crate::{Scopes, TenantName};
 
@@ -42,6 +43,16 @@ pub struct AclEntry {
     /// `world`, `auth`, `digest`, `ip`, `x509`, `sasl`, `jwt` or `role`.
     pub scheme: String,
     pub id: String,
+}
+
+/// As users write it: `scheme:id:cdrwa`.
+impl fmt::Display for AclEntry {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let all =
+            [Perms::CREATE, Perms::DELETE, Perms::READ, Perms::WRITE, Perms::ADMIN].into_iter().zip("cdrwa".chars());
+        let letters: String = all.filter(|(perm, _)| self.perms.intersects(*perm)).map(|(_, letter)| letter).collect();
+        write!(formatter, "{}:{}:{letters}", self.scheme, self.id)
+    }
 }
 
 /// An entry with the scheme `subtree`. It names no caller, but says how the ACL relates to those of other znodes.
@@ -168,6 +179,12 @@ impl Caller {
     #[must_use]
     pub fn anonymous() -> Caller {
         Caller::default()
+    }
+
+    /// Whether a token, a certificate or SASL says who the caller is. Any client can invent a password.
+    #[must_use]
+    pub fn is_vouched_for(&self) -> bool {
+        self.identities.iter().any(|identity| matches!(identity.scheme.as_str(), "jwt" | "role" | "x509" | "sasl"))
     }
 
     /// The server itself, which passes every check: it closes expired sessions and deletes expired znodes.

@@ -61,6 +61,12 @@ impl Features {
     /// A leader accepts a forced end of a takeover, and reports of relays that do not reach ZooKeeper.
     pub const TAKEOVER_CHECKS: Features = Features(1 << 15);
 
+    /// A leader accepts the requests of callers with more than [`crate::limits::PROOFS_MAX`] identities.
+    pub const MANY_ROLES: Features = Features(1 << 16);
+
+    /// A leader extends a session when a client claims it, so a learner need not vouch for that client.
+    pub const EXTENDING_CLAIMS: Features = Features(1 << 17);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -76,6 +82,8 @@ impl Features {
             | Features::QUERIES.0
             | Features::TAKEOVER_CHECKS.0
             | Features::EXPIRY_NOTICES.0
+            | Features::MANY_ROLES.0
+            | Features::EXTENDING_CLAIMS.0
             | Features::LOG_LOANS.0,
     );
 

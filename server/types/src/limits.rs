@@ -27,8 +27,15 @@ pub const HIGHEST_PATH_BYTES: usize = u16::MAX as usize;
 /// ancestors of a znode.
 pub const PATH_COMPONENTS_MAX: usize = PATH_BYTES_MAX / 2;
 
-/// Maximum number of identities of a client. A ZooKeeper client can add identities; each write contains them all.
-pub const IDENTITIES_MAX: usize = 64;
+/// Maximum number of identities of a client, besides its roles. A ZooKeeper client can add identities; each write
+/// contains them all. Without [`crate::Features::MANY_ROLES`], this limit includes the roles.
+pub const PROOFS_MAX: usize = 64;
+
+/// Maximum number of roles of a client. Entra ID names up to 200 groups in a token.
+pub const ROLES_MAX: usize = 256;
+
+/// Maximum number of all identities of a client.
+pub const IDENTITIES_MAX: usize = PROOFS_MAX + ROLES_MAX;
 
 /// Maximum number of ACL entries that a client of the gRPC or HTTP API may send.
 pub const ACL_ENTRIES_MAX: usize = 128;

@@ -85,6 +85,7 @@ impl HeapBytes for LocalOp {
                 tree.path.as_str().len() + tree.search.as_ref().map_or(0, |search| search.text_bytes())
             }
             LocalOp::History(query) => query.path.as_str().len(),
+            LocalOp::Explain(query) => query.path.as_str().len(),
             LocalOp::Size(query) => query.path.as_str().len(),
             LocalOp::Watch(op) => watch_op_bytes(op),
             LocalOp::Tenants(TenantQuery::All { after, .. }) => after.len(),

@@ -100,6 +100,7 @@ pub enum Reply {
     },
     History(Box<HistoryPage>),
     Size(Box<crate::SubtreeSize>),
+    Verdicts(Vec<crate::Verdict>),
     SessionPage(Box<SessionPage>),
     Status(Box<Status>),
     Takeover(Box<TakeoverStatus>),

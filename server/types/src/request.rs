@@ -4,14 +4,15 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::net::SocketAddr;
+use core::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 
 use crate::limits::PAGE_BYTES_MAX;
 use crate::{
-    AclEntry, Caller, CreateMode, MembersChange, Path, Restore, Search, ServerId, SessionId, SessionQuery,
-    SessionSecret, SizeQuery, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery, TimelineClaim, WatchId, Zxid,
+    AclEntry, Caller, CreateMode, ExplanationQuery, MembersChange, Path, Restore, Search, ServerId, SessionId,
+    SessionQuery, SessionSecret, SizeQuery, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery, TimelineClaim,
+    WatchId, Zxid,
 };
 
 /// A request as an API submits it to the replica. `O` is the type of the operation: [`Op`] in the API, and a more
@@ -47,6 +48,15 @@ pub struct Origin {
     pub address: Option<SocketAddr>,
     /// `traceparent` of the request (W3C Trace Context).
     pub trace: Option<String>,
+    /// The HTTP client for which a gateway says that it has sent the request. Only for the audit log.
+    pub forwarded_for: Option<IpAddr>,
+}
+
+impl Origin {
+    #[must_use]
+    pub fn new(api: &'static str, address: Option<SocketAddr>) -> Origin {
+        Origin { api, address, trace: None, forwarded_for: None }
+    }
 }
 
 impl Request {
@@ -188,6 +198,20 @@ pub enum Update {
     Takeover(TakeoverStep),
 }
 
+impl Update {
+    /// Whether it names a znode of a quota.
+    #[must_use]
+    pub fn changes_quota(&self) -> bool {
+        let is_quota = |path: &Path| path.as_str().starts_with("/zookeeper/quota/");
+        match self {
+            Update::Write(op) => is_quota(op.path()),
+            Update::Multi(ops) => ops.iter().map(WriteOp::path).any(is_quota),
+            Update::DeleteTree { path, .. } => is_quota(path),
+            _ => false,
+        }
+    }
+}
+
 /// An operation of the leader that is not logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaderOp {
@@ -246,6 +270,8 @@ pub enum LocalOp {
     History(HistoryQuery),
     /// Measures a subtree as of one zxid.
     Size(SizeQuery),
+    /// Tries each action at a path, and changes nothing.
+    Explain(ExplanationQuery),
     /// Waits until a snapshot on this server's disk includes every txn that this server had applied when the request
     /// arrived.
     Snapshot,

@@ -21,16 +21,24 @@ impl Scopes {
     /// Everything within the caller's tenant, regardless of ACLs, and revoking tokens for it. Without a tenant,
     /// nothing.
     pub const TENANT_ADMIN: Scopes = Scopes(32);
+    /// Taking backups, regardless of ACLs.
+    pub const CLUSTER_BACKUP: Scopes = Scopes(64);
+
+    pub const ALL: Scopes = Scopes(127);
+
+    /// What an ordinary client needs.
+    pub const ZNODES: Scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
 
     /// The scopes of callers who prove no identity, on a server that requires none.
     pub const WITHOUT_AUTHENTICATION: Scopes =
         Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE).union(Scopes::CLUSTER_READ).union(Scopes::CLUSTER_ADMIN);
 
-    const NAMES: [(Scopes, &str); 6] = [
+    const NAMES: [(Scopes, &str); 7] = [
         (Scopes::ZNODE_READ, "znode:read"),
         (Scopes::ZNODE_WRITE, "znode:write"),
         (Scopes::TENANT_ADMIN, "tenant:admin"),
         (Scopes::CLUSTER_READ, "cluster:read"),
+        (Scopes::CLUSTER_BACKUP, "cluster:backup"),
         (Scopes::CLUSTER_ADMIN, "cluster:admin"),
         (Scopes::SUPER, "super"),
     ];
@@ -105,8 +113,11 @@ mod tests {
     #[test]
     fn names_are_parsed_and_shown() {
         let scopes: Scopes = Scopes::NAMES.iter().filter_map(|(_, name)| Scopes::from_name(name)).collect();
-        assert_eq!(scopes.to_string(), "znode:read znode:write tenant:admin cluster:read cluster:admin super");
-        assert_eq!(scopes, Scopes::WITHOUT_AUTHENTICATION.union(Scopes::TENANT_ADMIN).union(Scopes::SUPER));
+        assert_eq!(
+            scopes.to_string(),
+            "znode:read znode:write tenant:admin cluster:read cluster:backup cluster:admin super"
+        );
+        assert_eq!(scopes, Scopes::ALL);
         assert_eq!(Scopes::from_name("znode"), None);
         assert_eq!(Scopes::NONE.to_string(), "");
     }

@@ -33,7 +33,7 @@ impl AddAssign for Size {
 #[derive(Clone, Debug, PartialEq)]
 pub struct SubtreeSize {
     pub total: Size,
-    /// Number of znodes that the caller may not read. No size includes them or their descendants.
+    /// Number of znodes that are left out with their descendants, because the caller may not read them.
     pub unreadable: u64,
     /// The children with the biggest subtrees, in descending order.
     pub biggest: Vec<ChildSize>,

@@ -6,8 +6,8 @@ use alloc::string::String;
 
 use crate::path::PathError;
 use crate::{
-    Error, HistoryQuery, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, SizeQuery, StreamTree,
-    StreamWatch, TenantName, Update, WatchOp, WriteOp,
+    Error, ExplanationQuery, HistoryQuery, LocalOp, Op, Path, PreviousWatches, ReadOp, Reply, Response, SizeQuery,
+    StreamTree, StreamWatch, TenantName, Update, WatchOp, WriteOp,
 };
 
 impl TenantName {
@@ -22,6 +22,7 @@ impl TenantName {
             Op::Update(Update::DeleteTree { path, .. })
             | Op::Local(LocalOp::Watch(WatchOp::Create(StreamWatch { path, .. })))
             | Op::Local(LocalOp::History(HistoryQuery { path, .. }))
+            | Op::Local(LocalOp::Explain(ExplanationQuery { path, .. }))
             | Op::Local(LocalOp::Size(SizeQuery { path, .. }))
             | Op::Local(LocalOp::StreamTree(StreamTree { path, .. })) => self.enter_path(path),
             Op::Local(LocalOp::Read { op, .. }) => self.enter_read(op),
@@ -122,6 +123,10 @@ impl TenantName {
                     child.mostly_in.iter_mut().chain([&mut child.path]).for_each(|path| self.leave_path(path));
                 }
             }
+            Reply::Verdicts(verdicts) => verdicts.iter_mut().for_each(|verdict| match &mut verdict.outcome {
+                Ok(permit) => self.leave_path(&mut permit.path),
+                Err(error) => *error = self.leave_error(error.clone()),
+            }),
             Reply::SessionPage(page) => {
                 let paths = page.sessions.iter_mut().flat_map(|session| &mut session.ephemerals);
                 paths.for_each(|path| self.leave_path(path));

@@ -22,7 +22,7 @@ use quorate_runtime::handles::Handles;
 use quorate_runtime::published::Published;
 use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_takeover::{Admission, Gate, Port, Relay};
-use quorate_types::{Caller, Identity};
+use quorate_types::{Caller, Identity, Origin};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -362,7 +362,7 @@ impl ApiState {
         }
         self.handles.metrics.callers().count_refused(refused.reason());
         if let Some(audit) = &self.handles.audit {
-            audit.record_refused(API, Some(peer), refused.code(), refused.reason());
+            audit.record_refused(Origin::new(API, Some(peer)), refused.code(), refused.reason(), None);
         }
     }
 }

@@ -82,6 +82,8 @@ pub(super) struct ClientConnection<I> {
     /// `None` without an audit log.
     origin: ClientOrigin,
     session: quorate_types::SessionId,
+    /// The session was opened on an earlier connection.
+    pub(super) is_resumed: bool,
     sender: PollSender,
     receiver: DeliveryReceiver,
     outgoing: Outgoing,
@@ -179,6 +181,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             has_watches: false,
             origin,
             session,
+            is_resumed: false,
             sender,
             receiver,
             outgoing: Outgoing::new(),
@@ -481,9 +484,8 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.has_watches |= matches!(op, Op::Local(LocalOp::Read { watch: true, .. } | LocalOp::Watch(_)));
         let awaited = awaited(&op);
         let caller = match op {
-            Op::Local(LocalOp::Touch) | Op::Update(Update::BindSession | Update::CloseSession) => {
-                credentials::session_caller(&self.caller)
-            }
+            Op::Local(LocalOp::Touch) => credentials::keep_alive_caller(&self.caller, self.is_resumed),
+            Op::Update(Update::BindSession | Update::CloseSession) => credentials::session_caller(&self.caller),
             _ => self.acl_caller(),
         };
         self.send_for(caller, op);

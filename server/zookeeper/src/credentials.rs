@@ -8,7 +8,7 @@
 //! until the issuer's keys are fetched.
 //!
 //! A token, a certificate or a user of SASL can put the connection into a tenant. All that name a tenant must name the
-//! same one.
+//! same one, and only their scopes count there.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -18,12 +18,12 @@ use std::time::Duration;
 
 use quorate_auth::sasl::VerifiedTicket;
 use quorate_auth::{
-    Authenticator, HeldToken, Rights, RuleListener, TokenError, VerificationBudget, VerifiedToken, set_scopes, tenant,
+    Authenticator, HeldToken, Rights, RuleListener, TokenError, VerificationBudget, VerifiedToken, set_scopes,
 };
 use quorate_runtime::admission;
 use quorate_runtime::published::Published;
 use quorate_runtime::telemetry::metrics::callers::Proof;
-use quorate_types::limits::IDENTITIES_MAX;
+use quorate_types::limits::PROOFS_MAX;
 use quorate_types::{Caller, Identity, Scopes, TenantName};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep};
@@ -44,7 +44,7 @@ const THROTTLE_PAUSE: Duration = Duration::from_millis(100);
 const KEY_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Scopes whose loss closes a connection: otherwise its watches, or its identity as the super user, would outlive them.
-const CLOSE_IF_WITHDRAWN: [Scopes; 2] = [Scopes::ZNODE_READ, Scopes::SUPER];
+const CLOSE_IF_WITHDRAWN: [Scopes; 3] = [Scopes::ZNODE_READ, Scopes::TENANT_ADMIN, Scopes::SUPER];
 
 const NO_SINGLE_TENANT: &str = "a token names several tenants now, or none that exists";
 
@@ -66,6 +66,7 @@ pub(super) enum Verified {
 }
 
 pub(super) struct Credentials {
+    authenticator: Authenticator,
     budget: Arc<VerificationBudget>,
     /// Tokens whose identities and scopes the caller has. None of them is covered by another one.
     tokens: Vec<HeldToken>,
@@ -82,6 +83,7 @@ pub(super) struct Credentials {
 impl Credentials {
     pub(super) fn new(authenticator: &Authenticator) -> Credentials {
         Credentials {
+            authenticator: authenticator.clone(),
             budget: Arc::default(),
             tokens: Vec::new(),
             awaited: None,
@@ -126,14 +128,19 @@ impl Credentials {
                     verified => break verified?,
                 }
             };
-            admission::await_tenants(&handles.inbox, &handles.published, &verified.tenants).await?;
+            admission::await_tenants(&handles.inbox, &handles.published, &verified.rights.tenants).await?;
             let verified = admission::narrow(&handles.published, verified)?;
-            admission::check_latest(&handles.inbox, &handles.published, verified.tenants.first(), Some(&verified))
-                .await?;
+            admission::check_latest(
+                &handles.inbox,
+                &handles.published,
+                verified.rights.tenants.first(),
+                Some(&verified),
+            )
+            .await?;
             // During the wait, the auth file, a key or the registry of tenants may have changed.
             let mut token = HeldToken::new(&token, verified);
             token.verified = admission::narrow(&handles.published, token.verify_again(&authenticator)?)?;
-            admission::check(&handles.published, token.verified.tenants.first(), Some(&token.verified))?;
+            admission::check(&handles.published, token.verified.rights.tenants.first(), Some(&token.verified))?;
             Ok::<_, TokenError>(Verified::Token(token))
         })
     }
@@ -158,19 +165,19 @@ impl Credentials {
         if self.tokens.iter().any(|known| covers(&known.verified, verified)) {
             return Ok(());
         }
-        let tenant = verified.tenants.first();
+        let tenant = verified.rights.tenants.first();
         if tenant.is_some() && caller.tenant.is_some() && caller.tenant.as_ref() != tenant {
             return Err("the client has already proven that it is in another tenant");
         }
         self.tokens.retain(|known| !covers(verified, &known.verified));
         let caller = Arc::make_mut(caller);
-        if self.tokens.len() >= IDENTITIES_MAX {
+        if self.tokens.len() >= PROOFS_MAX {
             return Err(identity::TOO_MANY_IDENTITIES);
         }
         verified.identities.iter().try_for_each(|identity| identity::add(caller, identity.clone()))?;
         caller.tenant = caller.tenant.take().or_else(|| tenant.cloned());
-        caller.scopes = limit_scopes(caller.scopes.union(verified.scopes), caller.tenant.as_ref());
         self.tokens.push(token);
+        self.apply_new_proof(caller);
         self.schedule_check();
         Ok(())
     }
@@ -178,10 +185,10 @@ impl Credentials {
     /// Adds the rights that the caller's identities have without a token.
     pub(super) fn add_rights(&self, api: &ApiState, caller: &mut Arc<Caller>) -> Result<(), TokenError> {
         // The file of users may have changed since the login began.
-        if self.has_removed_user(&api.authenticator, caller) {
+        if self.has_removed_user(caller) {
             return Err(TokenError::Invalid("its user was removed".to_owned()));
         }
-        let Rights { scopes, tenants } = api.authenticator.rights_without_token(&caller.identities);
+        let Rights { tenants, .. } = api.authenticator.rights_without_token(&caller.identities);
         let tenant = single_tenant(&tenants)?;
         if tenant.is_some() && caller.tenant.is_some() && caller.tenant.as_ref() != tenant {
             return Err(TokenError::TenantNotChosen(caller.tenant.iter().chain(tenant).cloned().collect()));
@@ -189,9 +196,33 @@ impl Credentials {
         admission::check(&api.handles.published, tenant, None)?;
         let caller = Arc::make_mut(caller);
         caller.tenant = caller.tenant.take().or_else(|| tenant.cloned());
-        let scopes = limit_scopes(caller.scopes.union(scopes), caller.tenant.as_ref());
-        set_scopes(caller, scopes);
+        self.apply_new_proof(caller);
         Ok(())
+    }
+
+    fn apply_new_proof(&self, caller: &mut Caller) {
+        // If the auth file has just withdrawn this scope, `verify_again` still has to notice that.
+        let kept = caller.scopes.intersection(Scopes::SUPER);
+        set_scopes(caller, self.scopes_of(caller).union(kept));
+    }
+
+    /// Adds up the scopes of the proofs that are for the caller's tenant. Those of a super user count everywhere, and
+    /// those in `anonymous` only for a caller without a token.
+    fn scopes_of(&self, caller: &Caller) -> Scopes {
+        let has_other_proof =
+            caller.identities.iter().any(|identity| matches!(identity.scheme.as_str(), "x509" | "sasl"));
+        let without_token =
+            (has_other_proof || !self.has_token()).then(|| self.authenticator.rights_without_token(&caller.identities));
+        let counts = |rights: &&Rights| {
+            rights.tenants.first() == caller.tenant.as_ref() || rights.scopes().contains(Scopes::SUPER)
+        };
+        self.tokens
+            .iter()
+            .map(|token| &token.verified.rights)
+            .chain(&without_token)
+            .filter(counts)
+            .map(Rights::scopes)
+            .collect()
     }
 
     /// Remembers that a user has no password, because Kerberos has proven it.
@@ -231,21 +262,18 @@ impl Credentials {
     /// tenants has changed, verifies the credentials again and updates the scopes of the caller.
     pub(super) fn poll_end(
         &mut self,
-        authenticator: &Authenticator,
         published: &Published,
         caller: &mut Arc<Caller>,
         cx: &mut Context<'_>,
     ) -> Poll<&'static str> {
         if self.changes.poll_changed(cx)
-            && let Err(reason) = self
-                .use_awaited(authenticator, published)
-                .and_then(|()| self.verify_again(authenticator, published, caller))
+            && let Err(reason) = self.use_awaited(published).and_then(|()| self.verify_again(published, caller))
         {
             return Poll::Ready(reason);
         }
         loop {
             ready!(self.next_check.as_mut().poll(cx));
-            if let Err(reason) = self.use_awaited(authenticator, published) {
+            if let Err(reason) = self.use_awaited(published) {
                 return Poll::Ready(reason);
             }
             if self.tokens.iter().any(|token| token.verified.remaining().is_zero()) {
@@ -260,9 +288,9 @@ impl Credentials {
 
     /// Replaces an older token by the awaited one if its key is known now. Returns the reason if the connection must
     /// close, because the client has to prove other identities or rights from the start.
-    fn use_awaited(&mut self, authenticator: &Authenticator, published: &Published) -> Result<(), &'static str> {
+    fn use_awaited(&mut self, published: &Published) -> Result<(), &'static str> {
         let Some(text) = self.awaited.take() else { return Ok(()) };
-        let verified = match authenticator.verify_now(&text, &self.budget) {
+        let verified = match self.authenticator.verify_now(&text, &self.budget) {
             Ok(verified) => admission::narrow(published, verified).map_err(|_error| NO_SINGLE_TENANT)?,
             Err(TokenError::KeysUnavailable(_) | TokenError::Throttled) => {
                 self.awaited = Some(text);
@@ -273,7 +301,9 @@ impl Credentials {
         };
         let is_renewal = |known: &&mut HeldToken| {
             let known = &known.verified;
-            known.has_same_identities(&verified) && known.scopes == verified.scopes && known.tenants == verified.tenants
+            known.has_same_identities(&verified)
+                && known.rights.scopes() == verified.rights.scopes()
+                && known.rights.tenants == verified.rights.tenants
         };
         let Some(renewed) = self.tokens.iter_mut().find(is_renewal) else {
             return Err("the key of a token is known now: the client has to send the token again");
@@ -287,24 +317,20 @@ impl Credentials {
 
     /// Verifies the tokens with the rules in use, and updates the scopes of the caller. Returns the reason if the
     /// connection must close.
-    fn verify_again(
-        &mut self,
-        authenticator: &Authenticator,
-        published: &Published,
-        caller: &mut Arc<Caller>,
-    ) -> Result<(), &'static str> {
+    fn verify_again(&mut self, published: &Published, caller: &mut Arc<Caller>) -> Result<(), &'static str> {
         for token in &mut self.tokens {
-            let verified = token.verify_again(authenticator).map_err(|_error| "a token is refused by the new rules")?;
+            let verified =
+                token.verify_again(&self.authenticator).map_err(|_error| "a token is refused by the new rules")?;
             if !verified.has_same_identities(&token.verified) {
                 return Err("a token proves other identities than before");
             }
             token.verified = admission::narrow(published, verified).map_err(|_error| NO_SINGLE_TENANT)?;
         }
-        if self.has_removed_user(authenticator, caller) {
+        if self.has_removed_user(caller) {
             return Err("the user of the client was removed");
         }
-        let of_connection = authenticator.rights_without_token(&caller.identities);
-        let of_tokens = self.tokens.iter().flat_map(|token| &token.verified.tenants);
+        let of_connection = self.authenticator.rights_without_token(&caller.identities);
+        let of_tokens = self.tokens.iter().flat_map(|token| &token.verified.rights.tenants);
         let mut tenants = of_tokens.chain(&of_connection.tenants);
         let tenant = caller.tenant.as_ref();
         if tenants.next() != tenant || tenants.any(|other| Some(other) != tenant) {
@@ -315,8 +341,7 @@ impl Credentials {
             admission::check(published, tenant, Some(&token.verified))
                 .map_err(|_error| "a token was revoked, or is for a tenant that the auth file ignores")?;
         }
-        let of_tokens: Scopes = self.tokens.iter().map(|token| token.verified.scopes).collect();
-        let scopes = limit_scopes(of_tokens.union(of_connection.scopes), tenant);
+        let scopes = self.scopes_of(caller);
         if CLOSE_IF_WITHDRAWN.into_iter().any(|scope| caller.scopes.contains(scope) && !scopes.contains(scope)) {
             return Err("the auth file has withdrawn scopes");
         }
@@ -334,8 +359,8 @@ impl Credentials {
     }
 
     /// Whether the caller has logged in as a user of SASL that could not log in that way any more.
-    fn has_removed_user(&self, authenticator: &Authenticator, caller: &Caller) -> bool {
-        let users = authenticator.sasl_users();
+    fn has_removed_user(&self, caller: &Caller) -> bool {
+        let users = self.authenticator.sasl_users();
         let is_user = |name: &String| match &users {
             Some(users) if self.principals.contains(name) => users.kerberos.is_some(),
             Some(users) => users.password(name).is_some(),
@@ -353,18 +378,11 @@ pub(super) fn connection_caller(
     authenticator: &Authenticator,
     identities: Vec<Identity>,
 ) -> Result<Caller, TokenError> {
-    let Rights { scopes, tenants } = authenticator.rights_without_token(&identities);
-    let tenant = single_tenant(&tenants)?.cloned();
+    let rights = authenticator.rights_without_token(&identities);
+    let tenant = single_tenant(&rights.tenants)?.cloned();
     let mut caller = Caller { tenant, ..Caller::new(identities) };
-    set_scopes(&mut caller, scopes);
+    set_scopes(&mut caller, rights.scopes());
     Ok(caller)
-}
-
-/// Returns the scopes that a client has in this tenant, or without one. As with gRPC, a super user keeps all its scopes
-/// in a tenant. Otherwise [`Credentials::verify_again`] would not notice that the auth file withdraws
-/// [`Scopes::SUPER`], and the connection would stay open.
-fn limit_scopes(scopes: Scopes, tenant: Option<&TenantName>) -> Scopes {
-    if scopes.contains(Scopes::SUPER) { scopes } else { tenant::limit_scopes(scopes, tenant) }
 }
 
 /// Returns the only tenant; `None` without one. Several are an error, because ZooKeeper's clients cannot choose one.
@@ -391,11 +409,16 @@ pub(super) fn session_caller(caller: &Arc<Caller>) -> Arc<Caller> {
     Arc::new(Caller { scopes, ..Caller::clone(caller) })
 }
 
+/// As [`session_caller`], for the handshake and the pings. A client gets time to authenticate only for a new session.
+pub(super) fn keep_alive_caller(caller: &Arc<Caller>, is_resumed: bool) -> Arc<Caller> {
+    if is_resumed && caller.scopes.is_empty() { Arc::clone(caller) } else { session_caller(caller) }
+}
+
 /// Whether `known` proves all that `token` proves, for at least as long.
 fn covers(known: &VerifiedToken, token: &VerifiedToken) -> bool {
     known.expires >= token.expires
-        && known.tenants == token.tenants
-        && known.scopes.contains(token.scopes)
+        && known.rights.tenants == token.rights.tenants
+        && known.rights.scopes().contains(token.rights.scopes())
         && token.identities.iter().all(|identity| known.identities.contains(identity))
 }
 

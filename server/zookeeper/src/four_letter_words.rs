@@ -22,7 +22,7 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
         return Some(format!("{word} is not executed because it is not in the whitelist.\n"));
     }
     // A word proves no identity.
-    let may_read_cluster = api.authenticator.rights_without_token(&[]).scopes.contains(Scopes::CLUSTER_READ);
+    let may_read_cluster = api.authenticator.rights_without_token(&[]).scopes().contains(Scopes::CLUSTER_READ);
     if !may_read_cluster && !OPEN_WORDS.contains(&word) {
         return Some(format!(
             "{word} needs the scope cluster:read: add it to `anonymous` in the auth file, or send a token to \

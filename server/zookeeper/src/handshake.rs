@@ -151,6 +151,7 @@ impl Handshake {
             zxid,
             read_only_timeout,
         );
+        client_connection.is_resumed = request.session_id != 0;
         if is_expired {
             client_connection.close();
         }
@@ -280,7 +281,8 @@ impl Handshake {
     fn build_request(&self, op: impl Into<Op>, request: &ConnectRequest<'_>) -> Request {
         let op = op.into();
         let origin = self.api.handles.inbox.origin(API, Some(self.registration.peer())).of(&op);
-        let caller = credentials::session_caller(&self.caller);
+        let is_resumed = request.session_id != 0 && matches!(op, Op::Local(LocalOp::AttachSession { .. }));
+        let caller = credentials::keep_alive_caller(&self.caller, is_resumed);
         Request { min_zxid: request.last_zxid_seen, origin, ..Request::new(op, caller) }
     }
 

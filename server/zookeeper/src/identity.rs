@@ -3,13 +3,13 @@
 use std::net::IpAddr;
 
 use quorate_jute::{Response, Text};
-use quorate_types::limits::{ACL_ID_BYTES_MAX, IDENTITIES_MAX};
+use quorate_types::limits::{ACL_ID_BYTES_MAX, PROOFS_MAX, ROLES_MAX};
 use quorate_types::{Caller, Identity};
 
 use super::Config;
 use super::request::LocalReply;
 
-/// Why a client with [`IDENTITIES_MAX`] identities gets no others.
+/// Why a client with [`PROOFS_MAX`] identities, or [`ROLES_MAX`] roles, gets no others.
 pub(super) const TOO_MANY_IDENTITIES: &str = "the client has the maximum number of identities";
 
 /// Returns the `ip` identity, which every client has.
@@ -50,7 +50,9 @@ pub(super) fn add(caller: &mut Caller, identity: Identity) -> Result<(), &'stati
     if caller.identities.contains(&identity) {
         return Ok(());
     }
-    if caller.identities.len() >= IDENTITIES_MAX {
+    let is_role = identity.scheme == "role";
+    let of_its_kind = caller.identities.iter().filter(|known| (known.scheme == "role") == is_role);
+    if of_its_kind.count() >= if is_role { ROLES_MAX } else { PROOFS_MAX } {
         return Err(TOO_MANY_IDENTITIES);
     }
     caller.identities.push(identity);
@@ -110,8 +112,8 @@ mod tests {
             let credentials = format!("user{number}:secret");
             authenticate(&mut caller, "digest".into(), Some(credentials.as_bytes()), &config).is_ok()
         };
-        assert!((0..IDENTITIES_MAX).all(&mut add));
-        assert!(!add(IDENTITIES_MAX));
+        assert!((0..PROOFS_MAX).all(&mut add));
+        assert!(!add(PROOFS_MAX));
         assert!(add(0), "an identity that the client already has is not added again");
     }
 }

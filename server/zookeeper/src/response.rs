@@ -101,6 +101,7 @@ pub(super) fn closes_connection(opcode: Option<OpCode>, response: &quorate_types
         Code::QuotaExceeded | Code::Throttled => {
             matches!(opcode, Some(OpCode::SetWatches | OpCode::SetWatches2 | OpCode::Ping))
         }
+        Code::NoAuth => opcode == Some(OpCode::Ping),
         Code::InvalidPath
         | Code::BadArguments
         | Code::InvalidAcl
@@ -110,7 +111,6 @@ pub(super) fn closes_connection(opcode: Option<OpCode>, response: &quorate_types
         | Code::BadVersion
         | Code::NotEmpty
         | Code::NoChildrenForEphemerals
-        | Code::NoAuth
         | Code::AuthFailed
         | Code::SessionExpired
         | Code::SessionRequired

@@ -79,7 +79,7 @@ fn protect_warns_before_it_widens_or_locks_out() {
     let lock_out = "quorate protect /billing role:corp/billing:cdrwa";
     says(&owner, &typed("n", lock_out), 1, &["only a super user"]);
     says(&owner, "quorate stat /billing", 3, &[]);
-    says(&owner, lock_out, 0, &["only a super user", "/billing is protected"]);
+    says(&owner, lock_out, 0, &["have no issuer `corp`", "only a super user", "/billing is protected"]);
     says(&owner, &typed("y", "quorate protect /a auth::r"), 0, &["no caller gets the permission `a`", "[y/N]"]);
     says(&owner, &typed("n", "quorate protect /b auth::r --yes"), 0, &["/b is protected"]);
     says(&owner, &typed("n", "quorate protect /c role:local/c:cdrwa"), 0, &["names you", "/c is protected"]);
@@ -118,13 +118,14 @@ async fn refused_protection_changes_nothing() {
     for is_large in [false, true] {
         if is_large {
             enlarge(&client).await;
-            refuse(&owner, &entries(127), 1, "maximum");
         }
         refuse(&owner, &entries(128), 1, "maximum");
         refuse(&owner, &format!("jwt:local/{}:a", "x".repeat(600)), 1, "512 bytes");
         refuse(&owner, "auth::cdrwa,jwt:web:r", 2, "not a valid id");
         refuse(&member, "auth::cdrwa", 5, "does not grant you ADMIN");
     }
+    owner.run(&format!("quorate protect /full {}; quorate access add /full jwt:local/web:r", entries(126)));
+    owner.fail("quorate access remove /full jwt:local/web:r", 2, "without permissions");
     member.fail("quorate access add /team jwt:local/web:r", 5, "does not grant you ADMIN");
     owner.fail("quorate access add /team jwt:web:r --dry-run", 2, "not a valid id");
     assert_eq!(owner.run("quorate getAcl /team/z"), "world:anyone:cdrwa\n");
@@ -185,7 +186,7 @@ fn remove_takes_an_identity_out_and_names_what_is_left() {
     owner.run("quorate delete /team/inner/key; quorate delete /team/web");
     assert_eq!(member.run("quorate history /team/inner/key") + &web.run("quorate history /team/web"), "");
 
-    says(&owner, "quorate access remove /team jwt:local/owner:r", 0, &["no ACL in /team has"]);
+    says(&owner, "quorate access remove /team jwt:local/stranger", 0, &["no ACL in /team has"]);
     says(&owner, "quorate access remove /team jwt:local/owner", 1, &["without an administrator", "0 znodes changed"]);
     says(&owner, "quorate access remove /team jwt:local/owner --successor jwt:local/web", 0, &["3 znodes changed"]);
     assert_eq!(web.run("quorate getAcl /team"), "jwt:local/web:cdrwa\nsubtree:protected:\n");

@@ -122,6 +122,12 @@ fn rows(path: &str) -> Vec<Row> {
         ("ZnodeService/Sync", ZNODE_READ, vec![]),
         ("ZnodeService/GetEphemerals", ZNODE_READ, vec![]),
         ("ZnodeService/CheckAccess", ZNODE_READ, znode.clone()),
+        // It explains the boundary of a tenant instead of failing at it.
+        (
+            "ZnodeService/ExplainAccess",
+            Access::Token,
+            v1::ExplainAccessRequest { path: "/".into(), ..Default::default() }.encode_to_vec(),
+        ),
         ("ZnodeService/CountDescendants", ZNODE_READ, znode.clone()),
         ("LockService/Acquire", ZNODE_READ, acquire.encode_to_vec()),
         ("LockService/Renew", ZNODE_READ, hold.clone()),

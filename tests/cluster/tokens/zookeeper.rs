@@ -19,7 +19,7 @@ use crate::cluster::four_letter_words::send_word;
 const XID: i32 = 1;
 
 /// The error codes for refused requests (`KeeperException.Code`).
-const NO_AUTH: i32 = -102;
+pub(super) const NO_AUTH: i32 = -102;
 const AUTH_FAILED: i32 = -115;
 const AUTHENTICATION_REQUIRED: i32 = -124;
 

@@ -36,10 +36,37 @@ impl Model {
         if self.is_top(path) { self.check_permission(path, caller, Perms::ADMIN) } else { Ok(()) }
     }
 
+    fn is_protected(&self, path: &str) -> bool {
+        lineage(path).any(|path| self.is_top(path))
+    }
+
+    /// Checks a change of a znode below `/zookeeper/quota`. All callers of the model have the scope `cluster:admin`.
+    pub(super) fn check_quota_access(
+        &self,
+        path: &str,
+        change: QuotaChange,
+        caller: &Caller,
+    ) -> Result<(), quorate_types::Error> {
+        let Some(below) = path.strip_prefix("/zookeeper/quota/") else { return Ok(()) };
+        let top = match below.rsplit_once('/') {
+            Some((top, "zookeeper_limits" | "zookeeper_stats")) => format!("/{top}"),
+            _ if change == QuotaChange::Acl && !self.is_protected("/zookeeper/quota") => format!("/{below}"),
+            _ => return Ok(()),
+        };
+        if caller.is_vouched_for() && granted(&self.znodes["/"].acl, caller).0 == Perms::ALL {
+            return Ok(());
+        }
+        let nearest = lineage(&top).find(|path| self.znodes.contains_key(*path)).filter(|path| self.is_protected(path));
+        let mut limited = if change == QuotaChange::Deletion { Vec::new() } else { self.subtree(&top) };
+        limited.retain(|path| self.is_top(path) && !self.znodes[path].kind.owner().is_some());
+        limited.extend(nearest.map(str::to_owned));
+        limited.iter().try_for_each(|path| self.check_permission(path, caller, Perms::ADMIN))
+    }
+
     /// The ACL that a child of `parent` inherits, if any.
     pub(super) fn inherited(&self, parent: &str, perms: Perms) -> Option<Vec<AclEntry>> {
-        let is_inside = std::iter::successors(Some(parent), |path| parent_of(path)).any(|path| self.is_top(path));
-        (is_inside && !self.acl_of(parent).is_open()).then(|| passed_on(&self.znodes[parent].acl, perms))
+        (self.is_protected(parent) && !self.acl_of(parent).is_open())
+            .then(|| passed_on(&self.znodes[parent].acl, perms))
     }
 
     /// The descendants whose ACL changes when `top` is protected with `acl`, and their new ACLs.
@@ -51,8 +78,7 @@ impl Model {
     ) -> Result<Vec<(String, Vec<AclEntry>)>, quorate_types::Error> {
         let mut changed = Vec::new();
         for path in self.subtree(top).into_iter().filter(|path| path != top) {
-            let mut between = std::iter::successors(Some(&*path), |path| parent_of(path)).take_while(|at| *at != top);
-            if between.any(|at| self.is_top(at) || RESERVED.contains(&at)) {
+            if lineage(&path).take_while(|at| *at != top).any(|at| self.is_top(at) || RESERVED.contains(&at)) {
                 continue;
             }
             let znode = &self.znodes[&path];
@@ -65,6 +91,18 @@ impl Model {
         }
         Ok(changed)
     }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum QuotaChange {
+    Data,
+    Acl,
+    Deletion,
+}
+
+/// A path and its ancestors.
+fn lineage(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(path), |path| parent_of(path))
 }
 
 pub(super) fn is_subtree_entry(entry: &AclEntry, id: &str) -> bool {

@@ -6,7 +6,7 @@ use quorate_types::{
     Zxid, limits, path,
 };
 
-use super::access::{is_subtree_entry, resolve, without};
+use super::access::{QuotaChange, is_subtree_entry, resolve, without};
 use super::{Model, ModelZnode, UpdateRequest, error, parent_of};
 
 /// Znodes that always exist.
@@ -180,6 +180,8 @@ impl Model {
         request: &UpdateRequest,
         changes: &mut Vec<Change>,
     ) -> Result<(), Error> {
+        let is_open = matches!(&*acl, [only] if only.scheme == "world" && only.perms == Perms::ALL);
+        self.check_quota_access(path, if is_open { QuotaChange::Data } else { QuotaChange::Acl }, &request.caller)?;
         if self.znodes.contains_key(path) {
             return Err(error(Code::NodeExists));
         }
@@ -206,6 +208,7 @@ impl Model {
     ) -> Result<Reply, Error> {
         self.check_deletable(path, request)?;
         self.check_may_unprotect(path, &request.caller)?;
+        self.check_quota_access(path, QuotaChange::Deletion, &request.caller)?;
         let stat = self.stat(path);
         check_precondition(precondition, stat.version, stat.mzxid)?;
         if stat.num_children > 0 {
@@ -243,6 +246,7 @@ impl Model {
             self.check_permission(parent_of(path).expect("the path is below `top`"), &request.caller, Perms::DELETE)?;
         }
         paths.iter().try_for_each(|path| self.check_may_unprotect(path, &request.caller))?;
+        paths.iter().try_for_each(|path| self.check_quota_access(path, QuotaChange::Deletion, &request.caller))?;
         // Children have to be removed before their parent.
         let mut deepest_first = paths;
         deepest_first.sort_by_key(|path| std::cmp::Reverse(path::components(path).count()));
@@ -267,6 +271,7 @@ impl Model {
     ) -> Result<Reply, Error> {
         let Some(znode) = self.znodes.get(path) else { return Err(error(Code::NoNode)) };
         self.check_permission(path, &request.caller, Perms::WRITE)?;
+        self.check_quota_access(path, QuotaChange::Data, &request.caller)?;
         self.check_quota(path, 0, data)?;
         check_precondition(precondition, znode.stat.version, znode.stat.mzxid)?;
         let time_ms = self.time_ms;
@@ -293,6 +298,7 @@ impl Model {
         let acl = resolve(&without(acl, "unchanged"), &request.caller)?;
         let Some(znode) = self.znodes.get(path) else { return Err(error(Code::NoNode)) };
         self.check_permission(path, &request.caller, Perms::ADMIN)?;
+        self.check_quota_access(path, QuotaChange::Acl, &request.caller)?;
         check_precondition(precondition, znode.stat.aversion, znode.stat.mzxid)?;
         let protects = acl.iter().any(|entry| is_subtree_entry(entry, "protected"));
         let mut new_acls = Vec::new();

@@ -119,7 +119,7 @@ impl Client {
         };
         Client {
             id,
-            origin: has_origin.then(|| Arc::new(Origin { api: "grpc", address, trace: None })),
+            origin: has_origin.then(|| Arc::new(Origin::new("grpc", address))),
             lacks_tenant: tenant.is_some(),
             tenant,
             rng,

@@ -8,8 +8,8 @@ use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, Order};
 use quorate_storage::sim::Rng;
 use quorate_types::{
-    Acl, Caller, Code, CreateMode, LocalOp, Op, Path, Precondition, Reply, Request, RequestId, Response, SessionId,
-    SessionSecret, Tag, Update, WriteOp,
+    Acl, Caller, Code, CreateMode, LocalOp, Op, Path, Precondition, Reply, Request, RequestId, Response, Scopes,
+    SessionId, SessionSecret, Tag, Update, WriteOp,
 };
 
 use super::clients::Connection;
@@ -125,7 +125,9 @@ impl Contender {
             }
         };
         self.in_flight.push((Tag(self.last_tag), op.clone(), now_us));
-        let request = Request { session: self.session, request_id, ..Request::new(op, Arc::new(Caller::anonymous())) };
+        let scopes = if is_unproven(Tag(self.last_tag), &op) { Scopes::NONE } else { Scopes::default() };
+        let caller = Arc::new(Caller { scopes, ..Caller::anonymous() });
+        let request = Request { session: self.session, request_id, ..Request::new(op, caller) };
         Some((Tag(self.last_tag), request))
     }
 
@@ -139,6 +141,7 @@ impl Contender {
         let Some((session, _)) = self.session else { return };
         match (op, &response) {
             (Op::Update(Update::Write(_)), _) => self.on_write_reply(session, &response, now_us, promises),
+            (op, Ok(_)) if is_unproven(tag, &op) => promises.on_kept_alive(session, sent_us, TIMEOUT_US / 3),
             (_, Ok(_)) => promises.on_kept_alive(session, sent_us, TIMEOUT_US),
             (_, Err(_)) => {}
         }
@@ -169,6 +172,12 @@ impl Contender {
             }
         }
     }
+}
+
+/// Whether the contender attaches its session like a ZooKeeper client, before it has sent its token. The reply then holds
+/// until the first ping.
+fn is_unproven(tag: Tag, op: &Op) -> bool {
+    tag.0.is_multiple_of(3) && matches!(op, Op::Local(LocalOp::AttachSession { .. }))
 }
 
 /// Creates the lock, with data that no other call has.

@@ -99,6 +99,9 @@ impl Host for Surroundings<'_> {
         if has_ended || *deadline_ms <= now.monotonic_ms || replica.tree().session(*session).is_none() {
             return;
         }
+        if request.caller.scopes.is_empty() {
+            return;
+        }
         let status = replica.status();
         let leads = status.role == Role::Leading && status.leader == self.id.server_id();
         // A follower does not report writes as session touches: a write extends its session when it arrives at the

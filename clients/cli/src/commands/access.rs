@@ -1,11 +1,14 @@
 //! The command `access`.
 
+mod explain;
+
 use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use quorate_client::{Acl, AclEntry, Client, Identity, Perms, Reason};
 use serde::Serialize;
 
+use self::explain::Explain;
 use super::acl::parse_acl;
 use crate::acl_entries::{Issuers, for_descendants, is_stricter, names};
 use crate::acl_rewrite::{AclRewrite, Cause, Step, Subtree, Unchanged, Znode, rehearse};
@@ -17,13 +20,14 @@ use crate::text::count_of;
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorate access add /billing jwt:corp/web:r
-  quorate access remove /billing jwt:corp/web";
+  quorate access remove /billing jwt:corp/web
+  quorate access explain /billing";
 
 const ADD_EXAMPLES: &str = "\
 Examples:
   quorate access add /billing jwt:corp/web:r --dry-run
   quorate access add /billing role:corp/billing:cdrwa
-  quorate access add /billing x509:DNS:web.example:r
+  quorate access add /billing x509:DNS=web.example:r
 
 Other entries stay, and so do the permissions that the identity has already.
 Znodes with a stricter ACL than the top, and other protected subtrees, are left
@@ -47,6 +51,9 @@ pub enum AccessCommand {
     /// Take an identity out of the ACLs of a znode and its descendants
     #[command(after_help = REMOVE_EXAMPLES, after_long_help = with_exit_codes(REMOVE_EXAMPLES))]
     Remove(Remove),
+    /// Say why a caller may or may not do something at a path
+    #[command(after_help = explain::EXAMPLES, after_long_help = with_exit_codes(explain::EXAMPLES))]
+    Explain(Explain),
 }
 
 #[derive(Args, Debug)]
@@ -111,6 +118,7 @@ impl AccessCommand {
         match self {
             AccessCommand::Add(add) => add.run(client, printer).await,
             AccessCommand::Remove(remove) => remove.run(client, printer).await,
+            AccessCommand::Explain(explain) => explain.run(client, printer).await,
         }
     }
 }
@@ -142,6 +150,15 @@ impl Remove {
     async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let Remove { path, identity, dry_run, .. } = &self;
         let (subtree, issuers) = (Subtree::read(client, path).await?, Issuers::read(client).await?);
+        let is_named =
+            |id| subtree.znodes.iter().flat_map(|znode| &znode.acl.0).any(|entry| names(entry, &identity.scheme, id));
+        if let Some((id, perms)) = identity.id.rsplit_once(':')
+            && perms.parse::<Perms>().is_ok()
+            && is_named(id)
+            && !is_named(&identity.id)
+        {
+            return Err(Failure::Usage(format!("name the identity without permissions: {}:{id}", identity.scheme)));
+        }
         if let Some(Identity { scheme, id }) = self.successor.clone() {
             let acl = Acl(vec![AclEntry { perms: Perms::ADMIN, scheme, id }]);
             match rehearse(client, path, &acl).await {

@@ -220,8 +220,13 @@ impl SetQuota {
         if [self.znodes, self.bytes, self.hard_znodes, self.hard_bytes].iter().all(Option::is_none) {
             return Err(Failure::Usage("no limit is given: use -n, -N, -b or -B".to_owned()));
         }
-        if client.exists(&self.path).await?.stat.is_none() {
-            return Err(Error::new(Reason::NoNode, format!("{}: there is no such znode", self.path)).into());
+        match client.exists(&self.path).await {
+            Ok(found) if found.stat.is_none() => {
+                return Err(Error::new(Reason::NoNode, format!("{}: there is no such znode", self.path)).into());
+            }
+            // Operators may limit what they cannot read.
+            Err(error) if error.reason() != Reason::NoAuth => return Err(error.into()),
+            _ => {}
         }
         let quota = Quota::of(client, &self.path)?;
         let found = quota.read().await?;

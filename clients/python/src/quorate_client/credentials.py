@@ -22,7 +22,7 @@ TokenSource: TypeAlias = "str | Callable[[], str]"
 REREAD_INTERVAL = 60.0
 """Interval at which the function is called again, in seconds."""
 
-TOKEN_LENGTH_MAX = 8 * 1024
+TOKEN_LENGTH_MAX = 24 * 1024
 """The servers' limit, in bytes."""
 
 log = logging.getLogger("quorate_client")
@@ -136,7 +136,7 @@ def _check_token(text: str) -> str:
     if not token:
         raise QuorateError("AUTH_FAILED", "the token is empty", name="TOKEN_REFUSED")
     if len(token) > TOKEN_LENGTH_MAX:
-        text = "the token is longer than 8 KiB, which servers do not accept"
+        text = "the token is longer than 24 KiB, which servers do not accept"
         raise QuorateError("AUTH_FAILED", text, name="TOKEN_REFUSED")
     if not _is_visible_ascii(token):
         text = (

@@ -103,6 +103,7 @@ impl Ensemble {
         problems.extend(status.members.iter().filter_map(|member| self.of_member(member)));
         problems.extend(status.members.iter().filter_map(|member| self.of_cut_links(member)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
+        problems.extend(self.figures().flat_map(|(id, figures)| of_files(id, figures)));
         problems.extend(self.of_clocks(clock_ahead_ms));
         problems.extend(self.figures().flat_map(|(id, figures)| of_certificates(id, figures)));
         if let Some(count @ 1..) = self.figures().map(|(_, figures)| figures.quotas_exceeded).max() {
@@ -263,6 +264,11 @@ fn of_damage(id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
         count_of(disk.damaged_files, "file")
     );
     (disk.damaged_files > 0).then(|| problem(Warning, id, "operating/disks.md", text))
+}
+
+fn of_files(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterProblem> {
+    let page = "operating/trouble.md#a-file-cannot-be-applied";
+    figures.unusable_files.iter().map(move |text| problem(Warning, id, page, format!("server {id}: {text}")))
 }
 
 fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {

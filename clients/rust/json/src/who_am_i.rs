@@ -31,6 +31,11 @@ pub struct WhoAmIDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = 1_795_255_715_000_i64)]
     token_expires_ms: Option<i64>,
+    /// The issuers in the servers' auth file, as ACL entries name them. Missing without a token, or if the servers are too
+    /// old to tell.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<String>>, nullable = false, example = json!(["corp"]))]
+    issuers: Option<&'a [String]>,
 }
 
 /// An identity, as in an ACL entry.
@@ -57,6 +62,7 @@ impl<'a> WhoAmIDocument<'a> {
             scopes,
             token_expires: token_expires_ms.map(Timestamp),
             token_expires_ms,
+            issuers: token_expires_ms.and(caller.issuers()),
         }
     }
 }

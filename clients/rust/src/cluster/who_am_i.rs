@@ -48,6 +48,7 @@ pub struct Caller {
     tenant: Option<String>,
     scopes: Vec<String>,
     token_expires: Option<SystemTime>,
+    issuers: Option<Vec<String>>,
 }
 
 impl Caller {
@@ -70,7 +71,8 @@ impl Caller {
     }
 
     /// The kinds of requests that the caller may make, as far as ACLs permit them: `znode:read`, `znode:write`,
-    /// `tenant:admin`, `cluster:read`, `cluster:admin`, `super`. Empty if the server is older than this client.
+    /// `tenant:admin`, `cluster:read`, `cluster:backup`, `cluster:admin`, `super`. Empty if the server is older than
+    /// this client.
     #[must_use]
     pub fn scopes(&self) -> &[String] {
         &self.scopes
@@ -80,6 +82,12 @@ impl Caller {
     #[must_use]
     pub fn token_expires(&self) -> Option<SystemTime> {
         self.token_expires
+    }
+
+    /// Names of the issuers in the server's auth file; `None` if the server is too old to tell.
+    #[must_use]
+    pub fn issuers(&self) -> Option<&[String]> {
+        self.issuers.as_deref()
     }
 }
 
@@ -91,6 +99,7 @@ impl From<v1::WhoAmIResponse> for Caller {
             identities: response.identities.into_iter().map(identity).collect(),
             tenant: Some(response.tenant).filter(|tenant| !tenant.is_empty()),
             scopes: response.scopes,
+            issuers: response.issuers.map(|issuers| issuers.names),
             token_expires: response.token_expires_ms.and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms))),
         }
     }

@@ -12,11 +12,15 @@ use tonic::transport::Channel;
 use tower::Service;
 
 use crate::connection::response_check::ResponseCheck;
+use crate::credentials::Credentials;
 use crate::credentials::token::Token;
 
 /// Header of calls that a gateway makes for its own callers. The servers then ignore the address and the certificate of
 /// the connection.
 const FORWARDED: &str = "quorate-forwarded";
+
+/// Header with the address of such a caller, for the audit log.
+const FORWARDED_FOR: &str = "quorate-forwarded-for";
 
 /// Header with the name of the tenant that the caller has chosen.
 const TENANT: &str = "quorate-tenant";
@@ -28,6 +32,7 @@ pub struct AuthorizedChannel {
     token: Option<Token>,
     tenant: Option<HeaderValue>,
     is_forwarding: bool,
+    forwarded_for: Option<HeaderValue>,
     response_check: ResponseCheck,
 }
 
@@ -36,10 +41,12 @@ impl AuthorizedChannel {
         channel: Channel,
         token: Option<Token>,
         tenant: Option<HeaderValue>,
-        is_forwarding: bool,
+        credentials: &Credentials,
         response_check: ResponseCheck,
     ) -> AuthorizedChannel {
-        AuthorizedChannel { channel, token, tenant, is_forwarding, response_check }
+        let forwarded_for = credentials.last_sender.lock().and_then(|address| address.to_string().try_into().ok());
+        let is_forwarding = credentials.is_forwarding;
+        AuthorizedChannel { channel, token, tenant, is_forwarding, forwarded_for, response_check }
     }
 
     pub(crate) fn token(&self) -> Option<&Token> {
@@ -65,6 +72,9 @@ impl Service<Request<Body>> for AuthorizedChannel {
         }
         if self.is_forwarding {
             request.headers_mut().insert(FORWARDED, HeaderValue::from_static("1"));
+        }
+        if let Some(address) = &self.forwarded_for {
+            request.headers_mut().insert(FORWARDED_FOR, address.clone());
         }
         CheckedResponse { response: self.channel.call(request), check: self.response_check.clone() }
     }

@@ -13,7 +13,7 @@ use crate::{Error, Reason};
 const SCHEME: &str = "Bearer ";
 
 /// The servers' limit.
-const TOKEN_BYTES_MAX: usize = 8 * 1024;
+const TOKEN_BYTES_MAX: usize = 24 * 1024;
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Token {
@@ -35,7 +35,7 @@ impl Token {
             return Err(invalid("the token is empty"));
         }
         if text.len() > TOKEN_BYTES_MAX {
-            return Err(invalid("the token is longer than 8 KiB, which servers do not accept"));
+            return Err(invalid("the token is longer than 24 KiB, which servers do not accept"));
         }
         let has_valid_characters = text.bytes().all(|byte| byte.is_ascii_graphic());
         let header = HeaderValue::try_from(format!("{SCHEME}{text}")).ok().filter(|_| has_valid_characters);
@@ -97,14 +97,14 @@ mod tests {
 
     #[test]
     fn invalid_token_is_not_shown() {
-        let too_long = "secret".repeat(2_000);
+        let too_long = "secret".repeat(5_000);
         for (text, part) in [
             ("", "empty"),
             (" \n", "empty"),
             ("Bearer secret", "without `Bearer`"),
             ("secret\nsecret", "without `Bearer`"),
             ("secrét", "without `Bearer`"),
-            (&too_long, "8 KiB"),
+            (&too_long, "24 KiB"),
         ] {
             let error = Token::parse(text).expect_err("invalid");
             assert_eq!((error.reason(), error.reason_name()), (Reason::AuthFailed, "TOKEN_REFUSED"));

@@ -376,6 +376,13 @@ impl ZnodeService for FakeServer {
         unimplemented()
     }
 
+    async fn explain_access(
+        &self,
+        _: Request<v1::ExplainAccessRequest>,
+    ) -> Result<Response<v1::ExplainAccessResponse>, Status> {
+        unimplemented()
+    }
+
     async fn list_changes(
         &self,
         _: Request<v1::ListChangesRequest>,

@@ -51,7 +51,7 @@ pub struct SubtreeSize {
     pub zxid: u64,
     /// The size of the whole subtree.
     pub total: Size,
-    /// Number of znodes that the caller may not read. No size includes them or their descendants.
+    /// Number of znodes that are left out with their descendants, because the caller may not read them.
     pub unreadable: u64,
     /// The children whose subtrees take the most memory, in descending order.
     pub biggest: Vec<ChildSize>,

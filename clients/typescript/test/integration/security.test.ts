@@ -52,7 +52,9 @@ function quorate(cwd: string, args: string[], env = {}): string {
 
 /** Returns a token for this subject. */
 function mint(subject: string, scope = "znode:read,znode:write,cluster:read"): string {
-  return quorate(server!.home, ["token", "mint", "--key", "local.key", "--subject", subject, "--scope", scope]);
+  // With these roles, the token is larger than a frame of HTTP/2.
+  const roles = Array<string>(200).fill(`--role=${"r".repeat(80)}`);
+  return quorate(server!.home, ["token", "mint", "--key=local.key", "--subject", subject, "--scope", scope, ...roles]);
 }
 
 test("an error of the TLS handshake says what to do", needsServer, async () => {

@@ -34,6 +34,13 @@ impl ZnodeService for FakeServer {
         super::with_real_servers()
     }
 
+    async fn explain_access(
+        &self,
+        _: Request<v1::ExplainAccessRequest>,
+    ) -> Result<Response<v1::ExplainAccessResponse>, Status> {
+        super::with_real_servers()
+    }
+
     async fn list_changes(
         &self,
         _: Request<v1::ListChangesRequest>,

@@ -120,6 +120,17 @@ groups:
             others, which load it without a restart. If a server keeps its old file, `quorate serve --check` says why.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/auth-file.md
 
+      - alert: QuorateFileUnusable
+        expr: quorate_unusable_files > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply its auth file, keys or certificates"
+          action: >-
+            `quorate status` names the file and its fault. Correct it: until then, access that you have taken away may
+            go on, and the server may not start again.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-file-cannot-be-applied
+
       - alert: QuorateClockWrong
         # A sample has the time at which its scrape began. A scrape takes at most 10 s by default.
         expr: abs(quorate_time_seconds - timestamp(quorate_time_seconds)) > 15

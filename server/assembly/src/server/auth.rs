@@ -16,6 +16,7 @@ pub(super) fn load(config: &Config) -> Result<Authenticator, StartError> {
 /// Follows the changes of the auth file, and reports them in the metrics and in the audit log.
 pub(super) fn start(authenticator: &Authenticator, Handles { metrics, audit, .. }: &Handles, tasks: &Tasks) {
     metrics.register(|registry| registry.register_collector(Box::new(AuthFileInfo(authenticator.clone()))));
+    authenticator.file_status().into_iter().for_each(|status| metrics.files.add("auth", status));
     let audit = audit.clone();
     let on_change = move || audit.iter().for_each(AuditLog::record_auth_file);
     tasks.tracker.spawn(authenticator.clone().keep_fresh_and_report(tasks.stop.clone().cancelled_owned(), on_change));

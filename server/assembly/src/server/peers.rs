@@ -55,7 +55,7 @@ impl Socket<'_> {
         let peers =
             Peers::start(config, Identity { cluster, server }, listener, snapshots.clone(), Arc::new(inbox.clone()));
         let peers = peers.map_err(StartError::PeerTls)?;
-        peers.expiry().into_iter().for_each(|expiry| metrics.certificates.add("peer", expiry));
+        peers.file_status().into_iter().for_each(|status| metrics.files.add("peer", status));
         let members = members.iter().map(|(_, member)| member.address.peer.clone()).collect();
         tasks.spawn_until_stop(peer_address::report_loopback(address, members, Arc::clone(published)));
         Ok((peers, address))

@@ -67,9 +67,9 @@ impl ClientPorts {
         )
     }
 
-    /// Reloads the certificates of an API when their files change, and reports their expiry.
+    /// Reloads the certificates of an API when their files change, and reports their status.
     pub(super) fn keep_fresh(&self, api: &'static str, tls: &Acceptor, metrics: &Metrics) {
-        metrics.certificates.add(api, tls.expiry());
+        metrics.files.add(api, tls.file_status());
         self.tasks.tracker.spawn(tls.clone().keep_fresh(self.tasks.stop.clone().cancelled_owned()));
     }
 }

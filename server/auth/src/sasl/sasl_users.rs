@@ -38,6 +38,18 @@ impl SaslUsers {
         users.map_err(|reason| AuthFileError::new(file, reason))
     }
 
+    /// Reads the file that an auth file names.
+    pub(crate) fn read_for_server(file: &Path) -> Result<SaslUsers, AuthFileError> {
+        let missing = || AuthFileError::new(file, format!("the section {} is missing", SaslUsers::SECTION));
+        SaslUsers::read(file, SaslUsers::SECTION)?.ok_or_else(missing)
+    }
+
+    /// A file without the section has no users. Returns `None` for a malformed one.
+    pub(crate) fn salvage(bytes: &[u8]) -> Option<SaslUsers> {
+        let empty = SaslUsers { passwords: BTreeMap::new(), super_users: BTreeSet::new(), kerberos: None };
+        Some(SaslUsers::parse(&String::from_utf8_lossy(bytes), SaslUsers::SECTION).ok()?.unwrap_or(empty))
+    }
+
     fn parse(text: &str, section: &str) -> Result<Option<SaslUsers>, String> {
         let Some(modules) = jaas::read_section(text, section)? else { return Ok(None) };
         let kerberos = KerberosLogin::find(&modules);

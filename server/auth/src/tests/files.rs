@@ -62,7 +62,7 @@ fn only_proven_identities_have_more_scopes_than_anonymous_callers() {
     let scopes = |identities: &[(&str, &str)]| {
         let identity = |(scheme, id): &(&str, &str)| Identity { scheme: (*scheme).to_owned(), id: (*id).to_owned() };
         let identities: Vec<Identity> = identities.iter().map(identity).collect();
-        authenticator.rights_without_token(&identities).scopes.to_string()
+        authenticator.rights_without_token(&identities).scopes().to_string()
     };
     let address = ("ip", "127.0.0.1");
     assert_eq!(scopes(&[]), "cluster:read");
@@ -122,6 +122,7 @@ async fn changed_users_of_sasl_are_used() {
     assert!(!has_user("bob"));
     dir.write("jaas.conf", "Client {};");
     assert!(dir.load().err().unwrap().contains("the section Server is missing"));
+    wait_until(|| !has_user("alice")).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -196,7 +196,7 @@ async fn restarted_server_uses_the_last_keys_for_a_day() {
 }
 
 fn remote_keys(server: &KeyServer, known: Option<Arc<KeySet>>) -> RemoteKeys {
-    RemoteKeys::new("corp", server.location("/keys"), known, None).unwrap()
+    RemoteKeys::new("corp", server.location("/keys"), known, None, &FileStatus::default()).unwrap()
 }
 
 #[tokio::test]
@@ -207,7 +207,7 @@ async fn last_usable_keys_stay() {
     server.publish("/keys", &signer);
     assert!(!keys.fetch().await.has_failed);
     let first = keys.current().unwrap();
-    for (status, body) in [("500 Internal Server Error", ""), ("200 OK", "{\"keys\":[]}")] {
+    for (status, body) in [("500 Internal Server Error", ""), ("200 OK", "{}")] {
         server.respond("/keys", status, body);
         assert!(keys.fetch().await.has_failed);
         assert!(Arc::ptr_eq(&first, &keys.current().unwrap()));
@@ -263,7 +263,8 @@ async fn token_without_key_id_may_have_a_newer_key() {
     assert!(!fetched.fetch().await.has_failed);
     let dir = AuthDir::new(&format!("[issuer.test]\nkeys = \"{}\"\n", server.url("/keys")));
     let settings = AuthFile::read(&dir.path("auth.toml")).unwrap().issuers.remove(0);
-    let issuer = Issuer::load(settings, None, &mut FileList::default(), std::iter::once(&fetched)).unwrap();
+    let mut issuer = Issuer::load(settings, None, &FileStatus::default(), &mut FileList::default(), &[]).unwrap();
+    issuer.keys = crate::tokens::issuer::Keys::Remote(Arc::clone(&fetched));
     let needs_fetch = |signer: &Signer, header: Value| {
         let token = signer.token(&header, &json!({}));
         let verified = issuer.verify(&token, &UnverifiedToken::parse(&token).unwrap());
@@ -343,4 +344,22 @@ async fn only_the_configured_server_gets_the_token() {
     assert!(heads(&server).contains("authorization: bearer first\r\n"), "{}", heads(&server));
     assert!(heads(&server).contains("authorization: bearer second\r\n"), "{}", heads(&server));
     assert!(!heads(&other).contains("authorization"), "{}", heads(&other));
+}
+
+#[tokio::test]
+async fn empty_list_withdraws_all_keys_and_an_error_page_none() {
+    let (server, status) = (KeyServer::start().await, FileStatus::default());
+    let keys = RemoteKeys::new("corp", server.location("/keys"), None, None, &status).unwrap();
+    let valid = json!({"keys": [Signer::ed25519().jwk()]}).to_string();
+    for (body, has_keys) in
+        [(&*valid, true), ("", true), ("<html>", true), ("{}", true), (r#"{"keys":[]}"#, false), (&valid, true)]
+    {
+        server.respond("/keys", "200 OK", body);
+        keys.fetch().await;
+        assert_eq!(
+            (keys.current().unwrap() != Arc::default(), status.problems().is_empty()),
+            (has_keys, body == valid),
+            "{body}"
+        );
+    }
 }

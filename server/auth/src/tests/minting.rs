@@ -27,7 +27,7 @@ fn minted_tokens_are_accepted() {
     let token = mint(&files.private, &TokenRequest { scopes, roles, tenant, ..request() }).unwrap();
     let verified = verify(&authenticator, &token).unwrap();
     assert_eq!(names(&verified.identities), ["jwt:local/me", "role:local/a"]);
-    assert_eq!(verified.scopes, Scopes::CLUSTER_READ);
+    assert_eq!(verified.rights.scopes(), Scopes::CLUSTER_READ);
 
     let content = inspect(&token).unwrap();
     assert_eq!((&content.header["alg"], &content.claims["scope"]), (&json!("EdDSA"), &json!("cluster:read")));
@@ -60,7 +60,7 @@ fn tokens_that_no_server_accepts_are_not_minted() {
         (TokenRequest { scopes: names(&["znode:raed"]), ..request() }, "did you mean znode:read?"),
         (TokenRequest { roles: names(&["a\n"]), ..request() }, "control character"),
         (TokenRequest { tenant: Some("Shop".to_owned()), ..request() }, "name of a tenant"),
-        (TokenRequest { roles: names(&["a"; 51]), ..request() }, "51 roles"),
+        (TokenRequest { roles: names(&["a"; 257]), ..request() }, "257 roles"),
         (TokenRequest { lifetime: Duration::from_secs(8 * 86_400), ..request() }, "7d"),
     ] {
         let error = mint(&files.private, &request).unwrap_err();

@@ -16,8 +16,8 @@ fn rights(settings: &str, claims: Value) -> Result<(String, String), String> {
     let settings = format!("{SCOPES}{settings}");
     let authenticator = AuthDir::with_issuer(&signers, &settings).load().unwrap();
     let verified = verify(&authenticator, &signers[0].token(&json!({}), &claims)).map_err(|error| error.to_string())?;
-    let tenants: Vec<&str> = verified.tenants.iter().map(TenantName::as_str).collect();
-    Ok((tenants.join(" "), verified.scopes.to_string()))
+    let tenants: Vec<&str> = verified.rights.tenants.iter().map(TenantName::as_str).collect();
+    Ok((tenants.join(" "), verified.rights.scopes().to_string()))
 }
 
 #[test]
@@ -43,7 +43,7 @@ async fn new_tenant_claim_locks_no_present_caller_out() {
     tokio::spawn(authenticator.clone().keep_fresh(std::future::pending()));
     let [present, member] = [json!({}), json!({"tenant": "shop"})].map(|claims| signers[0].token(&json!({}), &claims));
     let tenants =
-        |authenticator: &Authenticator, token| verify(authenticator, token).map(|token| token.tenants.clone());
+        |authenticator: &Authenticator, token| verify(authenticator, token).map(|token| token.rights.tenants.clone());
     let change = async |lines: &str| {
         let hash = authenticator.file_hash();
         dir.write("auth.toml", &auth_file(lines));
@@ -84,11 +84,13 @@ fn certificate_can_be_in_a_tenant() {
     let dir = AuthDir::new(&format!("anonymous = [\"cluster:read\"]\n{grant}"));
     let authenticator = dir.load().unwrap();
     let rights = |subject: &str| {
-        authenticator.rights_without_token(&[Identity { scheme: "x509".to_owned(), id: subject.to_owned() }])
+        let rights =
+            authenticator.rights_without_token(&[Identity { scheme: "x509".to_owned(), id: subject.to_owned() }]);
+        (rights.scopes(), rights.tenants)
     };
     let scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
-    assert_eq!(rights("CN=shop"), Rights { scopes: scopes.union(Scopes::TENANT_ADMIN), tenants: vec![name("shop")] });
-    assert_eq!(rights("CN=me"), Rights { scopes: scopes.union(Scopes::CLUSTER_READ), tenants: Vec::new() });
+    assert_eq!(rights("CN=shop"), (scopes.union(Scopes::TENANT_ADMIN), vec![name("shop")]));
+    assert_eq!(rights("CN=me"), (scopes.union(Scopes::CLUSTER_READ), Vec::new()));
 }
 
 #[test]
@@ -171,11 +173,11 @@ fn revocation_applies_only_to_earlier_tokens() {
 
     let is_revoked = |registry: &Tenants, token: &VerifiedToken| match tenant::check(
         Some(registry),
-        token.tenants.first(),
+        token.rights.tenants.first(),
         Some(token),
     ) {
         Ok(()) => false,
-        Err(TokenError::Revoked) => true,
+        Err(TokenError::Revoked(_)) => true,
         Err(other) => panic!("{other}"),
     };
     let tokens = [("old", &old), ("new", &new), ("other", &other), ("operator", &operator)];

@@ -15,7 +15,7 @@ fn each_algorithm_is_verified() {
     for signer in &signers {
         let verified = verify(&authenticator, &signer.token(&json!({}), &json!({}))).unwrap();
         assert_eq!(names(&verified.identities), ["jwt:test/me"], "{}", signer.algorithm());
-        assert_eq!(verified.scopes, Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE));
+        assert_eq!(verified.rights.scopes(), Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE));
         let remaining = verified.remaining().as_secs();
         assert!((600..=630).contains(&remaining), "{remaining}");
     }
@@ -117,10 +117,10 @@ fn each_check_refuses_tokens() {
         (json!({}), json!({"nbf": now + 60}), "not valid yet"),
         (json!({}), json!({"exp": now + day + 60}), "the maximum is 86400 s"),
         (json!({}), json!({"cnf": {"jkt": "AAAA"}}), "`cnf`"),
-        (json!({}), json!({"roles": roles(51)}), "51 roles"),
+        (json!({}), json!({"roles": roles(257)}), "257 roles"),
         (json!({}), json!({"roles": ["a\u{7f}"]}), "control character"),
         (json!({}), json!({"roles": 7}), "/roles"),
-        (json!({}), json!({"more": "a".repeat(8 * 1024)}), "the maximum is 8192"),
+        (json!({}), json!({"more": "a".repeat(24 * 1024)}), "the maximum is 24576"),
     ] {
         let token = signers[0].token(&header, &claims);
         let Err(TokenError::Invalid(reason)) = verify(&authenticator, &token) else {
@@ -158,7 +158,7 @@ fn roles_and_scopes_are_limited_by_the_issuer() {
     let authenticator = authenticator(&signers, settings);
     let verified = |claims: Value| {
         let verified = verify(&authenticator, &signers[0].token(&json!({}), &claims)).unwrap();
-        (names(&verified.identities), verified.scopes.to_string())
+        (names(&verified.identities), verified.rights.scopes().to_string())
     };
     let (identities, scopes) = verified(json!({"roles": ["team-a", "other"], "scope": "znode:write cluster:read"}));
     assert_eq!((identities, scopes.as_str()), (vec!["jwt:test/me".into(), "role:test/team-a".into()], "cluster:read"));
@@ -205,6 +205,6 @@ fn server_without_auth_file_ignores_identities() {
     let authenticator = Authenticator::disabled();
     assert!(!authenticator.is_enabled() && authenticator.allows_anonymous());
     let certificate = Identity { scheme: "x509".to_owned(), id: "CN=me".to_owned() };
-    assert_eq!(authenticator.rights_without_token(&[certificate]).scopes, Scopes::default());
+    assert_eq!(authenticator.rights_without_token(&[certificate]).scopes(), Scopes::default());
     assert!(verify(&authenticator, "a.b.c").is_err());
 }

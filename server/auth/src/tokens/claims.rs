@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use quorate_types::limits::ROLES_MAX;
 use quorate_types::{Scopes, TenantName};
 use serde_json::Value;
 
@@ -10,8 +11,8 @@ use super::token::quote;
 /// Maximum bytes of a subject or a role.
 const NAME_BYTES_MAX: usize = 255;
 
-/// Maximum number of roles. A caller has at most [`IDENTITIES_MAX`](quorate_types::limits::IDENTITIES_MAX) identities.
-pub(crate) const ROLES_MAX: usize = 50;
+/// Default of `audience_claim`.
+pub(crate) const AUDIENCE_CLAIM: &str = "/aud";
 
 /// JSON pointer to the tenant in tokens of `quorate token mint`.
 pub(crate) const TENANT_CLAIM: &str = "/tenant";
@@ -66,8 +67,7 @@ pub(crate) fn subject<'a>(claims: &'a Value, pointers: &[String]) -> Result<&'a 
 
 /// Returns the roles at a JSON pointer that match one of the patterns `wanted`. If that is `None`, returns all roles.
 pub(crate) fn roles<'a>(claims: &'a Value, pointer: &str, wanted: Option<&[String]>) -> Result<Vec<&'a str>, String> {
-    let is_kept = |role: &str| wanted.is_none_or(|patterns| patterns.iter().any(|pattern| matches(pattern, role)));
-    let mut roles: Vec<&str> = strings(claims, pointer)?.into_iter().filter(|role| is_kept(role)).collect();
+    let mut roles: Vec<&str> = strings(claims, pointer)?.into_iter().filter(|role| is_kept(role, wanted)).collect();
     roles.sort_unstable();
     roles.dedup();
     if roles.len() > ROLES_MAX {
@@ -80,14 +80,16 @@ pub(crate) fn roles<'a>(claims: &'a Value, pointer: &str, wanted: Option<&[Strin
     Ok(roles)
 }
 
-/// Returns the scopes at a JSON pointer: a list, or a string with spaces between the scopes (RFC 8693). Instead of
-/// `scope`, some identity providers write [`SCP`]. A token without a scope of this server, as from most identity
-/// providers, can read and write znodes.
-pub(crate) fn scopes(claims: &Value, pointer: &str) -> Result<Scopes, String> {
+pub(crate) fn is_kept(role: &str, wanted: Option<&[String]>) -> bool {
+    wanted.is_none_or(|patterns| patterns.iter().any(|pattern| matches(pattern, role)))
+}
+
+/// Returns the scopes at a JSON pointer, each after `prefix`: a list, or a string with spaces between the scopes
+/// (RFC 8693). Instead of `scope`, some identity providers write [`SCP`].
+pub(crate) fn scopes(claims: &Value, pointer: &str, prefix: &str) -> Result<Scopes, String> {
     let also = claims.get(SCP).filter(|_| pointer == SCOPE_CLAIM);
     let texts = strings(claims, pointer)?.into_iter().chain(strings_in(also));
-    let scopes: Scopes = texts.flat_map(str::split_whitespace).filter_map(Scopes::from_name).collect();
-    Ok(if scopes.is_empty() { Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE) } else { scopes })
+    Ok(texts.flat_map(str::split_whitespace).filter_map(|name| Scopes::from_name(name.strip_prefix(prefix)?)).collect())
 }
 
 /// Returns the tenants that a token names where `quorate token mint` writes them. To other issuers, the claim may mean
@@ -190,25 +192,24 @@ mod tests {
 
     #[test]
     fn scopes_of_other_services_are_ignored() {
-        let znodes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
         for (claims, expected) in [
             (json!({"scope": "znode:read openid"}), Scopes::ZNODE_READ),
             (json!({"scope": ["super", "cluster:read"]}), Scopes::SUPER.union(Scopes::CLUSTER_READ)),
-            (json!({"scope": "openid email"}), znodes),
+            (json!({"scope": "openid email"}), Scopes::NONE),
             (json!({"scp": ["znode:read"]}), Scopes::ZNODE_READ),
             (json!({"scp": "znode:read access_as_user"}), Scopes::ZNODE_READ),
             (json!({"scp": ["znode:read", 7]}), Scopes::ZNODE_READ),
             (json!({"scope": "openid", "scp": ["cluster:read"]}), Scopes::CLUSTER_READ),
             (json!({"scope": "znode:read", "scp": ["cluster:read"]}), Scopes::ZNODE_READ.union(Scopes::CLUSTER_READ)),
-            (json!({"scp": "access_as_user"}), znodes),
-            (json!({"scp": 7}), znodes),
-            (json!({}), znodes),
+            (json!({"scp": "access_as_user"}), Scopes::NONE),
+            (json!({"scp": 7}), Scopes::NONE),
+            (json!({}), Scopes::NONE),
         ] {
-            assert_eq!(scopes(&claims, "/scope"), Ok(expected), "{claims}");
+            assert_eq!(scopes(&claims, "/scope", ""), Ok(expected), "{claims}");
         }
-        assert!(scopes(&json!({"scope": 7}), "/scope").is_err());
+        assert!(scopes(&json!({"scope": 7}), "/scope", "").is_err());
         // An operator who names another claim does not expect `scp` to count.
-        assert_eq!(scopes(&json!({"scp": ["super"]}), "/permissions"), Ok(znodes));
+        assert_eq!(scopes(&json!({"scp": ["super"]}), "/permissions", ""), Ok(Scopes::NONE));
     }
 
     #[test]

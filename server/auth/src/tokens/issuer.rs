@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
+use quorate_net::tls::FileStatus;
 use quorate_net::tls::rotating::FileList;
 use quorate_types::{Identity, Scopes, TenantName};
 use serde_json::Value;
@@ -15,8 +16,9 @@ use super::remote_keys::RemoteKeys;
 use super::token::{UnverifiedToken, quote};
 use super::verified_tokens::Fingerprint;
 use crate::file::{IssuerSettings, KeySource};
+use crate::named_file::NamedFile;
 use crate::tenant::{IgnoredTenants, TENANT_SCOPES};
-use crate::{AuthFileError, LEEWAY, Provider, TokenError, VerifiedToken};
+use crate::{AuthFileError, LEEWAY, Provider, Rights, TokenError, VerifiedToken};
 
 pub(crate) struct Issuer {
     settings: IssuerSettings,
@@ -25,7 +27,7 @@ pub(crate) struct Issuer {
 
 /// The public keys of an issuer.
 pub(crate) enum Keys {
-    File(Arc<KeySet>),
+    File(NamedFile<KeySet>),
     Remote(Arc<RemoteKeys>),
 }
 
@@ -72,24 +74,31 @@ impl From<String> for Refusal {
 }
 
 impl Issuer {
-    /// Reads the files of the settings. `earlier` are the keys at the URLs of the previous auth file. At an unchanged
-    /// URL, they stay in use until the first fetch. Fetched keys are kept in `data_dir`, if there is one.
-    pub(crate) fn load<'a>(
+    /// Reads the files of the settings. `earlier` are the issuers of the previous auth file: at an unchanged URL, their
+    /// keys stay in use until the first fetch. Fetched keys are kept in `data_dir`, if there is one.
+    pub(crate) fn load(
         settings: IssuerSettings,
         data_dir: Option<&Path>,
+        status: &FileStatus,
         files: &mut FileList,
-        mut earlier: impl Iterator<Item = &'a Arc<RemoteKeys>>,
+        earlier: &[Issuer],
     ) -> Result<Issuer, AuthFileError> {
         let keys = match &settings.keys {
             KeySource::File(path) => {
-                files.add(path);
-                Keys::File(Arc::new(KeySet::read(path)?))
+                let in_use = earlier.iter().filter_map(|issuer| match &issuer.keys {
+                    Keys::File(file) => Some(file),
+                    Keys::Remote(_) => None,
+                });
+                Keys::File(NamedFile::load(path, status, in_use, KeySet::read, KeySet::salvage)?)
             }
             KeySource::Remote(location) => {
                 location.ca.iter().for_each(|ca| files.add(ca));
-                let known = earlier.find(|keys| keys.location() == location).and_then(|keys| keys.current());
+                let known = earlier.iter().find_map(|issuer| match &issuer.keys {
+                    Keys::Remote(keys) if keys.location() == location => keys.current(),
+                    Keys::File(_) | Keys::Remote(_) => None,
+                });
                 let kept = data_dir.map(|dir| KeptKeys::new(dir, &settings.name));
-                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept)?))
+                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept, status)?))
             }
         };
         Ok(Issuer { settings, keys })
@@ -117,7 +126,7 @@ impl Issuer {
     /// Returns the current keys; `None` before the first fetch.
     pub(crate) fn current_keys(&self) -> Option<Arc<KeySet>> {
         match &self.keys {
-            Keys::File(keys) => Some(Arc::clone(keys)),
+            Keys::File(keys) => Some(keys.current()),
             Keys::Remote(keys) => keys.current(),
         }
     }
@@ -130,7 +139,7 @@ impl Issuer {
     ) -> Result<(VerifiedToken, Arc<KeySet>), Refusal> {
         let algorithm = content.algorithm()?;
         let (keys, ended) = match &self.keys {
-            Keys::File(keys) => (Some(Arc::clone(keys)), 0),
+            Keys::File(keys) => (Some(keys.current()), 0),
             Keys::Remote(keys) => keys.snapshot(),
         };
         let (name, key_id) = (&self.settings.name, content.key_id()?);
@@ -172,13 +181,13 @@ impl Issuer {
     }
 
     /// Checks the claims of a signed token, except for its issuer and its expiry, and returns what the token proves,
-    /// without tenants.
+    /// without grants and tenants.
     fn check_claims(&self, claims: &Value) -> Result<VerifiedToken, String> {
         let settings = &self.settings;
         if claims.get("cnf").is_some() {
             return Err("it is bound to a key of the caller (`cnf`), which this server cannot check".to_owned());
         }
-        self.check_audience(&claims["aud"])?;
+        self.check_audience(claims)?;
         if claims.get("nbf").is_some() && numeric_date(claims, "nbf")? > now() + LEEWAY.as_secs() {
             return Err("it is not valid yet (`nbf`): check the clocks".to_owned());
         }
@@ -202,25 +211,29 @@ impl Issuer {
             Identity { scheme: scheme.to_owned(), id }
         };
         let roles = roles.into_iter().map(|role| identity("role", role));
+        let named = scopes(claims, &settings.scope_claim, &settings.scope_prefix)?;
+        // Most identity providers know no scope of this server.
+        let asked = if named.is_empty() && !settings.scope_required { Scopes::ZNODES } else { named };
         Ok(VerifiedToken {
             identities: std::iter::once(identity("jwt", subject)).chain(roles).collect(),
             replaced_subject: (subject != sub).then(|| identity("jwt", sub).id),
-            scopes: scopes(claims, &settings.scope_claim)?.intersection(settings.scopes),
-            tenants: Vec::new(),
+            rights: Rights::new(asked.intersection(settings.scopes), Vec::new()),
             ignored_tenants: IgnoredTenants::default(),
             issued_s: issued,
             expires: UNIX_EPOCH + Duration::from_secs(expires),
         })
     }
 
-    /// Checks the claim `aud`, which is a text or a list.
-    fn check_audience(&self, audience: &Value) -> Result<(), String> {
-        let expected = &self.settings.audience;
+    /// Checks the audience, which is a text or a list.
+    fn check_audience(&self, claims: &Value) -> Result<(), String> {
+        let IssuerSettings { audience: expected, audience_claims: pointers, .. } = &self.settings;
+        let found = pointers.iter().find_map(|pointer| Some((pointer, claims.pointer(pointer)?)));
+        let (pointer, audience) = found.unwrap_or((&pointers[0], &Value::Null));
         let is_expected = |name: &Value| name.as_str().is_some_and(|name| expected.iter().any(|known| known == name));
         if is_expected(audience) || audience.as_array().is_some_and(|names| names.iter().any(is_expected)) {
             return Ok(());
         }
-        Err(format!("its audience (`aud`) is {}, not {}", quote(audience), expected.join(" or ")))
+        Err(format!("its audience (`{}`) is {}, not {}", &pointer[1..], quote(audience), expected.join(" or ")))
     }
 
     /// Returns the tenants that a token names.

@@ -64,6 +64,15 @@ pub(crate) struct KeyClient {
     pub(crate) endpoints: Mutex<Option<Endpoints>>,
 }
 
+#[derive(Debug)]
+pub(crate) struct FetchedKeys {
+    pub(crate) keys: KeySet,
+    /// To keep for the next start. Empty if there is a fault.
+    pub(crate) document: Bytes,
+    /// What is wrong with the issuer's list. The keys that it lacks are withdrawn all the same.
+    pub(crate) fault: Option<String>,
+}
+
 /// The part of an OpenID configuration that this client needs.
 #[derive(Deserialize)]
 struct OpenIdConfiguration {
@@ -81,9 +90,8 @@ impl KeyClient {
         Ok(KeyClient { location, endpoints: Mutex::default() })
     }
 
-    /// Fetches the current keys, and returns them with the document that has them. The error says what failed, for the
-    /// log.
-    pub(crate) async fn fetch(&self) -> Result<(KeySet, Bytes), String> {
+    /// Fetches the document with the current keys. The error says what failed, for the log.
+    pub(crate) async fn fetch(&self) -> Result<FetchedKeys, String> {
         let KeyLocation { url, openid_issuer, .. } = &self.location;
         let (url, document) = match openid_issuer {
             None => (url.clone(), self.get(url).await?),
@@ -95,8 +103,13 @@ impl KeyClient {
                 (keys, document)
             }
         };
-        let keys = KeySet::parse(&document).map_err(|reason| format!("{url}: {reason}"))?;
-        Ok((keys, document))
+        match KeySet::parse(&document).map_err(|reason| format!("{url}: {reason}")) {
+            Ok(keys) => Ok(FetchedKeys { keys, document, fault: None }),
+            Err(fault) => match KeySet::salvage_response(&document) {
+                Some(keys) => Ok(FetchedKeys { keys, document: Bytes::new(), fault: Some(fault) }),
+                None => Err(fault),
+            },
+        }
     }
 
     async fn get(&self, url: &KeyUrl) -> Result<Bytes, String> {

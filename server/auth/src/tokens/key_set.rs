@@ -16,8 +16,8 @@ const PRIVATE_KEY: &str = "PRIVATE KEY-----";
 /// The first bytes of a key set from some web servers.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Has at least one key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Empty only after the issuer has withdrawn all keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeySet(Vec<PublicKey>);
 
 #[derive(Deserialize)]
@@ -57,13 +57,35 @@ impl KeySet {
 
     /// Parses PEM or a JSON Web Key Set.
     pub(crate) fn parse(bytes: &[u8]) -> Result<KeySet, String> {
-        let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
-        let is_json = bytes.trim_ascii_start().first() == Some(&b'{');
-        let keys = if is_json { parse_jwk_set(bytes)? } else { parse_pem(bytes)? };
+        let keys = match as_json(bytes) {
+            Some(json) => parse_jwk_set(json)?,
+            None => parse_pem(bytes).into_iter().collect::<Result<_, _>>()?,
+        };
         if keys.is_empty() {
             return Err("it has no public key".to_owned());
         }
         Ok(KeySet(keys))
+    }
+
+    /// Returns the public keys that are left in a file which [`KeySet::read`] refuses; `None` for malformed JSON.
+    pub(crate) fn salvage(bytes: &[u8]) -> Option<KeySet> {
+        match as_json(bytes) {
+            Some(json) => {
+                Some(KeySet::usable_in(&serde_json::from_slice::<Value>(json).ok()?["keys"]).unwrap_or_default())
+            }
+            None => Some(KeySet(parse_pem(bytes).into_iter().flatten().collect())),
+        }
+    }
+
+    /// The same for a response. Only a list of keys withdraws any: all else may be the error page of a proxy.
+    pub(crate) fn salvage_response(bytes: &[u8]) -> Option<KeySet> {
+        KeySet::usable_in(&serde_json::from_slice::<Value>(as_json(bytes)?).ok()?["keys"])
+    }
+
+    fn usable_in(list: &Value) -> Option<KeySet> {
+        let public =
+            list.as_array()?.iter().filter_map(|jwk| Jwk::deserialize(jwk).ok()).filter(|jwk| !jwk.is_private());
+        Some(KeySet(public.filter_map(|jwk| PublicKey::from_jwk(&jwk).ok()).collect()))
     }
 
     /// Returns the key for a token with this key id and algorithm. The only key of an issuer needs no id, in the token or
@@ -90,18 +112,24 @@ impl KeySet {
     }
 }
 
-/// Reads public keys and the keys of certificates.
-fn parse_pem(bytes: &[u8]) -> Result<Vec<PublicKey>, String> {
-    let text = String::from_utf8_lossy(bytes).replace(" RSA PUBLIC KEY-", " PUBLIC KEY-");
-    let mut keys = Vec::new();
-    for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()) {
-        match section.map_err(|_| "it is malformed PEM".to_owned())? {
-            (SectionKind::PublicKey, der) => keys.push(PublicKey::from_der(&der)?),
-            (SectionKind::Certificate, der) => keys.push(PublicKey::from_certificate(&der)?),
-            _ => {}
-        }
-    }
-    Ok(keys)
+fn as_json(bytes: &[u8]) -> Option<&[u8]> {
+    Some(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)).filter(|json| json.trim_ascii_start().starts_with(b"{"))
+}
+
+/// Reads public keys and the keys of certificates, each section by itself.
+fn parse_pem(bytes: &[u8]) -> Vec<Result<PublicKey, String>> {
+    const BEGIN: &str = "\n-----BEGIN ";
+    let text = String::from_utf8_lossy(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes));
+    let text = format!("\n{text}").replace('\r', "\n").replace(" RSA PUBLIC KEY-", " PUBLIC KEY-");
+    let parse = |section: &str| match <(SectionKind, Vec<u8>)>::pem_slice_iter(format!("{BEGIN}{section}").as_bytes())
+        .next()?
+    {
+        Ok((SectionKind::PublicKey, der)) => Some(PublicKey::from_der(&der)),
+        Ok((SectionKind::Certificate, der)) => Some(PublicKey::from_certificate(&der)),
+        Ok(_) => None,
+        Err(_) => Some(Err("it is malformed PEM".to_owned())),
+    };
+    text.split(BEGIN).skip(1).filter_map(parse).collect()
 }
 
 /// Ignores keys that cannot verify tokens: many issuers publish some.

@@ -9,7 +9,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use quorate_types::TenantName;
+use quorate_types::limits::ROLES_MAX;
+use quorate_types::{Scopes, TenantName};
 use ring::rand::{SecureRandom, SystemRandom};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use rustls::pki_types::PrivatePkcs8KeyDer;
@@ -17,7 +18,7 @@ use rustls::pki_types::pem::PemObject;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::claims::{ROLES_MAX, TENANT_CLAIM, check_name, now};
+use super::claims::{TENANT_CLAIM, check_name, now};
 use super::crypto;
 use super::public_key::PublicKey;
 use super::token::{BYTES_MAX, UnverifiedToken};
@@ -83,8 +84,7 @@ struct Claims<'a> {
     exp: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     tenant: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    scope: Option<String>,
+    scope: String,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     roles: &'a [String],
 }
@@ -148,7 +148,8 @@ pub fn mint(key: &Path, request: &TokenRequest) -> Result<String, String> {
         iat: issued,
         exp: issued + lifetime.as_secs(),
         tenant: tenant.as_deref(),
-        scope: Some(scopes.join(" ")).filter(|scope| !scope.is_empty()),
+        // Always named, for issuers with `scope_required`.
+        scope: if scopes.is_empty() { Scopes::ZNODES.to_string() } else { scopes.join(" ") },
         roles,
     };
     let mut header = Header::new(Algorithm::EdDSA);

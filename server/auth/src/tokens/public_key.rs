@@ -17,6 +17,8 @@ const RSA_BITS_MIN: usize = 2_048;
 /// Supported algorithms, for messages.
 pub(crate) const ALGORITHMS: &str = "EdDSA, ES256, ES384, RS256 or PS256";
 
+const KEY_TYPES: &str = "RSA, Ed25519, or ECDSA with the curve P-256 or P-384";
+
 /// Object identifiers of key types and curves (RFC 8410, RFC 5480, RFC 8017).
 const OID_ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 const OID_EC: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.10045.2.1");
@@ -126,7 +128,8 @@ impl PublicKey {
 
     /// Returns an error if the key cannot verify tokens.
     pub(crate) fn from_jwk(jwk: &Jwk) -> Result<PublicKey, String> {
-        let is_for_signatures = jwk.usage.as_ref().is_none_or(|usage| usage == "sig")
+        // The second name is that of SPIFFE's bundles.
+        let is_for_signatures = jwk.usage.as_ref().is_none_or(|usage| usage == "sig" || usage == "jwt-svid")
             && jwk.key_ops.as_ref().is_none_or(|operations| operations.iter().any(|operation| operation == "verify"));
         if !is_for_signatures {
             return Err("a key is not for signatures".to_owned());
@@ -174,7 +177,7 @@ impl Material {
             let (n, e) = parse_rsa(key).map_err(malformed)?;
             Material::rsa(&n, &e)
         } else {
-            Err(format!("a public key has an unsupported type: use one for {ALGORITHMS}"))
+            Err(format!("a public key has an unsupported type: use {KEY_TYPES}"))
         }
     }
 
@@ -189,7 +192,7 @@ impl Material {
                 Material::point(curve, [vec![4], decode(&jwk.x)?, decode(&jwk.y)?].concat())
             }
             ("RSA", _) => Material::rsa(&decode(&jwk.n)?, &decode(&jwk.e)?),
-            _ => Err(format!("a key has an unsupported type: use one for {ALGORITHMS}")),
+            _ => Err(format!("a key has an unsupported type: use {KEY_TYPES}")),
         }
     }
 

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use quorate_net::tls::file_status::{FileStatus, Problem};
 use tokio::time::Instant;
 
 use super::fetch_schedule::{FetchSchedule, Fetched, INTERVAL, RETRY_INTERVAL};
 use super::kept_keys::KeptKeys;
-use super::key_client::{KeyClient, KeyLocation};
+use super::key_client::{FetchedKeys, KeyClient, KeyLocation};
 use super::key_set::KeySet;
 use super::provider::Endpoints;
 use super::verified_tokens::Fingerprint;
@@ -35,6 +36,7 @@ pub(crate) struct RemoteKeys {
     /// By unknown key: the number of fetches that began before a token with it arrived.
     unknown: Mutex<HashMap<Fingerprint, u64>>,
     schedule: FetchSchedule,
+    problem: Arc<Problem>,
 }
 
 /// Result of the last successful fetch.
@@ -53,6 +55,7 @@ impl RemoteKeys {
         location: KeyLocation,
         known: Option<Arc<KeySet>>,
         kept: Option<KeptKeys>,
+        status: &FileStatus,
     ) -> Result<RemoteKeys, AuthFileError> {
         let client = KeyClient::new(location)?;
         let known = known.or_else(|| kept.as_ref()?.read(issuer, &client.location).map(Arc::new));
@@ -63,6 +66,7 @@ impl RemoteKeys {
             current: RwLock::new(Current { keys: known, fetched: None }),
             unknown: Mutex::default(),
             schedule: FetchSchedule::new(),
+            problem: status.add_file(),
         })
     }
 
@@ -135,17 +139,27 @@ impl RemoteKeys {
         let issuer = self.issuer.as_str();
         let number = self.schedule.ended() + 1;
         match self.client.fetch().await {
-            Ok((keys, document)) => {
+            Ok(FetchedKeys { keys, document, fault }) => {
+                let next = if fault.is_some() { RETRY_INTERVAL } else { INTERVAL };
+                *self.problem.lock() = fault.map(|error| {
+                    tracing::error!(issuer, error, "the issuer's keys are faulty; those that it lacks are withdrawn");
+                    format!(
+                        "issuer {issuer} has faulty keys ({error}); those that it lacks are withdrawn. Check the issuer"
+                    )
+                });
                 let is_changed = self.replace(keys, number);
                 if let Some(kept) = self.kept.clone() {
                     let (issuer, location) = (issuer.to_owned(), self.location().clone());
                     // No token waits for the disk.
                     tokio::task::spawn_blocking(move || kept.write(&issuer, &location, &document, is_changed));
                 }
-                Fetched { has_failed: false, next: INTERVAL }
+                Fetched { has_failed: false, next }
             }
             Err(error) => {
                 let has_keys = self.current.read().keys.is_some();
+                let effect = if has_keys { "the previous ones stay in use" } else { "its tokens are refused" };
+                *self.problem.lock() =
+                    Some(format!("cannot fetch the keys of issuer {issuer} ({error}); {effect}. Check the issuer"));
                 if has_keys {
                     tracing::warn!(issuer, error, "cannot fetch keys for tokens; the previous ones stay in use");
                 } else {

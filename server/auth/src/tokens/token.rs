@@ -9,8 +9,8 @@ use super::claims::{now, numeric_date};
 use super::public_key::{ALGORITHMS, parse_algorithm};
 use crate::LEEWAY;
 
-/// Maximum size of a token.
-pub(crate) const BYTES_MAX: usize = 8 * 1024;
+/// Maximum size of a token: twice that of Entra ID with all of its 200 groups.
+pub(crate) const BYTES_MAX: usize = 24 * 1024;
 
 /// Types of tokens: that of RFC 7519, and that of RFC 9068 for access tokens.
 const TYPES: [&str; 2] = ["jwt", "at+jwt"];

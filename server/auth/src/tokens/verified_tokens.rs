@@ -115,8 +115,7 @@ mod tests {
         let token = VerifiedToken {
             identities: Vec::new(),
             replaced_subject: None,
-            scopes: Scopes::NONE,
-            tenants: Vec::new(),
+            rights: crate::Rights::new(Scopes::NONE, Vec::new()),
             ignored_tenants: IgnoredTenants::default(),
             issued_s: 0,
             expires: SystemTime::now(),

@@ -22,7 +22,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::io::Io;
 use super::rotating::Rotating;
-use super::{Expiry, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13, refusal};
+use super::{FileStatus, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13, refusal};
 use crate::connections::time_shared::TimeShared;
 use crate::log_rate_limiter::LogRateLimiter;
 
@@ -61,7 +61,7 @@ pub struct Acceptor {
     api: &'static str,
     configs: Arc<Rotating<Arc<ServerConfig>>>,
     permits: Arc<Semaphore>,
-    expiry: Expiry,
+    file_status: FileStatus,
     log_limiter: Arc<LogRateLimiter>,
 }
 
@@ -88,9 +88,9 @@ impl Acceptor {
 
     fn load(api: &'static str, files: &TlsFiles, profile: &'static TlsProfile) -> Result<Acceptor, TlsError> {
         let (paths, files) = (files.paths(), files.clone());
-        let expiry = Expiry::default();
-        let updated = expiry.clone();
-        let configs = Rotating::new(api, paths, move || {
+        let file_status = FileStatus::default();
+        let updated = file_status.clone();
+        let configs = Rotating::new(api, &file_status, paths, move || {
             let config = files.server_config(profile)?;
             updated.set_chain(&files.cert.certificates()?);
             Ok(Arc::new(config))
@@ -99,15 +99,15 @@ impl Acceptor {
             api,
             configs: Arc::new(configs),
             permits: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
-            expiry,
+            file_status,
             log_limiter: Arc::default(),
         })
     }
 
-    /// Returns the expiry of the certificate.
+    /// Returns the status of the certificate.
     #[must_use]
-    pub fn expiry(&self) -> Expiry {
-        self.expiry.clone()
+    pub fn file_status(&self) -> FileStatus {
+        self.file_status.clone()
     }
 
     /// Returns the number of handshakes in progress.

@@ -1,21 +1,33 @@
 //! `Rotating`: a value that is loaded from files, and reloaded when they change.
 //!
 //! Files are often replaced one after another, so changed files are loaded only when they have stayed the same between
-//! two checks. If the new files are unusable, the previous value stays in use, and an error is logged.
+//! two checks. If the new files are unusable, that is a [`Problem`], and they are tried again at each check. The
+//! previous value stays in use, unless there is a [fallback](Rotating::with_fallback).
 
+use std::fmt::Display;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::time;
 
 use super::TlsError;
+use super::file_status::{FileStatus, Problem};
 
 /// Interval between checks. A new certificate is in use after at most two intervals and the time to load it.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of checks for which files may be unusable before a fallback applies. A slow copy first empties its target.
+const GRACE_CHECKS: u32 = 3;
+
+/// Returns what still counts of unusable files; `None` if that is unknown.
+type Fallback<T> = Box<dyn Fn() -> Option<T> + Send + Sync>;
+
+type IsSame<T> = fn(&T, &T) -> bool;
 
 /// Loads a value. The second parameter is the previous value.
 type Load<T, E> = Box<dyn Fn(&mut FileList, Option<&T>) -> Result<T, E> + Send + Sync>;
@@ -24,6 +36,11 @@ pub struct Rotating<T, E = TlsError> {
     /// Purpose of the value, for the log.
     purpose: &'static str,
     load: Load<T, E>,
+    /// With the comparison of two values.
+    fallback: Option<(Fallback<T>, IsSame<T>)>,
+    problem: Arc<Problem>,
+    /// Set until [`Rotating::next_reload`] has returned for the value. The call that loaded it may have been cancelled.
+    is_new: AtomicBool,
     current: RwLock<T>,
     seen: Mutex<Seen>,
 }
@@ -51,25 +68,28 @@ struct Seen {
     loaded: FileList,
     /// Fingerprints at the last check.
     last: Vec<Fingerprint>,
+    /// Number of failed attempts since the last success.
+    failures: u32,
 }
 
 /// Result of a check.
 #[derive(Debug)]
-enum Check<E> {
+enum Check {
     Unchanged,
     Changing,
     Reloaded,
-    Unusable(E),
+    Unusable,
 }
 
 impl<T: Clone + Send + Sync + 'static> Rotating<T> {
     /// Loads certificates for the first time.
     pub fn new(
         purpose: &'static str,
+        status: &FileStatus,
         files: Vec<PathBuf>,
         load: impl Fn() -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Rotating<T>, TlsError> {
-        Rotating::load(purpose, move |list, _previous| {
+        Rotating::load(purpose, status, move |list, _previous| {
             files.iter().for_each(|file| list.add(file));
             load()
         })
@@ -80,58 +100,61 @@ impl<T: Clone + Send + Sync + 'static> Rotating<T> {
         let purpose = self.purpose;
         let mut stop = pin!(stop);
         loop {
-            let reloaded = tokio::select! {
+            tokio::select! {
                 () = &mut stop => return,
-                reloaded = self.next_reload() => reloaded,
-            };
-            match reloaded {
-                Ok(()) => tracing::info!(purpose, "new certificates in use"),
-                Err(error) => {
-                    tracing::error!(purpose, %error, "cannot use new certificates; the previous ones stay in use");
-                }
+                () = self.next_reload() => tracing::info!(purpose, "new certificates in use"),
             }
         }
     }
 }
 
-impl<T: Clone + Send + Sync + 'static, E: Send + 'static> Rotating<T, E> {
+impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, E> {
     /// Loads a value for the first time. The parameter `load` must add each file to the list before reading the file.
     pub fn load(
         purpose: &'static str,
+        status: &FileStatus,
         load: impl Fn(&mut FileList, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Rotating<T, E>, E> {
         let mut files = FileList::default();
         let current = RwLock::new(load(&mut files, None)?);
-        let seen = Mutex::new(Seen { last: files.fingerprints.clone(), loaded: files });
-        Ok(Rotating { purpose, load: Box::new(load), current, seen })
+        let seen = Mutex::new(Seen { last: files.fingerprints.clone(), loaded: files, failures: 0 });
+        let (problem, is_new) = (status.add_file(), AtomicBool::new(false));
+        Ok(Rotating { purpose, load: Box::new(load), fallback: None, problem, is_new, current, seen })
+    }
+
+    /// For files that give access: what the operator has removed from them must not stay in use because of an error.
+    #[must_use]
+    pub fn with_fallback(self, fallback: impl Fn() -> Option<T> + Send + Sync + 'static) -> Rotating<T, E>
+    where
+        T: PartialEq,
+    {
+        Rotating { fallback: Some((Box::new(fallback), T::eq)), ..self }
     }
 
     pub fn current(&self) -> T {
         self.current.read().clone()
     }
 
-    /// Checks the files periodically, until a new value is in use. Returns an error if changed files are unusable. The
-    /// checks run on a blocking thread, since reading a file may take long.
-    pub async fn next_reload(self: &Arc<Self>) -> Result<(), E> {
-        loop {
+    /// Checks the files periodically, until a new value is in use. The checks run on a blocking thread, since reading a
+    /// file may take long.
+    pub async fn next_reload(self: &Arc<Self>) {
+        while !self.is_new.swap(false, Ordering::AcqRel) {
             time::sleep(CHECK_INTERVAL).await;
             let this = Arc::clone(self);
-            match tokio::task::spawn_blocking(move || this.check()).await {
-                Ok(Check::Unchanged | Check::Changing) => {}
-                Ok(Check::Reloaded) => return Ok(()),
-                Ok(Check::Unusable(error)) => return Err(error),
+            let check = move || this.is_new.fetch_or(matches!(this.check(), Check::Reloaded), Ordering::AcqRel);
+            if tokio::task::spawn_blocking(check).await.is_err() {
                 // Cancelled with the runtime.
-                Err(_) => return std::future::pending().await,
+                return std::future::pending().await;
             }
         }
     }
 
-    fn check(&self) -> Check<E> {
+    fn check(&self) -> Check {
         let mut seen = self.seen.lock();
         let fingerprints: Vec<Fingerprint> = seen.loaded.paths.iter().map(|path| fingerprint(path)).collect();
         let is_stable = seen.last == fingerprints;
         seen.last.clone_from(&fingerprints);
-        if fingerprints == seen.loaded.fingerprints {
+        if fingerprints == seen.loaded.fingerprints && seen.failures == 0 {
             return Check::Unchanged;
         }
         if !is_stable {
@@ -139,22 +162,33 @@ impl<T: Clone + Send + Sync + 'static, E: Send + 'static> Rotating<T, E> {
         }
         let (previous, mut files) = (self.current(), FileList::default());
         let loaded = (self.load)(&mut files, Some(&previous));
-        if loaded.is_err() {
-            // The previous value stays in use, and may depend on files that this attempt has not read. When such a file
-            // changes, the error is reported again: otherwise a withdrawn key would silently stay in use.
-            for path in &seen.loaded.paths {
-                if !files.paths.contains(path) {
-                    files.add(path);
-                }
-            }
-        }
-        *seen = Seen { last: files.fingerprints.clone(), loaded: files };
-        match loaded {
+        let failures = if loaded.is_ok() { 0 } else { seen.failures.saturating_add(1) };
+        *seen = Seen { last: files.fingerprints.clone(), loaded: files, failures };
+        let value = match loaded {
             Ok(value) => {
-                *self.current.write() = value;
-                Check::Reloaded
+                *self.problem.lock() = None;
+                value
             }
-            Err(error) => Check::Unusable(error),
+            Err(error) => {
+                let fallback = self.fallback.as_ref().filter(|_| failures > GRACE_CHECKS);
+                let remains = fallback.and_then(|(read, is_same)| read().map(|rest| (is_same(&rest, &previous), rest)));
+                self.report(&error, remains.is_some());
+                let Some((false, remains)) = remains else { return Check::Unusable };
+                remains
+            }
+        };
+        *self.current.write() = value;
+        Check::Reloaded
+    }
+
+    fn report(&self, error: &E, uses_fallback: bool) {
+        let effect = if uses_fallback { "all that it lacks is withdrawn" } else { "the previous one stays in use" };
+        // Errors of TOML quote the line between their first and their last one, and it may have a secret.
+        let error = error.to_string();
+        let summary: Vec<&str> = error.lines().take(1).chain(error.lines().skip(1).last()).collect();
+        let text = format!("{}; {effect}. Correct the file, or the server will not start again", summary.join(": "));
+        if self.problem.lock().replace(text.clone()) != Some(text) {
+            tracing::error!(purpose = self.purpose, %error, "cannot use a changed file; {effect}");
         }
     }
 }
@@ -183,7 +217,8 @@ mod tests {
         let file = dir.path().join("file");
         fs::write(&file, "12").unwrap();
         let path = file.clone();
-        let rotating = Rotating::new("a test", vec![file.clone()], move || even_length(path.clone())).unwrap();
+        let status = FileStatus::default();
+        let rotating = Rotating::new("a test", &status, vec![file.clone()], move || even_length(path.clone())).unwrap();
         assert!(matches!(rotating.check(), Check::Unchanged));
         fs::write(&file, "1234").unwrap();
         assert!(matches!(rotating.check(), Check::Changing));
@@ -198,9 +233,8 @@ mod tests {
                 None => fs::remove_file(&file).unwrap(),
             }
             assert!(matches!(rotating.check(), Check::Changing));
-            assert!(matches!(rotating.check(), Check::Unusable(_)));
-            // The error is reported once.
-            assert!(matches!(rotating.check(), Check::Unchanged));
+            assert!(matches!(rotating.check(), Check::Unusable));
+            assert_eq!(status.problems().len(), 1);
             assert_eq!(rotating.current(), 4);
         }
 
@@ -210,32 +244,20 @@ mod tests {
             assert!(matches!(rotating.check(), Check::Changing));
         }
         assert!(matches!(rotating.check(), Check::Reloaded));
-        assert_eq!(rotating.current(), 8);
+        assert_eq!((rotating.current(), status.problems()), (8, vec![]));
     }
 
     #[test]
-    fn each_change_is_reported_while_a_file_is_unusable() {
-        let dir = tempfile::tempdir().unwrap();
-        let files = ["first", "second"].map(|name| dir.path().join(name));
-        files.iter().for_each(|file| fs::write(file, "12").unwrap());
-        let [first, second] = files.clone();
-        let rotating = Rotating::load("a test", move |list, _previous| {
-            let lengths = files.iter().map(|file| {
-                list.add(file);
-                even_length(file.clone())
-            });
-            lengths.sum::<Result<usize, TlsError>>()
-        })
-        .unwrap();
-        // The second file is not read after an error in the first one.
-        for (file, text) in [(&first, "1"), (&second, "1234")] {
-            fs::write(file, text).unwrap();
-            assert!(matches!(rotating.check(), Check::Changing));
-            assert!(matches!(rotating.check(), Check::Unusable(_)));
-        }
-        fs::write(&first, "1234").unwrap();
-        assert!(matches!(rotating.check(), Check::Changing));
-        assert!(matches!(rotating.check(), Check::Reloaded));
-        assert_eq!(rotating.current(), 8);
+    fn fallback_applies_once_to_a_file_that_stays_unusable() {
+        let (file, status) = (tempfile::NamedTempFile::new().unwrap(), FileStatus::default());
+        let path = file.path().to_owned();
+        let rotating = Rotating::new("a test", &status, vec![path.clone()], move || even_length(path.clone()));
+        let rotating = rotating.unwrap().with_fallback(|| Some(7));
+        fs::write(&file, "1").unwrap();
+        let checks: Vec<Check> = (0..6).map(|_| rotating.check()).collect();
+        assert_eq!(format!("{checks:?}"), "[Changing, Unusable, Unusable, Unusable, Reloaded, Unusable]");
+        assert!(rotating.current() == 7 && status.problems()[0].contains("withdrawn"));
+        drop(rotating);
+        assert!(status.problems().is_empty());
     }
 }

@@ -1,7 +1,12 @@
 //! The identity in a client's certificate, for the scheme `x509`: its subject in the format of Java's
 //! `X500Principal.getName` (RFC 2253), so that ACLs of ZooKeeper keep their meaning.
+//!
+//! A certificate without a subject is named by all its alternative names, as in `URI=spiffe://mesh/web`. That has the
+//! syntax of a subject, which all releases accept in ACLs. But no subject can spell it: see [`TYPES`].
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::net::IpAddr;
 
 use quorate_types::Identity;
 use rustls::pki_types::CertificateDer;
@@ -17,7 +22,7 @@ use super::io::Io;
 
 const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 
-/// Attribute types with a name. Other types are written as numbers.
+/// Attribute types with a name. Other types are written as numbers, so never like an alternative name.
 const TYPES: [(ObjectIdentifier, &str); 9] = [
     (COMMON_NAME, "CN"),
     (ObjectIdentifier::new_unwrap("2.5.4.6"), "C"),
@@ -30,22 +35,44 @@ const TYPES: [(ObjectIdentifier, &str); 9] = [
     (ObjectIdentifier::new_unwrap("0.9.2342.19200300.100.1.25"), "DC"),
 ];
 
-/// Returns the identity in the client's certificate, if there is one. As in ZooKeeper, it is empty if the certificate
-/// has no subject.
+/// Returns the identity in the client's certificate, if there is one that has a name.
 pub fn identities(io: &Io) -> Vec<Identity> {
     let Io::Right(stream) = io else { return Vec::new() };
     let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
     let Some(certificate) = certificate else { return Vec::new() };
     match Certificate::from_der(certificate) {
         Ok(certificate) => {
-            let id = format_name(certificate.tbs_certificate().subject());
-            vec![Identity { scheme: "x509".to_owned(), id }]
+            let subject = format_name(certificate.tbs_certificate().subject());
+            let id = if subject.is_empty() { alternative_names(&certificate) } else { subject };
+            if id.is_empty() { Vec::new() } else { vec![Identity { scheme: "x509".to_owned(), id }] }
         }
         Err(error) => {
             tracing::warn!(%error, "cannot parse the subject of a certificate: its client has no x509 identity");
             Vec::new()
         }
     }
+}
+
+/// Sorted, because a renewed certificate may list them in another order.
+fn alternative_names(certificate: &Certificate) -> String {
+    let Ok(Some((_, SubjectAltName(names)))) = certificate.tbs_certificate().get_extension() else {
+        return String::new();
+    };
+    let format = |name: &GeneralName| match name {
+        GeneralName::UniformResourceIdentifier(uri) => ("URI", escape(uri.as_str())),
+        GeneralName::DnsName(host) => ("DNS", escape(host.as_str())),
+        GeneralName::Rfc822Name(address) => ("EMAIL", escape(address.as_str())),
+        GeneralName::IpAddress(address) => {
+            let bytes = address.as_bytes();
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            ("IP", address.map_or_else(|_| hexadecimal(name), |address| address.to_string()))
+        }
+        other => ("OTHER", hexadecimal(other)),
+    };
+    let names = names.iter().map(format).filter(|(_, value)| !value.is_empty());
+    let names: BTreeSet<String> = names.map(|(kind, value)| format!("{kind}={value}")).collect();
+    Vec::from_iter(names).join("+")
 }
 
 /// Returns the last common name, if the certificate has no host names and addresses as subjectAltName.
@@ -85,13 +112,16 @@ fn attribute(AttributeTypeAndValue { oid, value }: &AttributeTypeAndValue) -> St
         ) => format!("{name}={}", escape(&String::from_utf8_lossy(value.value()))),
         (type_name, _) => {
             let name = type_name.map_or_else(|| oid.to_string(), str::to_owned);
-            let der = value.to_der().unwrap_or_default();
-            der.iter().fold(format!("{name}=#"), |mut text, byte| {
-                let _ = write!(text, "{byte:02x}");
-                text
-            })
+            format!("{name}={}", hexadecimal(value))
         }
     }
+}
+
+fn hexadecimal(value: &impl Encode) -> String {
+    value.to_der().unwrap_or_default().iter().fold("#".to_owned(), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}");
+        text
+    })
 }
 
 /// Escapes special characters, and leading and trailing spaces.

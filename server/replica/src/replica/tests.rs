@@ -413,7 +413,7 @@ fn request_without_its_scope_extends_the_session() {
     server.open(1, Order::Fifo);
     let id = server.open_session(1, 1);
     let session = server.replica.tree().session(id).map(|session| (id, session.secret));
-    let caller = Arc::new(Caller { scopes: quorate_types::Scopes::NONE, ..Caller::anonymous() });
+    let caller = Arc::new(Caller { scopes: quorate_types::Scopes::ZNODE_WRITE, ..Caller::anonymous() });
     for tag in 2..10 {
         server.advance(500);
         server.request(1, tag, Request { session, ..Request::new(get("/"), Arc::clone(&caller)) });

@@ -29,6 +29,8 @@ struct SessionEntry {
     close_reason: Option<CloseReason>,
     /// The bucket in which the deadline is checked; `None` once the deadline was found to have passed.
     bucket: Option<u64>,
+    /// Number of [claims](SessionTable::claim) since any other request has extended the session.
+    claims: u8,
     owner: Option<SessionOwner>,
     /// The outboxes, besides the owner, that are notified when the session ends.
     listeners: SmallVec<[OutboxId; 1]>,
@@ -77,7 +79,7 @@ impl SessionTable {
         let session = self.sessions.get_or_default(id);
         // The end of the session may have been proposed, and the proposal lost with its leader. Then the timeout starts
         // again, and the session may have left its bucket.
-        session.close_reason = None;
+        (session.close_reason, session.claims) = (None, 0);
         (session.timeout_ms, session.deadline_ms) = (u64::from(timeout_ms), deadline_ms);
         if session.bucket.is_none() {
             session.bucket = Some(bucket(deadline_ms));
@@ -88,14 +90,39 @@ impl SessionTable {
     /// Extends the deadline of a session. Returns its timeout, or `None` if the session is ending or unknown.
     pub(crate) fn touch(&mut self, id: SessionId) -> Option<u32> {
         let session = self.sessions.get_mut(&id).filter(|session| session.close_reason.is_none())?;
-        session.deadline_ms = self.clock_ms + session.timeout_ms;
+        (session.deadline_ms, session.claims) = (self.clock_ms + session.timeout_ms, 0);
         Some(session.timeout_ms as u32)
+    }
+
+    /// On a leader: returns whether a client may become the owner of a session.
+    ///
+    /// A ZooKeeper client claims its session before it can authenticate, and counts the timeout from then. So a claim
+    /// extends the session, but not again and again: else a client without a token could keep it by reconnecting.
+    /// Such a client is disconnected at its first ping, after a third of the timeout. In the last third it is turned
+    /// away, so that it does not believe in a session that has expired.
+    pub(crate) fn claim(&mut self, id: SessionId) -> bool {
+        let Some(session) = self.sessions.get_mut(&id).filter(|session| session.close_reason.is_none()) else {
+            return true;
+        };
+        session.claims = session.claims.saturating_add(1);
+        let has_time = session.deadline_ms > self.clock_ms + session.timeout_ms / 3;
+        // A second claim that comes so late is that of a client whose link went silent before it could authenticate.
+        let extends = session.claims == 1 || session.claims == 2 && !has_time;
+        if extends {
+            session.deadline_ms = self.clock_ms + session.timeout_ms;
+        }
+        extends || has_time
     }
 
     pub(crate) fn mark_closing(&mut self, id: SessionId, reason: CloseReason) {
         if let Some(session) = self.sessions.get_mut(&id) {
             session.close_reason.get_or_insert(reason);
         }
+    }
+
+    /// Whether the end of the session is proposed.
+    pub(crate) fn is_closing(&self, id: SessionId) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.close_reason.is_some())
     }
 
     /// Whether the expiry of the session is proposed.

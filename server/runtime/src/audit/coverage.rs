@@ -41,6 +41,7 @@ impl Coverage {
     pub(super) fn of_write(write: &WriteOp) -> Coverage {
         match write {
             WriteOp::SetAcl { .. } => Coverage::Always,
+            write if write.protects_subtree() => Coverage::Always,
             WriteOp::Check { .. } => Coverage::Denials,
             WriteOp::Create { .. } | WriteOp::Delete { .. } | WriteOp::SetData { .. } => Coverage::Writes,
         }

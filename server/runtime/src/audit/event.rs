@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use quorate_tree::acl::masked_identity;
-use quorate_types::{Caller, Origin, RequestId, ServerId, TenantName, Zxid};
+use quorate_tree::acl::{masked_entry, masked_identity, normalize_within};
+use quorate_types::limits::HIGHEST_ACL_ENTRIES;
+use quorate_types::{Acl, AclEntry, Caller, Origin, RequestId, ServerId, TenantName, Zxid};
 use serde::Serialize;
 
 /// `result` of a successful request.
@@ -25,6 +26,8 @@ pub(super) struct Event {
     pub(super) path: Option<String>,
     /// Whose tokens were revoked, or the session that was ended.
     pub(super) subject: Option<String>,
+    /// The ACL that the request sets, as it was sent: with `auth` expanded, it can be far larger.
+    pub(super) acl: Option<Vec<AclEntry>>,
     /// [`OK`], the reason of an error, or `UNKNOWN` without a reply.
     pub(super) result: Option<&'static str>,
     /// Why credentials were refused.
@@ -46,6 +49,7 @@ impl Event {
             action,
             path: None,
             subject: None,
+            acl: None,
             result: None,
             reason: None,
             zxid: Zxid::ZERO,
@@ -71,11 +75,19 @@ impl Event {
 
     pub(super) fn line(&self, server: ServerId) -> Line<'_> {
         let origin = self.origin.as_deref();
+        let (address, forwarded_for) = origin.map_or((None, None), |origin| (origin.address, origin.forwarded_for));
+        let stored = self
+            .acl
+            .as_ref()
+            .and_then(|sent| normalize_within(sent.iter(), self.caller.as_ref()?, HIGHEST_ACL_ENTRIES).ok());
+        let shown = |acl: Acl| acl.entries().into_iter().map(|entry| masked_entry(entry).to_string()).collect();
         Line {
             time: rfc3339(self.time),
             server: server.0,
             api: origin.map(|origin| origin.api),
-            client: origin.and_then(|origin| origin.address).map(|address| address.to_string()),
+            client: address.map(|address| address.to_string()).or_else(|| forwarded_for.map(|ip| ip.to_string())),
+            // Only the server's own gateway is believed.
+            forwarded_for: address.and(forwarded_for).map(|ip| ip.to_string()),
             request_id: self.request_id.map(|RequestId { client, sequence, .. }| format!("{client:x}/{sequence}")),
             trace: origin.and_then(|origin| origin.trace.as_deref()),
             caller: self.caller_name(),
@@ -83,6 +95,7 @@ impl Event {
             action: self.action,
             path: self.path.as_deref(),
             subject: self.subject.as_deref(),
+            acl: stored.map(shown),
             result: self.result,
             reason: self.reason,
             zxid: (self.zxid != Zxid::ZERO).then(|| self.zxid.to_string()),
@@ -101,6 +114,8 @@ pub(super) struct Line<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     client: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    forwarded_for: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     request_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trace: Option<&'a str>,
@@ -113,6 +128,8 @@ pub(super) struct Line<'a> {
     path: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     subject: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    acl: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -137,6 +154,7 @@ impl Line<'_> {
             server = self.server, api = self.api, client = self.client, request_id = self.request_id,
             trace = self.trace, caller = self.caller, tenant = self.tenant, action = self.action, path = self.path,
             subject = self.subject, result = self.result, reason = self.reason, zxid = self.zxid,
+            forwarded_for = self.forwarded_for, acl = self.acl.as_ref().map(|entries| entries.join(",")),
             omitted = self.omitted, "audit"
         );
     }

@@ -187,7 +187,11 @@ impl State {
     }
 
     fn push_denial(&mut self, mut event: Event, now: Instant) {
-        let address = || event.origin.as_ref()?.address.map(|address| address.ip().to_string());
+        let address = || {
+            let origin = event.origin.as_ref()?;
+            let ip = origin.address.map(|address| address.ip()).or(origin.forwarded_for);
+            Some(format!("{ip:?} {:?}", event.subject))
+        };
         let caller = event.caller_name().or_else(address).unwrap_or_default();
         let key = (caller, event.action);
         if let Some(denials) = self.denials.get_mut(&key) {

@@ -8,8 +8,8 @@ use std::time::Instant;
 use quorate_replica::{Delivery, WatchItem};
 use quorate_tree::required_scope;
 use quorate_types::{
-    Caller, Code, Error, LocalOp, Op, Origin, OutboxId, Reply, Request, RequestId, Response, Tag, TenantChange,
-    TenantName, Update, WatchId, WatchOp, WriteOp, Zxid,
+    AclEntry, Caller, Code, Error, LocalOp, Op, Origin, OutboxId, Reply, Request, RequestId, Response, SubtreeEntry,
+    Tag, TenantChange, TenantName, Update, WatchId, WatchOp, WriteOp, Zxid,
 };
 
 use super::AuditLog;
@@ -48,6 +48,7 @@ struct CoveredOp {
     index: usize,
     action: &'static str,
     path: Option<String>,
+    acl: Option<Vec<AclEntry>>,
     must_be_kept: bool,
 }
 
@@ -75,6 +76,7 @@ impl RequestTracker {
                 _ => None,
             },
             covered: match op {
+                Op::Update(Update::Write(write)) => self.covered_writes(std::slice::from_ref(write)),
                 Op::Update(Update::Multi(writes)) => self.covered_writes(writes),
                 op => {
                     let coverage = Coverage::of(op);
@@ -82,6 +84,7 @@ impl RequestTracker {
                         index: 0,
                         action: action(op),
                         path: path(),
+                        acl: None,
                         must_be_kept: coverage == Coverage::Always,
                     });
                     covered.into_iter().collect()
@@ -103,6 +106,7 @@ impl RequestTracker {
                 index,
                 action: op_name(write_index(write)),
                 path: Some(write.path().as_str().to_owned()),
+                acl: new_acl(write),
                 must_be_kept: coverage == Coverage::Always,
             })
         });
@@ -143,11 +147,22 @@ impl RequestTracker {
     /// Removes requests that get no reply, and records their covered operations.
     fn abandon(&mut self, requests: impl RangeBounds<(OutboxId, Tag)>, result: &'static str) {
         for (_, mut request) in self.pending.extract_if(requests, |_, _| true) {
-            for CoveredOp { index: _, action, path, must_be_kept } in std::mem::take(&mut request.covered) {
-                self.log.queue.push(request.event(action, path, result, Zxid::ZERO), must_be_kept);
+            for CoveredOp { index: _, action, path, acl, must_be_kept } in std::mem::take(&mut request.covered) {
+                self.log.queue.push(Event { acl, ..request.event(action, path, result, Zxid::ZERO) }, must_be_kept);
             }
         }
     }
+}
+
+/// Returns the entries of a changed ACL or of a new protected subtree, without those that are instructions.
+fn new_acl(write: &WriteOp) -> Option<Vec<AclEntry>> {
+    let entries = match write {
+        WriteOp::SetAcl { acl, .. } => acl,
+        WriteOp::Create { acl, .. } | WriteOp::SetData { create: Some(acl), .. } if write.protects_subtree() => acl,
+        _ => return None,
+    };
+    let stored = entries.iter().filter(|entry| !SubtreeEntry::Unchanged.is(entry) && !SubtreeEntry::Inherit.is(entry));
+    Some(stored.cloned().collect())
 }
 
 fn requests_of(outbox: OutboxId) -> impl RangeBounds<(OutboxId, Tag)> {
@@ -171,9 +186,10 @@ impl PendingRequest {
             Ok(Reply::Multi(responses)) => responses,
             response => std::slice::from_ref(response),
         };
-        for CoveredOp { index, action, path, must_be_kept } in std::mem::take(&mut self.covered) {
+        for CoveredOp { index, action, path, acl, must_be_kept } in std::mem::take(&mut self.covered) {
             // A multi that fails as a whole has one response.
             let Some(response) = responses.get(index).or(responses.first()) else { continue };
+            let is_refused = response.as_ref().is_err_and(|error| !error.maybe_applied());
             let (path, result) = match response {
                 Ok(Reply::Created { path: created, .. }) => (path.map(|path| complete_path(path, created)), OK),
                 // Only a part of a tenant's znodes was restored. The last part has another reply.
@@ -183,7 +199,10 @@ impl PendingRequest {
                 Err(error) if is_denial(error) || error.code() == Code::NotApplied => continue,
                 Err(error) => (path, error.code().reason()),
             };
-            log.queue.push(self.event(action, path, result, zxid), must_be_kept);
+            log.queue.push(
+                Event { acl: acl.filter(|_| !is_refused), ..self.event(action, path, result, zxid) },
+                must_be_kept,
+            );
         }
     }
 

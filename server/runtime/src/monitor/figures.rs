@@ -111,8 +111,9 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
             damaged_files: metrics.damaged_files.get(),
         }),
         quotas_exceeded: metrics.quotas_exceeded(),
-        certificates: metrics.certificates.known().into_iter().map(certificate).collect(),
+        certificates: metrics.files.expiries().into_iter().map(certificate).collect(),
         history,
+        unusable_files: metrics.files.problems().into_iter().collect(),
     }
 }
 

@@ -111,7 +111,7 @@ mod tests {
 
     /// Sends `rates[n]` requests in second `n`, of which every fourth is a write. Returns the samples.
     fn sample(rates: impl IntoIterator<Item = u64>) -> Vec<Sample> {
-        let origin = Arc::new(Origin { api: "grpc", address: None, trace: None });
+        let origin = Arc::new(Origin::new("grpc", None));
         let sender = Sender { origin, forwarded_for: None, caller: Arc::default(), session: SessionId::NONE };
         let sampler = Sampler::default();
         for (second, rate) in (1..).zip(rates) {

@@ -21,7 +21,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_net::connections::listener::ConnectionCounts;
-use quorate_net::tls::Expiries;
+use quorate_net::tls::FileStatuses;
 use quorate_types::{Code, Op, Response, Status};
 use quorate_zab::{Message, PeerOutput, Plan};
 
@@ -87,7 +87,7 @@ pub struct Metrics {
     /// For ZooKeeper's monitoring commands, which can reset them.
     summaries: Mutex<Summaries>,
     state: StateGauges,
-    pub certificates: Expiries,
+    pub files: FileStatuses,
     pub volume: VolumeMetrics,
     /// Unix time of the last backup that a client has reported.
     pub last_backup: Gauge,
@@ -102,9 +102,9 @@ impl Default for Metrics {
 
 impl Metrics {
     fn new() -> Metrics {
-        let (certificates, tenants) = (Expiries::default(), TenantMetrics::default());
+        let (files, tenants) = (FileStatuses::default(), TenantMetrics::default());
         let mut registry = Registry::with_prefix("quorate");
-        registry.register_collector(Box::new(certificates.clone()));
+        registry.register_collector(Box::new(files.clone()));
         registry.register_collector(Box::new(tenants.clone()));
         let (last_backup, help) = (Gauge::default(), "Time of the last verified backup from this server; 0 for none");
         registry.register_with_unit("backup_timestamp", help, Unit::Seconds, last_backup.clone());
@@ -185,7 +185,7 @@ impl Metrics {
             state: StateGauges::register(&mut registry),
             volume: VolumeMetrics::register(&mut registry),
             last_backup,
-            certificates,
+            files,
             tenants,
             registry: Mutex::new(registry),
         }

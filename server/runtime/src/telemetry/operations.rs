@@ -80,7 +80,7 @@ pub(crate) fn op_index(op: &Op) -> usize {
             LocalOp::Read { op: ReadOp::Ephemerals { .. }, .. } => 11,
             LocalOp::Read { op: ReadOp::CountDescendants { .. }, .. } => 12,
             LocalOp::Size(_) => 33,
-            LocalOp::Read { op: ReadOp::Access { .. }, .. } => 24,
+            LocalOp::Read { op: ReadOp::Access { .. }, .. } | LocalOp::Explain(_) => 24,
             LocalOp::MultiRead(_) => 13,
             LocalOp::Sync => 14,
             LocalOp::AttachSession { .. } | LocalOp::Touch => 15,

@@ -60,6 +60,7 @@ pub(crate) fn path_of(op: &Op) -> Option<&Path> {
         },
         Op::Local(LocalOp::StreamTree(tree)) => Some(&tree.path),
         Op::Local(LocalOp::History(query)) => Some(&query.path),
+        Op::Local(LocalOp::Explain(query)) => Some(&query.path),
         Op::Local(LocalOp::Size(query)) => Some(&query.path),
         Op::Update(_) | Op::Reconfigure(_) | Op::EndSession(_) | Op::Leader(_) | Op::Local(_) => None,
     }

@@ -9,6 +9,7 @@ use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, Path, Perms, Precond
 use super::create::Create;
 use super::overlay::ZnodeState;
 use super::preparation::{self, Preparation};
+use super::quota_access::QuotaChange;
 use crate::quotas::Usage;
 use crate::{reserved, znode};
 
@@ -31,6 +32,7 @@ impl Preparation<'_> {
             (None, None) => return Err(Error::at(Code::NoNode, path_str, "there is no such znode")),
         };
         self.check_permission(path_str, &state, Perms::WRITE)?;
+        self.check_quota_access(path_str, QuotaChange::Data)?;
         let data_length = data.map_or(0, |data| data.len() as u32);
         let growth = Usage { znodes: 0, bytes: i64::from(data_length) - i64::from(state.stat.data_length) };
         self.check_quota(path_str, growth)?;
@@ -55,6 +57,7 @@ impl Preparation<'_> {
         let acl = self.normalize_without(SubtreeEntry::Unchanged, entries)?;
         let state = self.existing(path)?;
         self.check_permission(path, &state, Perms::ADMIN)?;
+        self.check_quota_access(path, QuotaChange::Acl)?;
         preparation::check_precondition(path, precondition, state.stat.aversion, state.stat.mzxid)?;
         if acl.protects_subtree() && state.stat.num_children > 0 && !SubtreeEntry::Unchanged.is_in(entries) {
             self.protect_descendants(path, &acl, kind)?;

@@ -12,6 +12,7 @@ use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, NodeKind, Path, Perm
 
 use super::overlay::ZnodeState;
 use super::preparation::Preparation;
+use super::quota_access::QuotaChange;
 use crate::quotas::Usage;
 use crate::znode;
 
@@ -86,6 +87,7 @@ impl Preparation<'_> {
         let path = full_path(requested_path, mode, parent.creations, self.policy.limits.path_bytes)?;
         // The digits of a sequential create can lead out of the tenant: `/tenants/a` becomes `/tenants/a0000000001`.
         self.tree.check_tenant(&path, self.caller)?;
+        self.check_quota_access(&path, if acl.is_open() { QuotaChange::Data } else { QuotaChange::Acl })?;
         if self.znode(&path).is_some() {
             return Err(Error::at(Code::NodeExists, path, "the znode exists already"));
         }

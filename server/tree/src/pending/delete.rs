@@ -10,6 +10,7 @@ use quorate_types::{Acl, Code, Error, NodeKind, Path, Perms, Precondition, TxnOp
 
 use super::overlay::ZnodeState;
 use super::preparation::{self, Preparation, check_not_registry};
+use super::quota_access::QuotaChange;
 use crate::reserved;
 use crate::znode::{self, ZnodeId};
 
@@ -26,6 +27,7 @@ impl Preparation<'_> {
         let (parent_path, parent) = self.parent_of_existing(path)?;
         self.check_permission(parent_path, &parent, Perms::DELETE)?;
         let state = self.existing(path)?;
+        self.check_quota_access(path, QuotaChange::Deletion)?;
         if state.acl.protects_subtree() {
             // Otherwise others could replace an empty top by an open znode.
             self.check_permission(path, &state, Perms::ADMIN)?;

@@ -189,12 +189,15 @@ impl Overlay {
         self.overhead.of(root)
     }
 
+    /// Changed paths at or below `top`, with their states. Those of deleted znodes are `None`.
+    pub(super) fn changed_below(&self, top: &str) -> impl Iterator<Item = (&Arc<str>, Option<&ZnodeState>)> {
+        let changed = self.znodes.iter().filter(move |(path, _)| quorate_types::path::is_at_or_below(path, top));
+        changed.map(|(path, pending)| (path, pending.state.as_ref()))
+    }
+
     /// Changed paths at or below `top` that will exist.
     pub(super) fn pending_below(&self, top: &str) -> impl Iterator<Item = &Arc<str>> {
-        let will_exist = |(path, pending): &(&Arc<str>, &PendingZnode)| {
-            pending.state.is_some() && quorate_types::path::is_at_or_below(path, top)
-        };
-        self.znodes.iter().filter(will_exist).map(|(path, _)| path)
+        self.changed_below(top).filter_map(|(path, state)| state.and(Some(path)))
     }
 
     /// Number of znodes that pending txns changed.

@@ -37,6 +37,8 @@ pub(super) struct Preparation<'a> {
     pub(super) time_ms: i64,
     pub(super) policy: Policy,
     pub(super) ops: SmallVec<[TxnOp; 1]>,
+    /// Number of znodes that the checks of quotas have visited.
+    pub(super) quota_visits: usize,
 }
 
 impl<'a> Preparation<'a> {
@@ -48,7 +50,7 @@ impl<'a> Preparation<'a> {
         policy: Policy,
     ) -> Preparation<'a> {
         let PrepareRequest { caller, session, zxid, .. } = *request;
-        Preparation { overlay, tree, caller, session, zxid, time_ms, policy, ops: SmallVec::new() }
+        Preparation { overlay, tree, caller, session, zxid, time_ms, policy, ops: SmallVec::new(), quota_visits: 0 }
     }
 
     /// Prepares one operation whose arguments were checked.

@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use quorate_auth::TokenError;
 use quorate_jute::{OpCode, Response, Text};
-use quorate_types::{Caller, Code, LocalOp, Update, WatchOp};
+use quorate_tree::check_scope;
+use quorate_types::{Caller, Code, LocalOp, Origin, Update, WatchOp};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{AwaitedReply, ClientConnection, Disconnected, Flow, PendingRequest};
@@ -87,7 +88,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             Err(TokenError::Expired) => true,
             Err(
                 error @ (TokenError::Invalid(_)
-                | TokenError::Revoked
+                | TokenError::Revoked(_)
                 | TokenError::UnknownTenant(_)
                 | TokenError::UnknownTenants(_)
                 | TokenError::TenantIgnored(..)
@@ -98,7 +99,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                     tracing::info!(%peer, %error, "token rejected");
                 }
                 metrics.callers().count_refused(error.reason());
-                self.audit_refused(error.code(), error.reason());
+                self.audit_refused(error.code(), error.reason(), error.subject());
                 // Java's clients send all their tokens, the newest first, and do not reconnect after an error. So only
                 // a client without a valid token gets an error.
                 if !self.credentials.as_ref().is_some_and(|credentials| credentials.has_token()) {
@@ -116,7 +117,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                     tracing::warn!(%peer, %error, "connection closed: its token cannot be accepted");
                 }
                 metrics.callers().count_refused(error.reason());
-                self.audit_refused(error.code(), error.reason());
+                self.audit_refused(error.code(), error.reason(), error.subject());
                 self.is_closing = true;
                 return None;
             }
@@ -163,7 +164,12 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         if let Some(credentials) = &mut self.credentials {
             credentials.release_permit(&self.caller);
         }
-        if !self.has_watches {
+        let may_read = check_scope(&LocalOp::Sync.into(), &self.caller).is_ok();
+        // A token replaces the scopes in `anonymous`, and watches must not outlive those.
+        self.is_closing |= self.has_watches && !may_read;
+        // The handshake may not have extended a resumed session.
+        let extends_session = self.is_resumed && self.credentials.is_some();
+        if !may_read || !self.has_watches && !extends_session {
             return AwaitedReply::Known(reply);
         }
         self.send_to_replica(LocalOp::Watch(WatchOp::UpdateCaller).into(), |_| AwaitedReply::Authenticated(reply))
@@ -178,7 +184,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Records a failed authentication in the audit log, and returns the reply, which ends the connection.
     pub(super) fn reject_authentication(&mut self) -> LocalReply {
-        self.audit_refused(Code::AuthFailed, "invalid");
+        self.audit_refused(Code::AuthFailed, "invalid", None);
         self.fail_authentication()
     }
 
@@ -190,9 +196,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     }
 
     /// Records refused credentials in the audit log.
-    fn audit_refused(&self, code: Code, reason: &'static str) {
+    fn audit_refused(&self, code: Code, reason: &'static str, subject: Option<&str>) {
         if let Some(audit) = &self.api.handles.audit {
-            audit.record_refused(API, Some(self.registration.peer()), code, reason);
+            audit.record_refused(Origin::new(API, Some(self.registration.peer())), code, reason, subject);
         }
     }
 
@@ -233,7 +239,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         if self.allow_log("unauthenticated") {
             tracing::info!(peer = %self.registration.peer(), "connection closed: the client has not authenticated");
         }
-        self.audit_refused(Code::AuthFailed, "missing");
+        self.audit_refused(Code::AuthFailed, "missing", None);
     }
 
     /// Ends the connection if the registry of tenants no longer admits it. The driver's thread can change the registry at
@@ -250,7 +256,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     pub(super) fn check_credentials(&mut self, cx: &mut Context<'_>) -> Flow {
         let Some(credentials) = &mut self.credentials else { return Ok(()) };
         let published = &self.api.handles.published;
-        let Poll::Ready(reason) = credentials.poll_end(&self.api.authenticator, published, &mut self.caller, cx) else {
+        let Poll::Ready(reason) = credentials.poll_end(published, &mut self.caller, cx) else {
             return Ok(());
         };
         if self.allow_log(reason) {

@@ -23,8 +23,7 @@ fn token(identities: &[&str], scopes: Scopes, expires: SystemTime) -> HeldToken 
     let verified = VerifiedToken {
         identities,
         replaced_subject: None,
-        scopes,
-        tenants: Vec::new(),
+        rights: Rights::new(scopes, Vec::new()),
         ignored_tenants: Default::default(),
         issued_s: 0,
         expires,
@@ -34,7 +33,7 @@ fn token(identities: &[&str], scopes: Scopes, expires: SystemTime) -> HeldToken 
 
 fn token_in(tenant: &str) -> HeldToken {
     let mut token = token(&["jwt:a/1"], Scopes::ZNODE_READ, SystemTime::now() + HOUR);
-    Arc::get_mut(&mut token.verified).unwrap().tenants = vec![TenantName::new(tenant).unwrap()];
+    Arc::get_mut(&mut token.verified).unwrap().rights.tenants = vec![TenantName::new(tenant).unwrap()];
     token
 }
 
@@ -80,8 +79,8 @@ async fn connection_ends_when_expired_token_proves_more_than_newer_one() {
     let expired = token(&["jwt:a/1", "role:a/x"], Scopes::ZNODE_READ, now - LEEWAY);
     assert!(credentials.add(expired, &mut caller).is_ok());
     assert!(credentials.add(token(&["jwt:a/1"], Scopes::ZNODE_READ, now + HOUR), &mut caller).is_ok());
-    let (authenticator, published) = (Authenticator::disabled(), Published::new(ClusterId(1), ServerId(1)));
-    let end = std::future::poll_fn(|cx| credentials.poll_end(&authenticator, &published, &mut caller, cx));
+    let published = Published::new(ClusterId(1), ServerId(1));
+    let end = std::future::poll_fn(|cx| credentials.poll_end(&published, &mut caller, cx));
     assert_eq!(end.await, "a token has expired");
 }
 
@@ -97,7 +96,7 @@ async fn connection_ends_when_its_user_is_removed() {
         let bob = Identity { scheme: "sasl".to_owned(), id: "bob".to_owned() };
         let mut caller = Arc::new(connection_caller(&authenticator, vec![bob]).unwrap());
         let (mut credentials, mut cx) = (Credentials::new(&authenticator), Context::from_waker(Waker::noop()));
-        credentials.poll_end(&authenticator, &published, &mut caller, &mut cx)
+        credentials.poll_end(&published, &mut caller, &mut cx)
     };
     assert_eq!(poll_end("sasl_users = \"jaas.conf\""), Poll::Pending);
     assert_eq!(poll_end(""), Poll::Ready("the user of the client was removed"));
@@ -225,7 +224,7 @@ async fn client_has_a_minute_to_authenticate() {
     let mut caller = Arc::new(connection_caller(&authenticator, identities).unwrap());
     let (mut credentials, start) = (Credentials::new(&authenticator), tokio::time::Instant::now());
     let published = &MockDriver::default().handles.published;
-    let end = std::future::poll_fn(|cx| credentials.poll_end(&authenticator, published, &mut caller, cx));
+    let end = std::future::poll_fn(|cx| credentials.poll_end(published, &mut caller, cx));
     assert_eq!(end.await, "the client has not authenticated in time");
     assert_eq!(start.elapsed().as_secs(), 60);
 }

@@ -51,7 +51,7 @@ fn open_session(world: &mut World, server: ServerId, port: u16) -> SessionId {
 }
 
 fn touch(world: &mut World, server: ServerId, id: SessionId, port: u16) {
-    let origin = quorate_types::Origin { api: "grpc", address: Some(([10, 0, 0, 1], port).into()), trace: None };
+    let origin = quorate_types::Origin::new("grpc", Some(([10, 0, 0, 1], port).into()));
     let request = Request::new(LocalOp::Touch, Arc::new(Caller::anonymous()));
     let request = Request { session: Some((id, SECRET)), origin: Some(Arc::new(origin)), ..request };
     world.last_tag += 1;
@@ -157,4 +157,31 @@ fn keep_alives_wait_for_their_batch_unless_a_session_runs_out() {
     let waiting = Tag(world.last_tag);
     assert!(is_confirmed_at_once(&mut world, follower, old));
     assert_eq!(code(world.take_answer(follower, waiting)), None);
+}
+
+#[test]
+fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
+    let (accepted, refused, expired) = (None, Some(Code::Unavailable), Some(Code::SessionExpired));
+    for (leader, pause_ms, expected) in [
+        (ONE, 2_000, [accepted, accepted, refused, expired]),
+        (ONE, 4_000, [accepted, accepted, refused, expired]),
+        (TWO, 4_000, [accepted; 4]),
+    ] {
+        let mut world = world_where_two_lacks(Features::EXTENDING_CLAIMS, leader);
+        let opened = world.request(ONE, Update::OpenSession { timeout_ms: 5_000, secret: SECRET });
+        let Some(Ok(Reply::Session { id, .. })) = opened else { panic!("{opened:?}") };
+        let caller = Arc::new(Caller { scopes: quorate_types::Scopes::NONE, ..Caller::anonymous() });
+        let answers = [(THREE, 1_000), (ONE, 1_001), (THREE, 1_002), (ONE, 1_003)].map(|(server, number)| {
+            world.advance(pause_ms);
+            let claim = Request::new(LocalOp::AttachSession { exclusive: true }, Arc::clone(&caller));
+            let (outbox, tag, request) =
+                (OutboxId(number), Tag(number), Request { session: Some((id, SECRET)), ..claim });
+            world.step(server, Input::Client(ClientInput::Open { outbox, order: Order::None }));
+            world.step(server, Input::Client(ClientInput::Request { outbox, tag, request }));
+            world.settle();
+            world.step(server, Input::Client(ClientInput::Closed { outbox }));
+            code(world.take_answer(server, tag))
+        });
+        assert_eq!(answers, expected);
+    }
 }

@@ -90,3 +90,18 @@ fn server_255_needs_the_support_of_all_members() {
     [TWO, THREE, ONE].into_iter().for_each(|server| transfer_leadership(&mut world, server));
     assert_eq!(servers(world.reconfigure(ONE, change())), [ONE, TWO, THREE, ServerId::MAX]);
 }
+
+#[test]
+fn older_leader_gets_no_caller_with_many_roles() {
+    let role = |number: u32| quorate_types::Identity { scheme: "role".into(), id: alloc::format!("a/{number}") };
+    let caller = Arc::new(Caller::new((0..200).map(role).collect()));
+    for (leader, expected) in [(ONE, None), (TWO, Some(Code::TooLarge))] {
+        let mut world = super::tenants::world_where_two_lacks(Features::MANY_ROLES, leader);
+        for (tag, op) in [(Tag(1_000), Op::from(Update::Multi(Vec::new()))), (Tag(1_001), LeaderOp::Members.into())] {
+            let request = Request::new(op, Arc::clone(&caller));
+            world.step(THREE, Input::Client(ClientInput::Request { outbox: OUTBOX, tag, request }));
+            world.settle();
+            assert_eq!(code(world.take_answer(THREE, tag)), expected);
+        }
+    }
+}

@@ -6,17 +6,22 @@ use bytes::BufMut;
 use crate::codec::{self, DecodeError, Reader};
 use crate::{Caller, Identity, Scopes, TenantName, limits};
 
-/// Schemes of the entries that are no identities: the caller's tenant, and [`Scopes::TENANT_ADMIN`]. Followers send
-/// them only to leaders that support tenants.
+/// Schemes of the entries that are no identities: the caller's tenant, and one scope. A follower has checked the scopes,
+/// so the leader assumes the default ones. [`Scopes::TENANT_ADMIN`] adds to them. [`Scopes::ZNODE_WRITE`] replaces them,
+/// which leaders of earlier releases ignore.
 const TENANT_SCHEME: &str = "tenant";
 const SCOPE_SCHEME: &str = "scope";
 
 /// Minimum length of an identity: the length prefixes of its texts.
 const IDENTITY_BYTES_MIN: usize = 4 + 4;
 
-pub(super) fn put_caller(out: &mut Vec<u8>, Caller { identities, scopes, tenant }: &Caller) {
-    let is_tenant_admin = tenant.is_some() && scopes.contains(Scopes::TENANT_ADMIN);
-    let count = identities.len() + usize::from(tenant.is_some()) + usize::from(is_tenant_admin);
+pub(super) fn put_caller(out: &mut Vec<u8>, Caller { identities, scopes, tenant }: &Caller, concerns_quotas: bool) {
+    let scope = match tenant {
+        Some(_) => scopes.intersection(Scopes::TENANT_ADMIN),
+        None if concerns_quotas && !scopes.contains(Scopes::CLUSTER_ADMIN) => Scopes::ZNODE_WRITE,
+        None => Scopes::NONE,
+    };
+    let count = identities.len() + usize::from(tenant.is_some()) + usize::from(!scope.is_empty());
     out.put_u32_le(count as u32);
     let mut put = |scheme: &str, id: &str| {
         codec::put_text(out, scheme);
@@ -26,9 +31,7 @@ pub(super) fn put_caller(out: &mut Vec<u8>, Caller { identities, scopes, tenant 
     if let Some(tenant) = tenant {
         put(TENANT_SCHEME, tenant.as_str());
     }
-    if is_tenant_admin {
-        Scopes::TENANT_ADMIN.names().for_each(|name| put(SCOPE_SCHEME, name));
-    }
+    scope.names().for_each(|name| put(SCOPE_SCHEME, name));
 }
 
 pub(super) fn read_caller(reader: &mut Reader) -> Result<Caller, DecodeError> {
@@ -44,7 +47,7 @@ pub(super) fn read_caller(reader: &mut Reader) -> Result<Caller, DecodeError> {
             TENANT_SCHEME => caller.tenant = Some(tenant_name(&id)?),
             SCOPE_SCHEME => {
                 let scope = Scopes::from_name(&id).ok_or(DecodeError::Invalid("scope of a caller"))?;
-                caller.scopes = caller.scopes.union(scope);
+                caller.scopes = if scope == Scopes::ZNODE_WRITE { scope } else { caller.scopes.union(scope) };
             }
             _ => caller.identities.push(Identity { scheme, id }),
         }

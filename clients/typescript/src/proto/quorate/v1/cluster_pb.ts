@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/cluster.proto.
  */
 export const file_quorate_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiFQoTUmVwb3J0QmFja3VwUmVxdWVzdCI/ChRSZXBvcnRCYWNrdXBSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIg8KDVdob0FtSVJlcXVlc3QitwEKDldob0FtSVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoKaWRlbnRpdGllcxgCIAMoCzIULnF1b3JhdGUudjEuSWRlbnRpdHkSDgoGdGVuYW50GAMgASgJEg4KBnNjb3BlcxgEIAMoCRIdChB0b2tlbl9leHBpcmVzX21zGAUgASgESACIAQFCEwoRX3Rva2VuX2V4cGlyZXNfbXMiFgoUTGlzdFByb3ZpZGVyc1JlcXVlc3QiQAoVTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEicKCXByb3ZpZGVycxgBIAMoCzIULnF1b3JhdGUudjEuUHJvdmlkZXIi+QEKCFByb3ZpZGVyEgwKBG5hbWUYASABKAkSDgoGaXNzdWVyGAIgASgJEhEKCWNsaWVudF9pZBgDIAEoCRIVCg1jbGllbnRfc2VjcmV0GAQgASgJEg4KBnNjb3BlcxgFIAMoCRIRCglhdWRpZW5jZXMYBiADKAkSGQoRYWNjZXB0c19pZF90b2tlbnMYByABKAgSHgoWYXV0aG9yaXphdGlvbl9lbmRwb2ludBgIIAEoCRIWCg50b2tlbl9lbmRwb2ludBgJIAEoCRIcChRlbmRfc2Vzc2lvbl9lbmRwb2ludBgKIAEoCRIRCglzZW5kc19pc3MYCyABKAgiJgoISWRlbnRpdHkSDgoGc2NoZW1lGAEgASgJEgoKAmlkGAIgASgJIg8KDVN0YXR1c1JlcXVlc3QirQQKDlN0YXR1c1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDwoHdmVyc2lvbhgCIAEoCRIPCgdzZXJ2aW5nGAMgASgIEhEKCWxlYWRlcl9pZBgEIAEoDRIRCgl1cHRpbWVfbXMYBSABKAQSJwoFc3RhdGUYBiABKAsyGC5xdW9yYXRlLnYxLlN0YXRlU3VtbWFyeRIrCgdzdG9yYWdlGAcgASgLMhoucXVvcmF0ZS52MS5TdG9yYWdlU3VtbWFyeRIQCghzZXNzaW9ucxgIIAEoBBIPCgd3YXRjaGVzGAkgASgEEg8KB3N0cmVhbXMYCiABKAQSFAoMaGlzdG9yeV96eGlkGAsgASgEEiMKB21lbWJlcnMYDCADKAsyEi5xdW9yYXRlLnYxLk1lbWJlchITCgthd2FpdGVkX2lkcxgNIAMoDRIcCg9lbmZvcmNlc19xdW90YXMYDiABKAhIAIgBARIPCgd0aW1lX21zGA8gASgEEjoKE2Nvbm5lY3Rpb25fZmFpbHVyZXMYECADKAsyHS5xdW9yYXRlLnYxLkNvbm5lY3Rpb25GYWlsdXJlEg4KBmNvbW1pdBgRIAEoCRImCgljdXRfbGlua3MYEiADKAsyEy5xdW9yYXRlLnYxLkN1dExpbmsSGQoRbmV3X3RlbmFudF9jbGFpbXMYEyADKAlCEgoQX2VuZm9yY2VzX3F1b3RhcyJbChFDb25uZWN0aW9uRmFpbHVyZRIRCglzZXJ2ZXJfaWQYASABKA0SDgoGcmVhc29uGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSEgoKdW5hbnN3ZXJlZBgEIAEoCCIpCgdDdXRMaW5rEg8KB2Zyb21faWQYASABKA0SDQoFdG9faWQYAiABKA0iiAEKDFN0YXRlU3VtbWFyeRIOCgZ6bm9kZXMYASABKAQSEgoKZGF0YV9ieXRlcxgCIAEoBBISCgplcGhlbWVyYWxzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIUCgxtZW1vcnlfYnl0ZXMYBSABKAQSGgoSbWVtb3J5X2xpbWl0X2J5dGVzGAYgASgEIrkBCg5TdG9yYWdlU3VtbWFyeRITCgtsb2dnZWRfenhpZBgBIAEoBBIUCgxkdXJhYmxlX3p4aWQYAiABKAQSFQoNc25hcHNob3RfenhpZBgDIAEoBBIMCgRmdWxsGAQgASgIEg8KB3N5bmNfbXMYBSABKAQSFgoOY2FwYWNpdHlfYnl0ZXMYBiABKAQSFwoPYXZhaWxhYmxlX2J5dGVzGAcgASgEEhUKDWRhbWFnZWRfZmlsZXMYCCABKAQiEAoOTWVtYmVyc1JlcXVlc3Qi2QEKD01lbWJlcnNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEhIKCnRvbGRfYnlfaWQYAiABKA0SEQoJbGVhZGVyX2lkGAMgASgNEg8KB3ZlcnNpb24YBCABKAQSHAoPcGVuZGluZ192ZXJzaW9uGAUgASgESACIAQESDgoGcXVvcnVtGAYgASgNEiMKB21lbWJlcnMYByADKAsyEi5xdW9yYXRlLnYxLk1lbWJlckISChBfcGVuZGluZ192ZXJzaW9uIucCCgZNZW1iZXISEQoJc2VydmVyX2lkGAEgASgNEh4KBHJvbGUYAiABKA4yEC5xdW9yYXRlLnYxLlJvbGUSEQoEenhpZBgDIAEoBEgAiAEBEioKCm1lbWJlcnNoaXAYBCABKA4yFi5xdW9yYXRlLnYxLk1lbWJlcnNoaXASKgoHYWRkcmVzcxgFIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyQWRkcmVzcxITCgt1bnJlYWNoYWJsZRgGIAEoCBIQCghhbW5lc2lhYxgHIAEoCBIVCg1zeW5jaHJvbml6aW5nGAggASgIEhMKBmJlaGluZBgJIAEoBEgBiAEBEhMKBmxhZ19tcxgKIAEoBEgCiAEBEhcKCmxhdGVuY3lfbXMYCyABKARIA4gBARIQCghkaXNrX2xvdxgMIAEoCEIHCgVfenhpZEIJCgdfYmVoaW5kQgkKB19sYWdfbXNCDQoLX2xhdGVuY3lfbXMiTAoNTWVtYmVyQWRkcmVzcxIMCgRwZWVyGAEgASgJEgwKBGdycGMYAiABKAkSDAoEaHR0cBgDIAEoCRIRCgl6b29rZWVwZXIYBCABKAkidwoKTWVtYmVyU3BlYxIRCglzZXJ2ZXJfaWQYASABKA0SKgoKbWVtYmVyc2hpcBgCIAEoDjIWLnF1b3JhdGUudjEuTWVtYmVyc2hpcBIqCgdhZGRyZXNzGAMgASgLMhkucXVvcmF0ZS52MS5NZW1iZXJBZGRyZXNzIpUBChJSZWNvbmZpZ3VyZVJlcXVlc3QSKQoHbWVtYmVycxgBIAEoCzIWLnF1b3JhdGUudjEuTWVtYmVyTGlzdEgAEigKBXN0ZXBzGAIgASgLMhcucXVvcmF0ZS52MS5NZW1iZXJTdGVwc0gAEhQKB3ZlcnNpb24YAyABKARIAYgBAUIICgZjaGFuZ2VCCgoIX3ZlcnNpb24iNQoKTWVtYmVyTGlzdBInCgdtZW1iZXJzGAEgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjIkYKC01lbWJlclN0ZXBzEiMKA2FkZBgBIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYxISCgpyZW1vdmVfaWRzGAIgAygNIngKE1JlY29uZmlndXJlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgd2ZXJzaW9uGAIgASgEEicKB21lbWJlcnMYAyADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMiQQoZVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBIWCglzZXJ2ZXJfaWQYASABKA1IAIgBAUIMCgpfc2VydmVyX2lkIlgKGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoJbGVhZGVyX2lkGAIgASgNIg8KDURpZ2VzdFJlcXVlc3QiVwoORGlnZXN0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg4KBmRpZ2VzdBgDIAEoDCpdCgpNZW1iZXJzaGlwEhoKFk1FTUJFUlNISVBfVU5TUEVDSUZJRUQQABIaChZNRU1CRVJTSElQX1BBUlRJQ0lQQU5UEAESFwoTTUVNQkVSU0hJUF9PQlNFUlZFUhACMoQGCg5DbHVzdGVyU2VydmljZRI/CgZTdGF0dXMSGS5xdW9yYXRlLnYxLlN0YXR1c1JlcXVlc3QaGi5xdW9yYXRlLnYxLlN0YXR1c1Jlc3BvbnNlEkIKB01lbWJlcnMSGi5xdW9yYXRlLnYxLk1lbWJlcnNSZXF1ZXN0GhsucXVvcmF0ZS52MS5NZW1iZXJzUmVzcG9uc2USTgoLUmVjb25maWd1cmUSHi5xdW9yYXRlLnYxLlJlY29uZmlndXJlUmVxdWVzdBofLnF1b3JhdGUudjEuUmVjb25maWd1cmVSZXNwb25zZRJjChJUcmFuc2ZlckxlYWRlcnNoaXASJS5xdW9yYXRlLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJi5xdW9yYXRlLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEj8KBldob0FtSRIZLnF1b3JhdGUudjEuV2hvQW1JUmVxdWVzdBoaLnF1b3JhdGUudjEuV2hvQW1JUmVzcG9uc2USVAoNTGlzdFByb3ZpZGVycxIgLnF1b3JhdGUudjEuTGlzdFByb3ZpZGVyc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkxpc3RQcm92aWRlcnNSZXNwb25zZRI/CgZEaWdlc3QSGS5xdW9yYXRlLnYxLkRpZ2VzdFJlcXVlc3QaGi5xdW9yYXRlLnYxLkRpZ2VzdFJlc3BvbnNlEkcKCFNuYXBzaG90EhsucXVvcmF0ZS52MS5TbmFwc2hvdFJlcXVlc3QaHC5xdW9yYXRlLnYxLlNuYXBzaG90UmVzcG9uc2UwARJRCgxSZXBvcnRCYWNrdXASHy5xdW9yYXRlLnYxLlJlcG9ydEJhY2t1cFJlcXVlc3QaIC5xdW9yYXRlLnYxLlJlcG9ydEJhY2t1cFJlc3BvbnNlEkQKB1Jlc3RvcmUSGi5xdW9yYXRlLnYxLlJlc3RvcmVSZXF1ZXN0GhsucXVvcmF0ZS52MS5SZXN0b3JlUmVzcG9uc2UoAUIxWi9naXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9jbGllbnRzL2dvL3F1b3JhdGVwYmIGcHJvdG8z", [file_quorate_v1_common]);
+  fileDesc("ChhxdW9yYXRlL3YxL2NsdXN0ZXIucHJvdG8SCnF1b3JhdGUudjEiUgoOUmVzdG9yZVJlcXVlc3QSJwoEaGVhZBgBIAEoCzIXLnF1b3JhdGUudjEuUmVzdG9yZUhlYWRIABIPCgVwaWVjZRgCIAEoDEgAQgYKBHBhcnQiQgoLUmVzdG9yZUhlYWQSFQoNZm9yY2VfY2x1c3RlchgBIAEoCBIOCgZ0ZW5hbnQYAiABKAkSDAoEZnJvbRgDIAEoCSJdCg9SZXN0b3JlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEhMKC2JhY2t1cF96eGlkGAMgASgEIlUKD1NuYXBzaG90UmVxdWVzdBIrCgdvcHRpb25zGAEgASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9ucxIVCg13aXRoX3RpbWVsaW5lGAIgASgIIn0KEFNuYXBzaG90UmVzcG9uc2USKAoEaGVhZBgBIAEoCzIYLnF1b3JhdGUudjEuU25hcHNob3RIZWFkSAASDwoFcGllY2UYAiABKAxIABImCgNlbmQYAyABKAsyFy5xdW9yYXRlLnYxLlNuYXBzaG90RW5kSABCBgoEcGFydCJ0CgxTbmFwc2hvdEhlYWQSJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg0KBWJ5dGVzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIOCgZ6bm9kZXMYBSABKAQiHAoLU25hcHNob3RFbmQSDQoFYnl0ZXMYASABKAQiFQoTUmVwb3J0QmFja3VwUmVxdWVzdCI/ChRSZXBvcnRCYWNrdXBSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyIg8KDVdob0FtSVJlcXVlc3Qi4QEKDldob0FtSVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISKAoKaWRlbnRpdGllcxgCIAMoCzIULnF1b3JhdGUudjEuSWRlbnRpdHkSDgoGdGVuYW50GAMgASgJEg4KBnNjb3BlcxgEIAMoCRIdChB0b2tlbl9leHBpcmVzX21zGAUgASgESACIAQESKAoHaXNzdWVycxgGIAEoCzIXLnF1b3JhdGUudjEuSXNzdWVyTmFtZXNCEwoRX3Rva2VuX2V4cGlyZXNfbXMiHAoLSXNzdWVyTmFtZXMSDQoFbmFtZXMYASADKAkiFgoUTGlzdFByb3ZpZGVyc1JlcXVlc3QiQAoVTGlzdFByb3ZpZGVyc1Jlc3BvbnNlEicKCXByb3ZpZGVycxgBIAMoCzIULnF1b3JhdGUudjEuUHJvdmlkZXIi+QEKCFByb3ZpZGVyEgwKBG5hbWUYASABKAkSDgoGaXNzdWVyGAIgASgJEhEKCWNsaWVudF9pZBgDIAEoCRIVCg1jbGllbnRfc2VjcmV0GAQgASgJEg4KBnNjb3BlcxgFIAMoCRIRCglhdWRpZW5jZXMYBiADKAkSGQoRYWNjZXB0c19pZF90b2tlbnMYByABKAgSHgoWYXV0aG9yaXphdGlvbl9lbmRwb2ludBgIIAEoCRIWCg50b2tlbl9lbmRwb2ludBgJIAEoCRIcChRlbmRfc2Vzc2lvbl9lbmRwb2ludBgKIAEoCRIRCglzZW5kc19pc3MYCyABKAgiJgoISWRlbnRpdHkSDgoGc2NoZW1lGAEgASgJEgoKAmlkGAIgASgJIg8KDVN0YXR1c1JlcXVlc3QirQQKDlN0YXR1c1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDwoHdmVyc2lvbhgCIAEoCRIPCgdzZXJ2aW5nGAMgASgIEhEKCWxlYWRlcl9pZBgEIAEoDRIRCgl1cHRpbWVfbXMYBSABKAQSJwoFc3RhdGUYBiABKAsyGC5xdW9yYXRlLnYxLlN0YXRlU3VtbWFyeRIrCgdzdG9yYWdlGAcgASgLMhoucXVvcmF0ZS52MS5TdG9yYWdlU3VtbWFyeRIQCghzZXNzaW9ucxgIIAEoBBIPCgd3YXRjaGVzGAkgASgEEg8KB3N0cmVhbXMYCiABKAQSFAoMaGlzdG9yeV96eGlkGAsgASgEEiMKB21lbWJlcnMYDCADKAsyEi5xdW9yYXRlLnYxLk1lbWJlchITCgthd2FpdGVkX2lkcxgNIAMoDRIcCg9lbmZvcmNlc19xdW90YXMYDiABKAhIAIgBARIPCgd0aW1lX21zGA8gASgEEjoKE2Nvbm5lY3Rpb25fZmFpbHVyZXMYECADKAsyHS5xdW9yYXRlLnYxLkNvbm5lY3Rpb25GYWlsdXJlEg4KBmNvbW1pdBgRIAEoCRImCgljdXRfbGlua3MYEiADKAsyEy5xdW9yYXRlLnYxLkN1dExpbmsSGQoRbmV3X3RlbmFudF9jbGFpbXMYEyADKAlCEgoQX2VuZm9yY2VzX3F1b3RhcyJbChFDb25uZWN0aW9uRmFpbHVyZRIRCglzZXJ2ZXJfaWQYASABKA0SDgoGcmVhc29uGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSEgoKdW5hbnN3ZXJlZBgEIAEoCCIpCgdDdXRMaW5rEg8KB2Zyb21faWQYASABKA0SDQoFdG9faWQYAiABKA0iiAEKDFN0YXRlU3VtbWFyeRIOCgZ6bm9kZXMYASABKAQSEgoKZGF0YV9ieXRlcxgCIAEoBBISCgplcGhlbWVyYWxzGAMgASgEEg4KBmRpZ2VzdBgEIAEoDBIUCgxtZW1vcnlfYnl0ZXMYBSABKAQSGgoSbWVtb3J5X2xpbWl0X2J5dGVzGAYgASgEIrkBCg5TdG9yYWdlU3VtbWFyeRITCgtsb2dnZWRfenhpZBgBIAEoBBIUCgxkdXJhYmxlX3p4aWQYAiABKAQSFQoNc25hcHNob3RfenhpZBgDIAEoBBIMCgRmdWxsGAQgASgIEg8KB3N5bmNfbXMYBSABKAQSFgoOY2FwYWNpdHlfYnl0ZXMYBiABKAQSFwoPYXZhaWxhYmxlX2J5dGVzGAcgASgEEhUKDWRhbWFnZWRfZmlsZXMYCCABKAQiEAoOTWVtYmVyc1JlcXVlc3Qi2QEKD01lbWJlcnNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEhIKCnRvbGRfYnlfaWQYAiABKA0SEQoJbGVhZGVyX2lkGAMgASgNEg8KB3ZlcnNpb24YBCABKAQSHAoPcGVuZGluZ192ZXJzaW9uGAUgASgESACIAQESDgoGcXVvcnVtGAYgASgNEiMKB21lbWJlcnMYByADKAsyEi5xdW9yYXRlLnYxLk1lbWJlckISChBfcGVuZGluZ192ZXJzaW9uIucCCgZNZW1iZXISEQoJc2VydmVyX2lkGAEgASgNEh4KBHJvbGUYAiABKA4yEC5xdW9yYXRlLnYxLlJvbGUSEQoEenhpZBgDIAEoBEgAiAEBEioKCm1lbWJlcnNoaXAYBCABKA4yFi5xdW9yYXRlLnYxLk1lbWJlcnNoaXASKgoHYWRkcmVzcxgFIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyQWRkcmVzcxITCgt1bnJlYWNoYWJsZRgGIAEoCBIQCghhbW5lc2lhYxgHIAEoCBIVCg1zeW5jaHJvbml6aW5nGAggASgIEhMKBmJlaGluZBgJIAEoBEgBiAEBEhMKBmxhZ19tcxgKIAEoBEgCiAEBEhcKCmxhdGVuY3lfbXMYCyABKARIA4gBARIQCghkaXNrX2xvdxgMIAEoCEIHCgVfenhpZEIJCgdfYmVoaW5kQgkKB19sYWdfbXNCDQoLX2xhdGVuY3lfbXMiTAoNTWVtYmVyQWRkcmVzcxIMCgRwZWVyGAEgASgJEgwKBGdycGMYAiABKAkSDAoEaHR0cBgDIAEoCRIRCgl6b29rZWVwZXIYBCABKAkidwoKTWVtYmVyU3BlYxIRCglzZXJ2ZXJfaWQYASABKA0SKgoKbWVtYmVyc2hpcBgCIAEoDjIWLnF1b3JhdGUudjEuTWVtYmVyc2hpcBIqCgdhZGRyZXNzGAMgASgLMhkucXVvcmF0ZS52MS5NZW1iZXJBZGRyZXNzIpUBChJSZWNvbmZpZ3VyZVJlcXVlc3QSKQoHbWVtYmVycxgBIAEoCzIWLnF1b3JhdGUudjEuTWVtYmVyTGlzdEgAEigKBXN0ZXBzGAIgASgLMhcucXVvcmF0ZS52MS5NZW1iZXJTdGVwc0gAEhQKB3ZlcnNpb24YAyABKARIAYgBAUIICgZjaGFuZ2VCCgoIX3ZlcnNpb24iNQoKTWVtYmVyTGlzdBInCgdtZW1iZXJzGAEgAygLMhYucXVvcmF0ZS52MS5NZW1iZXJTcGVjIkYKC01lbWJlclN0ZXBzEiMKA2FkZBgBIAMoCzIWLnF1b3JhdGUudjEuTWVtYmVyU3BlYxISCgpyZW1vdmVfaWRzGAIgAygNIngKE1JlY29uZmlndXJlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIPCgd2ZXJzaW9uGAIgASgEEicKB21lbWJlcnMYAyADKAsyFi5xdW9yYXRlLnYxLk1lbWJlclNwZWMiQQoZVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBIWCglzZXJ2ZXJfaWQYASABKA1IAIgBAUIMCgpfc2VydmVyX2lkIlgKGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISEQoJbGVhZGVyX2lkGAIgASgNIg8KDURpZ2VzdFJlcXVlc3QiVwoORGlnZXN0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEg4KBmRpZ2VzdBgDIAEoDCpdCgpNZW1iZXJzaGlwEhoKFk1FTUJFUlNISVBfVU5TUEVDSUZJRUQQABIaChZNRU1CRVJTSElQX1BBUlRJQ0lQQU5UEAESFwoTTUVNQkVSU0hJUF9PQlNFUlZFUhACMoQGCg5DbHVzdGVyU2VydmljZRI/CgZTdGF0dXMSGS5xdW9yYXRlLnYxLlN0YXR1c1JlcXVlc3QaGi5xdW9yYXRlLnYxLlN0YXR1c1Jlc3BvbnNlEkIKB01lbWJlcnMSGi5xdW9yYXRlLnYxLk1lbWJlcnNSZXF1ZXN0GhsucXVvcmF0ZS52MS5NZW1iZXJzUmVzcG9uc2USTgoLUmVjb25maWd1cmUSHi5xdW9yYXRlLnYxLlJlY29uZmlndXJlUmVxdWVzdBofLnF1b3JhdGUudjEuUmVjb25maWd1cmVSZXNwb25zZRJjChJUcmFuc2ZlckxlYWRlcnNoaXASJS5xdW9yYXRlLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJi5xdW9yYXRlLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEj8KBldob0FtSRIZLnF1b3JhdGUudjEuV2hvQW1JUmVxdWVzdBoaLnF1b3JhdGUudjEuV2hvQW1JUmVzcG9uc2USVAoNTGlzdFByb3ZpZGVycxIgLnF1b3JhdGUudjEuTGlzdFByb3ZpZGVyc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkxpc3RQcm92aWRlcnNSZXNwb25zZRI/CgZEaWdlc3QSGS5xdW9yYXRlLnYxLkRpZ2VzdFJlcXVlc3QaGi5xdW9yYXRlLnYxLkRpZ2VzdFJlc3BvbnNlEkcKCFNuYXBzaG90EhsucXVvcmF0ZS52MS5TbmFwc2hvdFJlcXVlc3QaHC5xdW9yYXRlLnYxLlNuYXBzaG90UmVzcG9uc2UwARJRCgxSZXBvcnRCYWNrdXASHy5xdW9yYXRlLnYxLlJlcG9ydEJhY2t1cFJlcXVlc3QaIC5xdW9yYXRlLnYxLlJlcG9ydEJhY2t1cFJlc3BvbnNlEkQKB1Jlc3RvcmUSGi5xdW9yYXRlLnYxLlJlc3RvcmVSZXF1ZXN0GhsucXVvcmF0ZS52MS5SZXN0b3JlUmVzcG9uc2UoAUIxWi9naXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9jbGllbnRzL2dvL3F1b3JhdGVwYmIGcHJvdG8z", [file_quorate_v1_common]);
 
 /**
  * See ClusterService.Restore. The client sends one head, then the pieces.
@@ -348,7 +348,7 @@ export type WhoAmIResponse = Message<"quorate.v1.WhoAmIResponse"> & {
 
   /**
    * The kinds of requests that the caller may make, as far as ACLs permit them: `znode:read`, `znode:write`,
-   * `tenant:admin`, `cluster:read`, `cluster:admin`, `super`.
+   * `tenant:admin`, `cluster:read`, `cluster:backup`, `cluster:admin`, `super`.
    *
    * @generated from field: repeated string scopes = 4;
    */
@@ -360,6 +360,13 @@ export type WhoAmIResponse = Message<"quorate.v1.WhoAmIResponse"> & {
    * @generated from field: optional uint64 token_expires_ms = 5;
    */
   tokenExpiresMs?: bigint | undefined;
+
+  /**
+   * Absent if the server is too old to tell.
+   *
+   * @generated from field: quorate.v1.IssuerNames issuers = 6;
+   */
+  issuers?: IssuerNames | undefined;
 };
 
 /**
@@ -368,6 +375,27 @@ export type WhoAmIResponse = Message<"quorate.v1.WhoAmIResponse"> & {
  */
 export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_cluster, 10);
+
+/**
+ * The issuers in a server's auth file.
+ *
+ * @generated from message quorate.v1.IssuerNames
+ */
+export type IssuerNames = Message<"quorate.v1.IssuerNames"> & {
+  /**
+   * As in the ids of the ACL schemes `jwt` and `role`.
+   *
+   * @generated from field: repeated string names = 1;
+   */
+  names: string[];
+};
+
+/**
+ * Describes the message quorate.v1.IssuerNames.
+ * Use `create(IssuerNamesSchema)` to create a new message.
+ */
+export const IssuerNamesSchema: GenMessage<IssuerNames> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_cluster, 11);
 
 /**
  * See ClusterService.ListProviders.
@@ -382,7 +410,7 @@ export type ListProvidersRequest = Message<"quorate.v1.ListProvidersRequest"> & 
  * Use `create(ListProvidersRequestSchema)` to create a new message.
  */
 export const ListProvidersRequestSchema: GenMessage<ListProvidersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 11);
+  messageDesc(file_quorate_v1_cluster, 12);
 
 /**
  * See ClusterService.ListProviders.
@@ -403,7 +431,7 @@ export type ListProvidersResponse = Message<"quorate.v1.ListProvidersResponse"> 
  * Use `create(ListProvidersResponseSchema)` to create a new message.
  */
 export const ListProvidersResponseSchema: GenMessage<ListProvidersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 12);
+  messageDesc(file_quorate_v1_cluster, 13);
 
 /**
  * An OpenID Connect provider, and the public client that is registered there.
@@ -494,7 +522,7 @@ export type Provider = Message<"quorate.v1.Provider"> & {
  * Use `create(ProviderSchema)` to create a new message.
  */
 export const ProviderSchema: GenMessage<Provider> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 13);
+  messageDesc(file_quorate_v1_cluster, 14);
 
 /**
  * An identity of a caller.
@@ -523,7 +551,7 @@ export type Identity = Message<"quorate.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 14);
+  messageDesc(file_quorate_v1_cluster, 15);
 
 /**
  * See ClusterService.Status.
@@ -538,7 +566,7 @@ export type StatusRequest = Message<"quorate.v1.StatusRequest"> & {
  * Use `create(StatusRequestSchema)` to create a new message.
  */
 export const StatusRequestSchema: GenMessage<StatusRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 15);
+  messageDesc(file_quorate_v1_cluster, 16);
 
 /**
  * See ClusterService.Status.
@@ -691,7 +719,7 @@ export type StatusResponse = Message<"quorate.v1.StatusResponse"> & {
  * Use `create(StatusResponseSchema)` to create a new message.
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 16);
+  messageDesc(file_quorate_v1_cluster, 17);
 
 /**
  * Why no connection to a server can be made.
@@ -733,7 +761,7 @@ export type ConnectionFailure = Message<"quorate.v1.ConnectionFailure"> & {
  * Use `create(ConnectionFailureSchema)` to create a new message.
  */
 export const ConnectionFailureSchema: GenMessage<ConnectionFailure> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 17);
+  messageDesc(file_quorate_v1_cluster, 18);
 
 /**
  * A server, and another one that it cannot reach.
@@ -761,7 +789,7 @@ export type CutLink = Message<"quorate.v1.CutLink"> & {
  * Use `create(CutLinkSchema)` to create a new message.
  */
 export const CutLinkSchema: GenMessage<CutLink> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 18);
+  messageDesc(file_quorate_v1_cluster, 19);
 
 /**
  * Size of the replicated state.
@@ -817,7 +845,7 @@ export type StateSummary = Message<"quorate.v1.StateSummary"> & {
  * Use `create(StateSummarySchema)` to create a new message.
  */
 export const StateSummarySchema: GenMessage<StateSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 19);
+  messageDesc(file_quorate_v1_cluster, 20);
 
 /**
  * State of a server's disk.
@@ -887,7 +915,7 @@ export type StorageSummary = Message<"quorate.v1.StorageSummary"> & {
  * Use `create(StorageSummarySchema)` to create a new message.
  */
 export const StorageSummarySchema: GenMessage<StorageSummary> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 20);
+  messageDesc(file_quorate_v1_cluster, 21);
 
 /**
  * See ClusterService.Members.
@@ -902,7 +930,7 @@ export type MembersRequest = Message<"quorate.v1.MembersRequest"> & {
  * Use `create(MembersRequestSchema)` to create a new message.
  */
 export const MembersRequestSchema: GenMessage<MembersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 21);
+  messageDesc(file_quorate_v1_cluster, 22);
 
 /**
  * See ClusterService.Members.
@@ -966,7 +994,7 @@ export type MembersResponse = Message<"quorate.v1.MembersResponse"> & {
  * Use `create(MembersResponseSchema)` to create a new message.
  */
 export const MembersResponseSchema: GenMessage<MembersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 22);
+  messageDesc(file_quorate_v1_cluster, 23);
 
 /**
  * One server of the ensemble. Fields that the reporting server (`told_by_id`) does not know are absent.
@@ -1065,7 +1093,7 @@ export type Member = Message<"quorate.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 23);
+  messageDesc(file_quorate_v1_cluster, 24);
 
 /**
  * The addresses of a server, each a name or an IP address with a port: `host:port`. At most 4,096 bytes together.
@@ -1107,7 +1135,7 @@ export type MemberAddress = Message<"quorate.v1.MemberAddress"> & {
  * Use `create(MemberAddressSchema)` to create a new message.
  */
 export const MemberAddressSchema: GenMessage<MemberAddress> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 24);
+  messageDesc(file_quorate_v1_cluster, 25);
 
 /**
  * One member of a configuration.
@@ -1142,7 +1170,7 @@ export type MemberSpec = Message<"quorate.v1.MemberSpec"> & {
  * Use `create(MemberSpecSchema)` to create a new message.
  */
 export const MemberSpecSchema: GenMessage<MemberSpec> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 25);
+  messageDesc(file_quorate_v1_cluster, 26);
 
 /**
  * See ClusterService.Reconfigure.
@@ -1186,7 +1214,7 @@ export type ReconfigureRequest = Message<"quorate.v1.ReconfigureRequest"> & {
  * Use `create(ReconfigureRequestSchema)` to create a new message.
  */
 export const ReconfigureRequestSchema: GenMessage<ReconfigureRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 26);
+  messageDesc(file_quorate_v1_cluster, 27);
 
 /**
  * All servers of an ensemble.
@@ -1207,7 +1235,7 @@ export type MemberList = Message<"quorate.v1.MemberList"> & {
  * Use `create(MemberListSchema)` to create a new message.
  */
 export const MemberListSchema: GenMessage<MemberList> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 27);
+  messageDesc(file_quorate_v1_cluster, 28);
 
 /**
  * Changes to single members, applied together.
@@ -1235,7 +1263,7 @@ export type MemberSteps = Message<"quorate.v1.MemberSteps"> & {
  * Use `create(MemberStepsSchema)` to create a new message.
  */
 export const MemberStepsSchema: GenMessage<MemberSteps> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 28);
+  messageDesc(file_quorate_v1_cluster, 29);
 
 /**
  * See ClusterService.Reconfigure.
@@ -1270,7 +1298,7 @@ export type ReconfigureResponse = Message<"quorate.v1.ReconfigureResponse"> & {
  * Use `create(ReconfigureResponseSchema)` to create a new message.
  */
 export const ReconfigureResponseSchema: GenMessage<ReconfigureResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 29);
+  messageDesc(file_quorate_v1_cluster, 30);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -1291,7 +1319,7 @@ export type TransferLeadershipRequest = Message<"quorate.v1.TransferLeadershipRe
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 30);
+  messageDesc(file_quorate_v1_cluster, 31);
 
 /**
  * See ClusterService.TransferLeadership.
@@ -1319,7 +1347,7 @@ export type TransferLeadershipResponse = Message<"quorate.v1.TransferLeadershipR
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 31);
+  messageDesc(file_quorate_v1_cluster, 32);
 
 /**
  * See ClusterService.Digest.
@@ -1334,7 +1362,7 @@ export type DigestRequest = Message<"quorate.v1.DigestRequest"> & {
  * Use `create(DigestRequestSchema)` to create a new message.
  */
 export const DigestRequestSchema: GenMessage<DigestRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 32);
+  messageDesc(file_quorate_v1_cluster, 33);
 
 /**
  * See ClusterService.Digest.
@@ -1369,7 +1397,7 @@ export type DigestResponse = Message<"quorate.v1.DigestResponse"> & {
  * Use `create(DigestResponseSchema)` to create a new message.
  */
 export const DigestResponseSchema: GenMessage<DigestResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_cluster, 33);
+  messageDesc(file_quorate_v1_cluster, 34);
 
 /**
  * Whether a member votes.
@@ -1501,6 +1529,7 @@ export const ClusterService: GenService<{
    * of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the root's
    * ACL grants the caller every permission, as it does by default; THROTTLED while the server streams 4 other
    * snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a backup is restored.
+   * A caller with the scope `cluster:backup` needs no permission.
    *
    * @generated from rpc quorate.v1.ClusterService.Snapshot
    */

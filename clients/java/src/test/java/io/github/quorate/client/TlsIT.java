@@ -77,7 +77,9 @@ class TlsIT {
             + " --tls-cert=server.pem --tls-key=server.key --auth=auth.toml";
     server = process(program + options).start();
     port = readPort();
-    run(program + " token mint --key=local.key --subject=alice --scope=znode:read,znode:write");
+    // With these roles, the token is larger than a frame of HTTP/2.
+    String roles = (" --role=" + "r".repeat(80)).repeat(200);
+    run(program + " token mint --key=local.key --subject=alice" + roles);
     Files.copy(directory.resolve("output"), directory.resolve("token"));
   }
 

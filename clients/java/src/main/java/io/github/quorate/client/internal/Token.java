@@ -7,7 +7,7 @@ import io.github.quorate.client.Reason;
 /** A bearer token (RFC 6750), which authenticates the caller. */
 record Token(String text) {
   /** The servers' limit, in bytes. */
-  private static final int LENGTH_MAX = 8 * 1024;
+  private static final int LENGTH_MAX = 24 * 1024;
 
   /** Removes the white space around a token, and checks the token. */
   static Token parse(String text) {
@@ -17,7 +17,7 @@ record Token(String text) {
       throw refused("the token is empty");
     }
     if (token.length() > LENGTH_MAX) {
-      throw refused("the token is longer than 8 KiB, which servers do not accept");
+      throw refused("the token is longer than 24 KiB, which servers do not accept");
     }
     if (!token.chars().allMatch(character -> character > ' ' && character < 127)) {
       throw refused(

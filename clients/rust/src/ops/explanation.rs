@@ -1,0 +1,45 @@
+//! `ExplainAccess`: why a caller may or may not do something at a path.
+
+use std::time::Duration;
+
+use quorate_proto::v1;
+
+use super::rpc::{Reply, Rpc, RpcOperation};
+use crate::Client;
+use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::transport::operation::raise_min_zxid;
+use crate::transport::unary::{request, znode_service};
+
+impl Client {
+    /// Has a server try each action at a path without changing anything, and say why it is allowed or not. Needs no
+    /// scope. The paths in the texts include the chroot.
+    pub fn explain_access(&self, path: impl Into<String>) -> Rpc<ExplainAccess> {
+        let path = self.root.to_server(path.into());
+        Rpc::new(self, ExplainAccess(v1::ExplainAccessRequest { path, ..Default::default() }))
+    }
+}
+
+/// See [`Client::explain_access`].
+#[derive(Clone, Debug)]
+pub struct ExplainAccess(v1::ExplainAccessRequest);
+
+impl Rpc<ExplainAccess> {
+    /// Asks about another caller, who has these identities, each as `SCHEME:ID`. Needs the scope `cluster:admin`, and
+    /// the right to read the ACLs of the znode and of its parent.
+    pub fn of(mut self, identities: Vec<String>) -> Rpc<ExplainAccess> {
+        self.operation.0.identities = identities;
+        self
+    }
+}
+
+impl RpcOperation for ExplainAccess {
+    type Output = v1::ExplainAccessResponse;
+
+    const WRITES: bool = false;
+
+    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
+        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        let response = znode_service(channel).explain_access(request(self.0, timeout)).await?.into_inner();
+        Ok((response.header, response))
+    }
+}
