@@ -3,6 +3,9 @@
 //! | file | content |
 //! | --- | --- |
 //! | `issuer` | signs the tokens of the tests |
+//! | `site` | a server whose auth file a test writes |
+//! | `rights`, `rights_model` | what grants, scopes and certificates allow: examples, and random ones against a model |
+//! | `withdrawal`, `lapsed_sessions` | each way to take access away ends it in each API, and frees the caller's locks |
 //! | `access` | requests an entry point with each kind of credentials |
 //! | `tenant_access` | the same for callers in several tenants |
 //! | `grpc`, `rest`, `zookeeper` | what each entry point of an API needs |
@@ -31,6 +34,7 @@ mod commands;
 mod grpc;
 mod guards;
 mod issuer;
+mod lapsed_sessions;
 mod load;
 mod migration;
 mod neighbours;
@@ -41,10 +45,14 @@ mod providers;
 mod proxies;
 mod quick_start;
 mod rest;
+mod rights;
+mod rights_model;
 mod secrets;
+mod site;
 mod streams;
 mod tenant_access;
 mod tenants;
+mod withdrawal;
 mod without_quorum;
 mod zookeeper;
 
@@ -77,6 +85,15 @@ async fn wait_for_status(rest: &RestClient, target: &str, token: Option<&str>, s
             return;
         }
         assert!(Instant::now() < deadline, "{target}: expected {status}, got {response:?}");
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Waits until a condition holds.
+async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let deadline = Instant::now() + WAIT_MAX;
+    while !holds().await {
+        assert!(Instant::now() < deadline, "this has not happened: {what}");
         sleep(Duration::from_millis(50)).await;
     }
 }

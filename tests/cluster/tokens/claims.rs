@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::{Method, StatusCode};
 use quorate_client::Client;
 use quorate_jute::Request;
@@ -9,7 +11,8 @@ use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{RestClient, Server};
 use serde_json::{Value, json};
 
-use super::issuer::{Issuer, SCOPES};
+use super::issuer::{Issuer, SCOPES, now};
+use super::site::Site;
 use super::zookeeper::{authenticate, call};
 use super::{get, request_metrics};
 
@@ -80,4 +83,39 @@ async fn only_groups_that_are_tenants_count_in_each_api() {
     assert_eq!(get(&server.rest(), "/v1/whoami", Some(&token)).await.json()["tenants"], json!(["bank", "shop"]));
     assert_eq!(call(&mut zookeeper, 2, &read).await, None);
     request_metrics(&server, &issuer).await;
+}
+
+#[tokio::test]
+async fn tokens_of_entra_id_with_all_groups_work_in_each_api() {
+    let site = Site::start("roles_claim = '/groups'\nlifetime_max = '25h'").await;
+    let groups: Vec<String> = (0..200).map(|number| format!("{number:08}-c9e6-4f4e-9d5b-0f3a7c1b2d4e")).collect();
+    // The further claim takes the token near its limit, and its header beyond one frame of HTTP/2.
+    let claims = json!({"groups": groups, "iat": now() - 300, "exp": now() + 86_400, "more": "x".repeat(10_000)});
+    site.run(&claims, &format!("quorate create /a x role:test/{}:r; quorate get /a", groups[199]), 0);
+    assert_eq!(get(&site.server.rest(), "/v1/znodes/a", Some(&site.issuer.token_with(&claims))).await.body, "x");
+    let read = Request::GetData { path: "/a".into(), watch: false };
+    assert_eq!(call(&mut site.zookeeper(&[claims]).await, 1, &read).await, Some(0));
+}
+
+#[tokio::test]
+async fn service_token_of_cognito_needs_audience_claim() {
+    for (setting, expected) in [("", [false, false, true]), ("audience_claim = '/client_id'", [true, false, false])] {
+        let site = Site::start(setting).await;
+        let claims =
+            [json!({"aud": null, "client_id": "quorate"}), json!({"aud": null, "client_id": "other"}), json!({})];
+        for (claims, is_accepted) in claims.iter().zip(expected) {
+            assert_eq!(site.client(claims).caller().await.is_ok(), is_accepted, "{setting}: {claims}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_keys_for_tokens_in_a_bundle_of_spiffe_count() {
+    let (issuer, authority) = (Issuer::new(&[]), Issuer::new(&[]));
+    let key = |of: &Issuer, usage| json!({"kty": "OKP", "crv": "Ed25519", "use": usage, "x": URL_SAFE_NO_PAD.encode(of.public_key_bytes())});
+    let bundle = json!({"keys": [key(&authority, "x509-svid"), key(&issuer, "jwt-svid")], "spiffe_sequence": 1});
+    fs::write(issuer.auth_file().with_file_name("test.pub"), bundle.to_string()).unwrap();
+    let (server, claims) = (issuer.start_server(&[]), json!({"sub": "spiffe://mesh/sa/web"}));
+    assert_eq!(write(&server.rest(), &issuer, claims.clone()).await, StatusCode::CREATED);
+    assert_eq!(write(&server.rest(), &authority, claims).await, StatusCode::UNAUTHORIZED);
 }

@@ -39,3 +39,17 @@ async fn tests_of_kazoo_pass_in_a_tenant() {
     kazoo.arg("tenant").env("QUORATE_BIN", server_binary()).env("QUORATE_HTTP", "invalid");
     run(&mut kazoo, Stdio::null()).await;
 }
+
+#[tokio::test]
+async fn kazoo_keeps_its_lock_only_with_a_valid_token() {
+    // Installs kazoo, which may take longer than the token lasts.
+    run(Command::new(source("../kazoo/run")).args(["python", "-V"]), Stdio::null()).await;
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let token = files.mint("--subject operator --scope cluster:admin");
+    Client::builder().addresses([server.address("grpc")]).token(token).build().create_tenant("shop").await.unwrap();
+    let mut kazoo = Command::new(source("../kazoo/run"));
+    kazoo.arg("python").arg(source("lapsed_token.py")).arg(format!("{}/tenants/shop", server.address("zookeeper")));
+    kazoo.args(["1s", "1h"].map(|ttl| files.mint(&format!("--subject app --tenant shop --ttl {ttl}"))));
+    run(&mut kazoo, Stdio::null()).await;
+}

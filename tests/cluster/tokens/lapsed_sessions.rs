@@ -1,0 +1,67 @@
+//! A ZooKeeper client whose token has lapsed still has the secret of its session. That must not keep its locks.
+
+use std::time::Duration;
+
+use quorate_client::Client;
+use quorate_jute::{ConnectRequest, Create, OpCode, Request};
+use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
+use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::issuer::{Issuer, SCOPES, now};
+use super::wait_until;
+use super::zookeeper::{authenticate, call};
+
+const TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Two holders reconnect to all servers in turn, and ping. Only one of them has a new token besides the expired one.
+async fn check(anonymous: &[&str], tenant: Option<&str>) {
+    let issuer = Issuer::new(anonymous);
+    let ensemble = Ensemble::start_with(EnsembleOptions { arguments: issuer.server_arguments(), ..Default::default() });
+    let operator =
+        Client::builder().addresses([ensemble.server(1).address("grpc")]).token(issuer.token(&SCOPES)).build();
+    wait_until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
+    let address = |turn: usize| ensemble.server((turn % 3) as u8 + 1).address("zookeeper").parse().unwrap();
+    let valid = tenant.map_or(issuer.token(&SCOPES), |tenant| issuer.token_in(tenant));
+    let expired = issuer.token_with(&json!({"exp": now() - 60}));
+    let hold = async |name: &str, tokens: &[&str]| {
+        let new = Connection::new_session(TIMEOUT.as_millis() as i32);
+        let (mut first, session) = Connection::connect(address(0), &new).await.unwrap();
+        let (session, path) =
+            (session.unwrap(), tenant.map_or(name.to_owned(), |tenant| format!("/tenants/{tenant}{name}")));
+        let (opcode, acl, flags) = (OpCode::Create, Some(vec![OPEN_ACL]), create_flags::EPHEMERAL);
+        let create = Request::Create(Create { opcode, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 });
+        assert_eq!([authenticate(&mut first, &valid).await, call(&mut first, 1, &create).await], [Some(0); 2]);
+        let resume = ConnectRequest { session_id: session.session_id, password: Some(&session.password), ..new };
+        let (start, mut turn, mut pongs) = (Instant::now(), 0, 0);
+        wait_until("twice the timeout", async || {
+            turn += 1;
+            let (mut connection, _) = Connection::connect(address(turn), &resume).await.unwrap();
+            for token in tokens {
+                authenticate(&mut connection, token).await;
+            }
+            pongs += usize::from(call(&mut connection, 1, &Request::Ping).await.is_some());
+            start.elapsed() > 2 * TIMEOUT
+        })
+        .await;
+        (pongs > 0, operator.with_token(&valid).exists(name).await.unwrap().stat.is_some())
+    };
+    let tokens = [expired.as_str(), &valid];
+    assert_eq!(tokio::join!(hold("/lapsed", &tokens[..1]), hold("/renewed", &tokens)), ((false, false), (true, true)));
+}
+
+#[tokio::test]
+async fn client_without_rights_loses_its_session() {
+    check(&[], None).await;
+}
+
+#[tokio::test]
+async fn anonymous_reader_keeps_no_lock() {
+    check(&["znode:read"], None).await;
+}
+
+#[tokio::test]
+async fn anonymous_writer_keeps_no_lock_in_a_tenant() {
+    check(&["znode:read", "znode:write"], Some("shop")).await;
+}
