@@ -1,11 +1,14 @@
 //! `Input`: the events that a replica handles, as plain data.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use quorate_tree::Tree;
-use quorate_types::{LogPosition, OutboxId, Request, ServerId, Tag, WatchId, Zxid};
-use quorate_zab::{ConnectionId, LogRead, SnapshotBase};
+use quorate_types::{LogPosition, OutboxId, Request, ServerId, Tag, TimelineId, WatchId, Zxid};
+use quorate_zab::{ConnectionId, LogRead, Members, SnapshotBase};
+
+use crate::MemberLines;
 
 /// An event for [`crate::Replica::step`].
 #[derive(Debug)]
@@ -34,6 +37,31 @@ pub enum Input {
         connection: ConnectionId,
         base: SnapshotBase,
     },
+    /// Writes these lines to `/zookeeper/config` if they differ from its content. A standalone server has no lines and
+    /// leaves the znode empty.
+    PublishConfig(Option<MemberLines>),
+    /// Proposes a random number as the id of the timeline, if it [has none](crate::Replica::lacks_timeline_id).
+    NameTimeline(TimelineId),
+    Control(Control),
+}
+
+/// Changes what later steps do. It has no effects itself, so the driver may also send it between two turns.
+#[derive(Debug)]
+pub enum Control {
+    /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so that
+    /// the writes of the others wait less.
+    Shared(bool),
+    /// Postpones the reads of these [waiting readers](crate::Workload::waiting_readers). Their clients first have to
+    /// read earlier replies. Otherwise the outboxes could exceed their limit.
+    SuspendReads(BTreeSet<OutboxId>),
+    /// Allows the postponed reads of an outbox again.
+    ResumeReads(OutboxId),
+    /// Begins to transfer leadership to the most up-to-date voter, because this server is about to stop. Ignored if this
+    /// server does not lead, or no voter can take over yet: see [`crate::Workload::is_transferring`].
+    TransferLeadership,
+    /// The changed member list of this server's configuration file, which is announced to every new leader. The list has
+    /// the version of the configuration to replace, and empty addresses.
+    MemberList(Members),
 }
 
 /// A report of a disk thread.

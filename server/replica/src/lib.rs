@@ -90,11 +90,11 @@ mod writes;
 
 pub use config::Config;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
-pub use input::{ClientInput, DiskInput, Input, LoadedState, Order, SpaceLevel};
+pub use input::{ClientInput, Control, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
-pub use replica::Replica;
+pub use replica::{Replica, Workload};
 pub use watch::ids::WatchIds;
 pub use watch::sample::SampledWatch;
 pub use writes::UnknownTxn;

@@ -221,22 +221,20 @@ impl Pipeline {
         }
     }
 
-    /// Suspends the local requests that wait for the budget of the next turn, in all outboxes for which `must_read`
-    /// returns true.
-    pub(crate) fn suspend(&mut self, mut must_read: impl FnMut(OutboxId) -> bool) {
+    /// The outboxes whose local requests wait for the budget of the next turn.
+    pub(crate) fn ready(&self) -> impl Iterator<Item = OutboxId> {
+        self.ready.iter().copied()
+    }
+
+    /// Suspends the local requests of these outboxes, which are [ready](Self::ready).
+    pub(crate) fn suspend(&mut self, outboxes: BTreeSet<OutboxId>) {
         // Suspended requests count towards a limit that all clients share. Above half of it, no others are suspended:
         // otherwise clients that never read could use up the limit.
         if self.waiting_bytes() >= crate::limits::WAITING_BYTES_MAX / 2 {
             return;
         }
-        let suspended = &mut self.suspended;
-        self.ready.retain(|outbox| {
-            let is_suspended = must_read(*outbox);
-            if is_suspended {
-                suspended.insert(*outbox);
-            }
-            !is_suspended
-        });
+        self.ready.retain(|outbox| !outboxes.contains(outbox));
+        self.suspended.extend(outboxes);
     }
 
     /// Continues with the local requests of an outbox, if they are suspended.

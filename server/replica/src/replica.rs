@@ -5,27 +5,27 @@
 //! requests to the components, and `outputs` the outputs of agreement. `backlog` has the work that takes several turns.
 
 mod backlog;
+mod queries;
+mod workload;
 
-use alloc::collections::BTreeMap;
-
-use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role, ServerId, TenantName, TimelineId};
-use quorate_zab::{Digest, Member, Members, Zab};
+use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role};
+use quorate_zab::{Digest, Zab};
 
-use crate::agreement::{Agreement, ExpectedDigests, Serving};
+pub use self::workload::Workload;
+use crate::agreement::{Agreement, ExpectedDigests};
 use crate::config::Config;
 use crate::context::Context;
 use crate::disk_space::DiskSpace;
 use crate::effect::{Delivery, Effects};
 use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
-use crate::input::{ClientInput, DiskInput, Input, LoadedState, SpaceLevel};
+use crate::input::{ClientInput, Control, DiskInput, Input, LoadedState, SpaceLevel};
 use crate::installation::Installation;
 use crate::keep_alives::KeepAlives;
 use crate::learner_requests::LearnerRequests;
 use crate::membership::Membership;
-use crate::membership::config_znode::{self, ConfigZnode, MemberLines};
+use crate::membership::config_znode::ConfigZnode;
 use crate::memory::MemoryUsage;
 use crate::reads::counts::Counts;
 use crate::reads::long_lists::LongLists;
@@ -43,12 +43,7 @@ use crate::{limits, writes};
 /// The deterministic part of one server.
 ///
 /// In each turn, the driver calls [`Replica::step`] for each input, then [`Replica::flush`] once, then carries out the
-/// [effects](Replica::effects_mut). The replica controls the driver:
-/// - While [`Replica::is_busy`], the driver reads no requests of callers without a tenant.
-/// - While [`Replica::is_busy_for`] a tenant, the driver reads no requests of that tenant's callers.
-/// - While a tenant [`Replica::has_full_window`], the driver reads no writes of that tenant's callers.
-/// - Once [`Replica::is_flush_due`], the driver reads no further requests in this turn.
-/// - While [`Replica::has_work`], the driver starts the next turn immediately.
+/// [effects](Replica::effects_mut). The [`Workload`] tells the driver which inputs have to wait.
 #[derive(Debug)]
 pub struct Replica {
     pub(crate) cx: Context,
@@ -80,7 +75,7 @@ pub struct Replica {
     pub(crate) decide_budget: WorkBudget,
     /// The work for committed txns and their events since the last flush.
     pub(crate) apply_budget: WorkBudget,
-    /// See [`Replica::has_work`].
+    /// See [`Workload::has_work`].
     has_work: bool,
 }
 
@@ -134,33 +129,40 @@ impl Replica {
 
     /// Handles one input. Never blocks and never fails: errors are sent as replies.
     pub fn step(&mut self, input: Input, now: Now) {
-        if let Input::Client(input @ ClientInput::Lagged { .. }) = input {
+        match input {
+            Input::Control(control) => self.control(control),
+            Input::Tick { received_until_ms } => self.run(now, |replica| replica.tick(received_until_ms)),
+            Input::Disk(input) => self.run(now, |replica| replica.step_disk(input)),
             // No txn that waits may be applied yet: the driver reports lagged watches one by one, and their outboxes
             // would pass on the events for those that it has not reported.
-            return self.step_client(input);
-        }
-        self.run(now, |replica| match input {
-            Input::Tick { received_until_ms } => replica.tick(received_until_ms),
-            Input::Disk(input) => replica.step_disk(input),
-            Input::Client(input) => replica.step_client(input),
+            Input::Client(input @ ClientInput::Lagged { .. }) => self.step_client(input),
+            Input::Client(input) => self.run(now, |replica| replica.step_client(input)),
             Input::Peer(quorate_zab::Input::SnapshotFailed(connection))
-                if replica.cx.agreement.zab.role() == Role::Leading =>
+                if self.cx.agreement.zab.role() == Role::Leading =>
             {
-                replica.snapshots.on_unreadable(Some(connection), &mut replica.cx);
+                self.run(now, |replica| replica.snapshots.on_unreadable(Some(connection), &mut replica.cx));
             }
-            Input::Peer(input) => replica.cx.agreement.step(now.monotonic_ms, input),
-            Input::AddressChecked { number, server, refusal } => {
+            Input::Peer(input) => self.run(now, |replica| replica.cx.agreement.step(now.monotonic_ms, input)),
+            Input::AddressChecked { number, server, refusal } => self.run(now, |replica| {
                 replica.membership.on_address_checked(number, server, refusal, &mut replica.cx);
-            }
-            Input::SnapshotReceived { connection, base } => {
+            }),
+            Input::SnapshotReceived { connection, base } => self.run(now, |replica| {
                 replica.cx.agreement.step(now.monotonic_ms, quorate_zab::Input::SnapshotReceived { connection, base });
                 replica.settle();
                 // Agreement ignores the snapshot if the connection to the leader has ended.
                 if let Some(installation) = &mut replica.installation {
                     installation.connection = Some(connection);
                 }
+            }),
+            Input::PublishConfig(lines) => self.run(now, |replica| {
+                replica.config_znode.publish(lines.as_ref(), replica.disk_space.is_full(), &mut replica.cx);
+            }),
+            Input::NameTimeline(id) => {
+                if self.lacks_timeline_id() {
+                    self.run(now, |replica| replica.timeline.propose(id, &mut replica.cx));
+                }
             }
-        });
+        }
     }
 
     /// Ends a batch of steps: executes one slice of each long-running task, and updates the hints for the log.
@@ -204,6 +206,11 @@ impl Replica {
         &self.cx.effects
     }
 
+    #[must_use]
+    pub fn workload(&self) -> Workload<'_> {
+        Workload(self)
+    }
+
     /// Runs `step` at the given time, then handles the work that results from it.
     fn run(&mut self, now: Now, step: impl FnOnce(&mut Replica)) {
         self.cx.now = now;
@@ -231,6 +238,16 @@ impl Replica {
     }
 
     // ---- Inputs ----------------------------------------------------------------------------------------------------
+
+    fn control(&mut self, control: Control) {
+        match control {
+            Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
+            Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
+            Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
+            Control::TransferLeadership => _ = self.cx.agreement.zab.transfer(None),
+            Control::MemberList(list) => self.membership.announce_member_list(list),
+        }
+    }
 
     fn tick(&mut self, received_until_ms: u64) {
         let now_ms = self.cx.now_ms();
@@ -377,181 +394,6 @@ impl Replica {
         let detail = "this server's state may be out of date; connect to another server";
         for outbox in outboxes {
             self.close_with_error(outbox, Error::new(Code::Unavailable, detail));
-        }
-    }
-
-    // ---- State for the driver --------------------------------------------------------------------------------------
-
-    /// Whether the budget for new requests is spent, so that clients have to wait for the next flush.
-    #[must_use]
-    pub fn is_flush_due(&self) -> bool {
-        self.request_budget.is_spent() || self.decide_budget.has_spent(self.cx.config.write_budget_bytes)
-    }
-
-    /// Whether the callers without a tenant have to wait, because the limit of writes in flight or of waiting bytes is
-    /// reached. If there are tenants, these callers together have the share of one tenant. Below this share, they are
-    /// served until all clients together have reached twice the limit.
-    #[must_use]
-    pub fn is_busy(&self) -> bool {
-        let is_share_used = || self.cx.pipeline.load.is_common_share_used(self.cx.agreement.zab.voter_count());
-        self.has_reached_limits(1)
-            && (self.cx.tree.tenants().is_empty() || is_share_used() || self.has_reached_limits(2))
-    }
-
-    /// Whether the callers of a tenant have to wait, because the tenant has used up its share of the limits. Below its
-    /// share, a tenant is served until all clients together have reached twice the limits.
-    #[must_use]
-    pub fn is_busy_for(&self, tenant: &TenantName) -> bool {
-        self.cx.pipeline.load.has_used_share(tenant, self.cx.agreement.zab.voter_count()) || self.has_reached_limits(2)
-    }
-
-    /// Whether the writes of a tenant have to wait, because more of them would delay the writes of others.
-    #[must_use]
-    pub fn has_full_window(&self, tenant: &TenantName) -> bool {
-        self.cx.pipeline.load.has_full_window(tenant)
-    }
-
-    /// Sets whether several tenants use this server at the moment. Then each of them may have fewer writes in flight,
-    /// so that the writes of the others wait less.
-    pub fn set_shared(&mut self, is_shared: bool) {
-        self.cx.pipeline.load.is_shared = is_shared;
-    }
-
-    /// Whether the writes in flight or the waiting bytes have reached `factor` times their limit.
-    fn has_reached_limits(&self, factor: usize) -> bool {
-        let (last, applied) = (self.cx.agreement.zab.history().last(), self.cx.tree.applied());
-        // The difference of two zxids is a number of records only within one epoch.
-        let records = last.0.saturating_sub(applied.0);
-        let bytes = self.in_flight.bytes().max(self.cx.agreement.unapplied_bytes() as u64);
-        bytes >= (factor * limits::IN_FLIGHT_BYTES_MAX) as u64
-            || (last.epoch() == applied.epoch() && records >= (factor * limits::IN_FLIGHT_RECORDS_MAX) as u64)
-            || self.cx.forwarded.bytes() >= factor * limits::FORWARDED_BYTES_MAX
-            || self.cx.pipeline.waiting_bytes() + self.cx.unanswered.answer_bytes()
-                >= factor * limits::WAITING_BYTES_MAX
-    }
-
-    /// Postpones the waiting reads of all outboxes for which `must_read` returns true, until [`Replica::resume_reads`].
-    /// The clients of these outboxes first have to read earlier replies. Otherwise the outboxes could exceed their
-    /// limit.
-    pub fn suspend_reads(&mut self, must_read: impl FnMut(OutboxId) -> bool) {
-        self.cx.pipeline.suspend(must_read);
-    }
-
-    /// Allows the postponed reads of an outbox again. They are answered from the next step on.
-    pub fn resume_reads(&mut self, outbox: OutboxId) {
-        self.cx.pipeline.resume(outbox);
-    }
-
-    /// Whether this ensemble accepts writes and serves sessions. While it follows ZooKeeper, it does not.
-    #[must_use]
-    pub fn decides(&self) -> bool {
-        takeover::decides(&self.cx)
-    }
-
-    /// Whether the driver has to start the next turn without waiting for input.
-    #[must_use]
-    pub fn has_work(&self) -> bool {
-        self.has_work
-    }
-
-    /// Whether clients of this server wait for replies to writes, and there is a leader that can decide these writes.
-    #[must_use]
-    pub fn expects_write_replies(&self) -> bool {
-        self.cx.agreement.serving() != Serving::No && self.cx.pipeline.has_unanswered_writes()
-    }
-
-    /// Whether no request of a client waits here, or still counts towards a limit.
-    #[must_use]
-    pub fn has_answered_all(&self) -> bool {
-        self.cx.unanswered.is_idle() && self.cx.pipeline.load.is_idle() && self.cx.forwarded.is_empty()
-    }
-
-    /// Whether this server keeps anything about a session that has ended.
-    #[must_use]
-    pub fn has_ended_sessions(&self) -> bool {
-        self.sessions.has_ended_sessions(&self.cx.tree)
-    }
-
-    /// When the next [`Input::Tick`] is needed, on the monotonic clock. That may be earlier than the regular tick.
-    #[must_use]
-    pub fn wake_ms(&self) -> u64 {
-        self.cx.agreement.zab.wake_ms().min(self.keep_alives.wake_ms())
-    }
-
-    #[must_use]
-    pub fn tree(&self) -> &Tree {
-        &self.cx.tree
-    }
-
-    // ---- Membership and configuration ------------------------------------------------------------------------------
-
-    /// Begins to transfer leadership to the most up-to-date voter, because this server is about to stop. Returns
-    /// `false` if this server does not lead now, or no voter can take over yet: the driver retries.
-    pub fn transfer_leadership(&mut self) -> bool {
-        self.cx.agreement.zab.transfer(None).is_ok()
-    }
-
-    /// The newest configuration in the log.
-    #[must_use]
-    pub fn configured_members(&self) -> Option<&Members> {
-        self.cx.agreement.zab.history().configs().and_then(|configs| configs.newest())
-    }
-
-    /// The servers to connect to at start-up. May include this server.
-    #[must_use]
-    pub fn members(&self) -> BTreeMap<ServerId, Member> {
-        self.cx.agreement.zab.members()
-    }
-
-    /// The newest configuration if it is final and applied on this server; `None` during a reconfiguration.
-    #[must_use]
-    pub fn settled_members(&self) -> Option<&Members> {
-        config_znode::settled_members(&self.cx)
-    }
-
-    /// Sets the changed member list of this server's configuration file, which is announced to every new leader. The
-    /// list has the version of the configuration to replace, and empty addresses.
-    pub fn announce_member_list(&mut self, list: Members) {
-        self.membership.announce_member_list(list);
-    }
-
-    /// The configuration to publish with [`Replica::publish_config`], if this server leads and no reconfiguration is in
-    /// progress.
-    ///
-    /// The driver calls this in every turn before it delivers replies, and gets only new configurations. So the new
-    /// content of the znode is proposed before this server tells a client that the reconfiguration is complete. From
-    /// time to time the driver sets `includes_published`, in case a configuration could not be written, or was
-    /// overwritten.
-    #[must_use]
-    pub fn config_to_publish(&self, includes_published: bool) -> Option<&Members> {
-        self.config_znode.config_to_publish(includes_published, &self.cx)
-    }
-
-    /// Writes these lines to `/zookeeper/config` if they differ from its content. A standalone server has no lines and
-    /// leaves the znode empty.
-    pub fn publish_config(&mut self, lines: Option<&MemberLines>, now: Now) {
-        self.run(now, |replica| {
-            replica.config_znode.publish(lines, replica.disk_space.is_full(), &mut replica.cx);
-        });
-    }
-
-    /// The content of `/zookeeper/config`; `None` before a leader has written it.
-    #[must_use]
-    pub fn published_config(&self) -> Option<Bytes> {
-        config_znode::content(&self.cx.tree)
-    }
-
-    /// Whether the timeline has no id, and this server can propose one.
-    #[must_use]
-    pub fn lacks_timeline_id(&self) -> bool {
-        self.timeline.is_due(self.disk_space.is_full(), &self.cx)
-    }
-
-    /// Proposes `id`, a random number, as the id of the timeline, if the timeline [has
-    /// none](Replica::lacks_timeline_id).
-    pub fn propose_timeline_id(&mut self, id: TimelineId, now: Now) {
-        if self.lacks_timeline_id() {
-            self.run(now, |replica| replica.timeline.propose(id, &mut replica.cx));
         }
     }
 }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use quorate_auth::Authenticator;
 use quorate_peers::Peers;
 use quorate_peers::relocation::Relocation;
-use quorate_replica::{Halted, Replica};
+use quorate_replica::{Control, Halted, Input, Replica};
 use quorate_tree::Tenants;
 use quorate_types::{Code, Error, Now, Role, TenantState, TimelineId};
 use tokio::task::JoinHandle;
@@ -133,7 +133,10 @@ impl Driver {
             if !has_led || (status.role == Role::Following && status.serving) {
                 return;
             }
-            has_requested = has_requested || self.replica.transfer_leadership();
+            if !has_requested && !self.replica.workload().is_transferring() {
+                self.replica.step(Input::Control(Control::TransferLeadership), self.handles.clock.now());
+                has_requested = self.replica.workload().is_transferring();
+            }
             self.wait(timer.as_mut(), None).await;
             self.run_turn();
         }
@@ -191,7 +194,7 @@ impl Driver {
         if self.replica.lacks_timeline_id()
             && let Ok(id @ 1..) = getrandom::u64()
         {
-            self.replica.propose_timeline_id(TimelineId(id), now);
+            self.replica.step(Input::NameTimeline(TimelineId(id)), now);
         }
     }
 
@@ -271,7 +274,7 @@ impl Driver {
         self.handles.inbox.shared().is_drained()
             && self.scheduler.queues().is_empty()
             && status.durable == status.logged
-            && !self.replica.expects_write_replies()
+            && !self.replica.workload().expects_write_replies()
     }
 
     /// Closes all streams, and fails all calls.

@@ -12,7 +12,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use quorate_replica::{ClientInput, Delivery, Input, Order, Replica, limits};
+use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica, Workload, limits};
 use quorate_types::{Code, Error, Now, Origin, OutboxId, Request, Tag, TenantName, WatchId};
 
 use super::delivery_queue::DeliveryQueue;
@@ -109,14 +109,14 @@ impl Scheduler {
     /// Whether the next turn has to begin without waiting for input. A busy replica can continue only after another
     /// input, which starts a turn anyway.
     pub fn is_turn_due(&self, replica: &Replica) -> bool {
-        let has_work = replica.has_work() || !self.lagged.is_empty() || !self.lost.is_empty();
-        has_work || self.queues.waiting().any(|queue| can_serve(queue, replica))
+        let has_work = replica.workload().has_work() || !self.lagged.is_empty() || !self.lost.is_empty();
+        has_work || self.queues.waiting().any(|queue| can_serve(queue, replica.workload()))
     }
 
     /// The monotonic time of the next tick. Agreement may have a timeout before the regular one. A timeout in the past is
     /// due 1 ms after the last turn began, so that the loop does not spin.
     pub fn tick_due_ms(&self, replica: &Replica) -> u64 {
-        self.next_tick_ms.min(replica.wake_ms().max(self.turn_ms + 1))
+        self.next_tick_ms.min(replica.workload().wake_ms().max(self.turn_ms + 1))
     }
 
     /// The first half of a turn: steps the replica, and leaves `drained` empty. The caller then flushes the replica,
@@ -143,7 +143,7 @@ impl Scheduler {
         for outbox in drained.ready.drain(..) {
             // The outbox may have got further replies since it was read.
             if self.delivery_queues.get(&outbox).is_some_and(|queue| !queue.is_full()) {
-                replica.resume_reads(outbox);
+                replica.step(Input::Control(Control::ResumeReads(outbox)), now);
             }
             replica.step(Input::Client(ClientInput::Ready { outbox }), now);
         }
@@ -187,20 +187,20 @@ impl Scheduler {
     /// Processes client items until the turn is full, from the queue of each tenant.
     fn step_clients(&mut self, replica: &mut Replica, host: &mut impl Host, now: Now) {
         let is_shared = self.queues.are_shared(now.monotonic_ms);
-        replica.set_shared(is_shared);
+        replica.step(Input::Control(Control::Shared(is_shared)), now);
         self.operations_left = if is_shared { SHARED_TURN_OPERATIONS_MAX } else { TURN_OPERATIONS_MAX };
         let mut skipped = Vec::new();
         while self.has_turn_capacity(replica)
             && let Some(mut queue) = self.queues.begin()
         {
-            if !can_serve(&queue, replica) {
+            if !can_serve(&queue, replica.workload()) {
                 skipped.push(queue);
                 continue;
             }
             // Callers without a tenant wait for a busy replica only between items, never in the middle of a batch.
             while self.can_process_more(&queue, replica)
-                && (queue.tenant.is_some() || !replica.is_busy())
-                && let Some(Arrived { item, since_ms }) = queue.pop(may_write(&queue, replica))
+                && (queue.tenant.is_some() || !replica.workload().is_busy())
+                && let Some(Arrived { item, since_ms }) = queue.pop(may_write(&queue, replica.workload()))
             {
                 if let Some(item) = self.step_item(item, &mut queue, replica, host, now) {
                     queue.push(Arrived { item, since_ms });
@@ -215,14 +215,14 @@ impl Scheduler {
     }
 
     fn has_turn_capacity(&self, replica: &Replica) -> bool {
-        self.operations_left > 0 && !replica.is_flush_due()
+        self.operations_left > 0 && !replica.workload().is_flush_due()
     }
 
     /// Whether the next request of a batch can be processed.
     fn can_process_more(&self, queue: &TenantQueue, replica: &Replica) -> bool {
         self.has_turn_capacity(replica)
             && queue.has_credit()
-            && !queue.tenant.as_ref().is_some_and(|tenant| replica.is_busy_for(tenant))
+            && !queue.tenant.as_ref().is_some_and(|tenant| replica.workload().is_busy_for(tenant))
     }
 
     /// Returns the rest of the item if it needs another turn.
@@ -272,7 +272,7 @@ impl Scheduler {
         }
         let mut batch = delivery_queue.keep_if_full(batch)?;
         while self.can_process_more(queue, replica)
-            && batch.front().is_some_and(|(_, request)| !is_write(request) || may_write(queue, replica))
+            && batch.front().is_some_and(|(_, request)| !is_write(request) || may_write(queue, replica.workload()))
             && let Some((tag, request)) = batch.pop_front()
         {
             self.step_request((outbox, tag, request), queue, replica, host, now);
@@ -326,7 +326,9 @@ impl Scheduler {
             }
         }
         drop(deliveries);
-        replica.suspend_reads(|outbox| self.delivery_queues.get(&outbox).is_some_and(|queue| queue.is_full()));
+        let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());
+        let full = replica.workload().waiting_readers().filter(is_full).collect();
+        replica.step(Input::Control(Control::SuspendReads(full)), now);
     }
 
     /// See [`TenantQueues::take_expired_calls`]. Call it after the deliveries of a tick.
@@ -356,11 +358,11 @@ impl Scheduler {
 }
 
 /// Whether the replica accepts any request that may be in the queue.
-fn can_serve(queue: &TenantQueue, replica: &Replica) -> bool {
-    let is_busy = queue.tenant.as_ref().map_or_else(|| replica.is_busy(), |own| replica.is_busy_for(own));
-    !is_busy && queue.has_next(may_write(queue, replica))
+fn can_serve(queue: &TenantQueue, workload: Workload<'_>) -> bool {
+    let is_busy = queue.tenant.as_ref().map_or_else(|| workload.is_busy(), |own| workload.is_busy_for(own));
+    !is_busy && queue.has_next(may_write(queue, workload))
 }
 
-fn may_write(queue: &TenantQueue, replica: &Replica) -> bool {
-    !queue.tenant.as_ref().is_some_and(|tenant| replica.has_full_window(tenant))
+fn may_write(queue: &TenantQueue, workload: Workload<'_>) -> bool {
+    !queue.tenant.as_ref().is_some_and(|tenant| workload.has_full_window(tenant))
 }

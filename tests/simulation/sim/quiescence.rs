@@ -126,7 +126,11 @@ impl World {
         });
         self.check_final_state();
         self.wait_for("the end of all requests that wait in a replica", LIMIT_MS, |world| {
-            world.servers.iter().flat_map(|server| &server.process).all(|process| process.replica.has_answered_all())
+            world
+                .servers
+                .iter()
+                .flat_map(|server| &server.process)
+                .all(|process| process.replica.workload().has_answered_all())
         });
     }
 

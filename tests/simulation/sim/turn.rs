@@ -164,10 +164,10 @@ impl World {
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;
         self.checker.sessions.on_turn(id, has_ticked);
         if let Some(lines) = replica.config_to_publish(has_ticked).map(member_lines) {
-            replica.publish_config(Some(&lines), now);
+            replica.step(Input::PublishConfig(Some(lines)), now);
         }
         if replica.lacks_timeline_id() {
-            replica.propose_timeline_id(TimelineId(now.wall_ms as u64 | 1), now);
+            replica.step(Input::NameTimeline(TimelineId(now.wall_ms as u64 | 1)), now);
         }
         replica.flush(now);
         let effects = replica.effects();

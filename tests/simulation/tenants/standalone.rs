@@ -37,7 +37,7 @@ impl StandaloneServer {
         loop {
             match self.unsynced.take() {
                 Some(token) => self.step(Input::Disk(DiskInput::Synced { incarnation: INCARNATION, token })),
-                None if self.replica.has_work() => self.flush(),
+                None if self.replica.workload().has_work() => self.flush(),
                 None => return,
             }
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_net::threads::ApiThreads;
-use quorate_replica::Replica;
+use quorate_replica::{Control, Input, Replica};
 use quorate_runtime::audit::AuditLog;
 use quorate_runtime::clock::Clock;
 use quorate_runtime::disk::Disk;
@@ -30,7 +30,7 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, incarnation)?;
     let handles = create_handles(config, &found.meta, incarnation, clock)?;
     let mut replica = recovery.finish(clock.now());
-    apply_settings(config, &mut replica)?;
+    apply_settings(config, &mut replica, clock)?;
     handles.published.set_recovered(&replica);
     let dir = snapshots.dir().clone();
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
@@ -56,7 +56,7 @@ fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) 
 }
 
 /// Compares the recovered state with the settings of the takeover and of the members.
-fn apply_settings(config: &Config, replica: &mut Replica) -> Result<(), StartError> {
+fn apply_settings(config: &Config, replica: &mut Replica, clock: Clock) -> Result<(), StartError> {
     let path = &config.data_dir;
     if !config.takeover.follow.is_empty() && replica.tree().takeover().is_none() && !replica.tree().is_unused() {
         return Err(StartError::NotEmpty { path: path.clone() });
@@ -64,7 +64,7 @@ fn apply_settings(config: &Config, replica: &mut Replica) -> Result<(), StartErr
     if let Some(ensemble) = config.ensemble.as_ref().filter(|ensemble| ensemble.defines_membership) {
         let changed = member_list::detect_change(path, &ensemble.founding, replica.configured_members());
         let changed = changed.map_err(|source| StartError::DataDir { path: path.clone(), source })?;
-        changed.into_iter().for_each(|list| replica.announce_member_list(list));
+        changed.into_iter().for_each(|list| replica.step(Input::Control(Control::MemberList(list)), clock.now()));
     }
     Ok(())
 }

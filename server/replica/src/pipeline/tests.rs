@@ -66,16 +66,16 @@ fn suspended_requests_wait_until_they_are_resumed() {
     pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
     (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync(), Arrival::in_turn(1)));
     complete(&mut pipeline, 1);
-    pipeline.suspend(|_| false);
+    pipeline.suspend([].into());
     assert!(pipeline.has_ready());
-    pipeline.suspend(|outbox| outbox == OUTBOX);
+    pipeline.suspend([OUTBOX].into());
     assert!(pipeline.next_local().is_none() && !pipeline.has_ready());
     for tag in 2..=3 {
         pipeline.resume(OUTBOX);
         assert_eq!(pipeline.next_local().map(|(_, tag, ..)| tag), Some(Tag(tag)));
         assert!(pipeline.next_local().is_none());
         assert_eq!(complete(&mut pipeline, tag), [tag]);
-        pipeline.suspend(|_| true);
+        pipeline.suspend(pipeline.ready().collect());
     }
     pipeline.resume(OUTBOX);
     assert!(pipeline.next_local().is_none());

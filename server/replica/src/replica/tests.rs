@@ -13,10 +13,11 @@ mod write_budget;
 use std::sync::Arc;
 use std::vec::Vec;
 
+use bytes::Bytes;
 use quorate_types::{
     Caller, ClusterId, Consistency, CreateMode, Epoch, LocalOp, LogPosition, Op, Path, Precondition, ReadOp, Reply,
-    Request, Response, SessionId, SessionSecret, StreamTree, StreamWatch, Tag, Update, WatchId, WatchOp, WatchScope,
-    WriteOp, Zxid,
+    Request, Response, ServerId, SessionId, SessionSecret, StreamTree, StreamWatch, Tag, TimelineId, Update, WatchId,
+    WatchOp, WatchScope, WriteOp, Zxid,
 };
 use quorate_zab::Promise;
 
@@ -103,7 +104,7 @@ impl Server {
     }
 
     fn set_timeline_id(&mut self, id: TimelineId) {
-        self.replica.propose_timeline_id(id, self.now);
+        self.replica.step(Input::NameTimeline(id), self.now);
         self.flush();
         self.sync_all();
     }
@@ -481,16 +482,16 @@ fn replica_is_busy_while_too_many_bytes_wait_for_the_disk() {
     let read = ReadOp::Get { path: path(&std::format!("/{}", "x".repeat(1_000))) };
     let large_read = || LocalOp::MultiRead(std::vec![read.clone(); 4_000].into());
     let mut tag = 2;
-    while !server.replica.is_busy() {
+    while !server.replica.workload().is_busy() {
         assert!(tag < 100, "waiting bytes are not limited");
         server.send(1, tag, large_read());
         tag += 1;
     }
     server.sync_all();
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         server.flush();
     }
-    assert!(!server.replica.is_busy());
+    assert!(!server.replica.workload().is_busy());
     assert_eq!(server.take_replies().len() as u64, tag - 1);
 }
 

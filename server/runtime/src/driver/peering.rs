@@ -44,7 +44,7 @@ impl Peering {
         let published = || replica.published_config().unwrap_or_default();
         let format = |members| self.peers.as_ref().map(|peers| peers.format_members(members, &published()));
         if let Some(lines) = replica.config_to_publish(includes_published).map(format) {
-            replica.publish_config(lines.as_ref(), now);
+            replica.step(Input::PublishConfig(lines), now);
         }
     }
 

@@ -29,7 +29,7 @@ fn leader_decides_forwarded_writes_over_several_turns_and_in_their_order() {
     for decided in [2, 4, 6, 8] {
         world.handle_effects(leader);
         let replica = &world.servers[&leader].replica;
-        assert_eq!((replica.cx.pending.len(), replica.has_work()), (decided, decided < 8));
+        assert_eq!((replica.cx.pending.len(), replica.workload().has_work()), (decided, decided < 8));
     }
     world.advance(200);
     assert!(world.servers[&follower].answers.iter().map(|(tag, _)| tag).eq(&tags));

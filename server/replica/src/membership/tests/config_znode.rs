@@ -12,9 +12,9 @@ impl World {
         for id in self.ids() {
             let server = self.servers.get_mut(&id).unwrap();
             if let Some(lines) = server.replica.config_to_publish(true).map(lines) {
-                server.replica.publish_config(Some(&lines), self.now);
+                server.replica.step(Input::PublishConfig(Some(lines.clone())), self.now);
                 // While the write is pending, another call has no effect.
-                server.replica.publish_config(Some(&lines), self.now);
+                server.replica.step(Input::PublishConfig(Some(lines.clone())), self.now);
             }
         }
         // Followers learn the commit index with the next ping.

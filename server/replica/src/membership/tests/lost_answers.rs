@@ -62,7 +62,7 @@ fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
     let follower = world.follower();
     for is_lost in [false, true] {
         let mut sent_bytes = 0;
-        while !world.servers[&follower].replica.is_busy() {
+        while !world.servers[&follower].replica.workload().is_busy() {
             assert!(sent_bytes <= limits::FORWARDED_BYTES_MAX, "forwarded writes are not limited");
             let (path, acl) = (Path::new("/large").unwrap(), quorate_types::Acl::OPEN.entries());
             let (data, mode) = (Some(Bytes::from(alloc::vec![0; 1_000_000])), CreateMode::Persistent);
@@ -73,7 +73,7 @@ fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
             world.disconnect(follower);
         }
         world.advance(5_000);
-        assert!(!world.servers[&follower].replica.is_busy());
+        assert!(!world.servers[&follower].replica.workload().is_busy());
     }
 }
 
@@ -81,7 +81,7 @@ fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
 fn replies_to_writes_are_expected_while_there_is_a_leader() {
     let mut world = World::new(&[]);
     let follower = world.follower();
-    let expects_replies = |world: &World| world.servers[&follower].replica.expects_write_replies();
+    let expects_replies = |world: &World| world.servers[&follower].replica.workload().expects_write_replies();
     let forwarded = world.send(follower, create("/forwarded"));
     assert!(expects_replies(&world));
     world.settle();

@@ -8,7 +8,8 @@ fn announce(world: &mut World, announcing: &[ServerId], listed: &[ServerId]) {
     for id in announcing {
         let replica = &mut world.servers.get_mut(id).unwrap().replica;
         let version = replica.cx.agreement.zab.history().configs().unwrap().newest().unwrap().version;
-        replica.announce_member_list(Members { version, ..Members::founding(listed.iter().copied()) });
+        let list = Members { version, ..Members::founding(listed.iter().copied()) };
+        replica.step(Input::Control(crate::Control::MemberList(list)), world.now);
     }
     // Lists are sent to each new leader.
     let follower = world.follower();

@@ -56,9 +56,9 @@ fn mass_expiry_is_done_in_bounded_turns_and_delays_no_other_tenant() {
         assert!((20_000 - PER_TURN_MAX..20_000).contains(&left), "{left} znodes are left after one turn");
         assert_eq!(znodes_below(&server, few), 0);
 
-        assert!(server.replica.has_work());
+        assert!(server.replica.workload().has_work());
         (0..100).for_each(|_| server.flush());
-        assert!(!server.replica.has_work(), "the leader waits for its disk");
+        assert!(!server.replica.workload().has_work(), "the leader waits for its disk");
         server.sync(server.submitted.len());
         let in_flight = left - znodes_below(&server, many);
         assert!((2 * PER_TURN_MAX..=4 * PER_TURN_MAX).contains(&in_flight), "{in_flight}");
@@ -123,9 +123,9 @@ fn sessions_that_expire_together_end_in_bounded_turns() {
             server.stall(limits::TICK_MS);
         }
         assert_eq!(server.submitted.len(), per_turn);
-        assert!(server.replica.has_work());
+        assert!(server.replica.workload().has_work());
         (0..100).for_each(|_| server.flush());
-        assert!(!server.replica.has_work(), "the leader waits for its disk");
+        assert!(!server.replica.workload().has_work(), "the leader waits for its disk");
         assert!((3 * per_turn..=4 * per_turn).contains(&server.submitted.len()), "{}", server.submitted.len());
         server.sync_all();
         let tree = server.replica.tree();

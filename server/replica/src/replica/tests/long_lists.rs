@@ -52,7 +52,7 @@ fn long_list_is_collected_once_for_all_clients_and_shows_the_state_at_its_reply(
     assert_eq!(server.take_replies(), [(2, None)], "no watch is set before its reply");
     let mut lists = Vec::new();
     for _ in 1..=3 {
-        assert!(server.replica.has_work());
+        assert!(server.replica.workload().has_work());
         server.flush();
         lists.extend(take_lists(&mut server));
     }
@@ -72,7 +72,7 @@ fn long_list_is_collected_once_for_all_clients_and_shows_the_state_at_its_reply(
     server.flush();
     assert_eq!(server.take_replies(), []);
     server.flush();
-    assert_eq!((server.take_replies(), server.replica.has_work()), ([(4, None)].into(), false));
+    assert_eq!((server.take_replies(), server.replica.workload().has_work()), ([(4, None)].into(), false));
 }
 
 #[test]

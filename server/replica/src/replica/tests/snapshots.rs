@@ -15,7 +15,7 @@ impl Server {
             self.flush();
         }
         self.flush();
-        assert!(!self.replica.has_work(), "the driver would spin while the snapshot is loaded");
+        assert!(!self.replica.workload().has_work(), "the driver would spin while the snapshot is loaded");
     }
 
     /// Installs a state without znodes.

@@ -118,13 +118,13 @@ fn callers_without_tenant_are_served_while_tenants_fill_the_limits() {
         server.request(1, tag, large_write(member("a"), format!("/tenants/a/{tag}")));
     }
     let mut tag = 9;
-    while !server.replica.is_busy() {
+    while !server.replica.workload().is_busy() {
         tag += 1;
         server.request(1, tag, large_write(Arc::new(Caller::anonymous()), format!("/{tag}")));
     }
     assert_eq!(tag, 9 + 5, "these callers may use half of the limit of 8 MiB");
     server.sync_all();
-    assert!(!server.replica.is_busy());
+    assert!(!server.replica.workload().is_busy());
 }
 
 /// Writes the root of the tenant `a` as fast as the replica allows, while others use the server. The disk reports every
@@ -133,10 +133,12 @@ fn writes_in_flight(server: &mut Server, latency_ms: u64) -> u64 {
     let write =
         WriteOp::SetData { path: path("/tenants/a"), data: None, precondition: Precondition::None, create: None };
     let mut count = 0;
-    server.replica.set_shared(true);
+    server.replica.step(Input::Control(Control::Shared(true)), server.now);
     for _ in 0..6 {
         count = 0;
-        while !server.replica.has_full_window(&tenant("a")) && !server.replica.is_busy_for(&tenant("a")) {
+        while !server.replica.workload().has_full_window(&tenant("a"))
+            && !server.replica.workload().is_busy_for(&tenant("a"))
+        {
             count += 1;
             server.request(1, count, Request::new(Update::Write(write.clone()), member("a")));
         }

@@ -36,9 +36,9 @@ fn watch_after(zxid: Zxid) -> LocalOp {
 fn timeline_gets_its_id_only_once() {
     let mut server = Server::new();
     assert!(server.replica.lacks_timeline_id());
-    server.replica.propose_timeline_id(CURRENT, server.now);
+    server.replica.step(Input::NameTimeline(CURRENT), server.now);
     assert!(!server.replica.lacks_timeline_id(), "an id is proposed");
-    server.replica.propose_timeline_id(OLD, server.now);
+    server.replica.step(Input::NameTimeline(OLD), server.now);
     server.flush();
     server.sync_all();
     assert!(!server.replica.lacks_timeline_id());

@@ -77,11 +77,11 @@ fn flush_is_due_once_the_budget_is_spent() {
     let mut check = |op: LocalOp, answers_max: usize| {
         let answered = (1..).find(|_| {
             server.send_in_turn(1, 1, op.clone());
-            server.replica.is_flush_due()
+            server.replica.workload().is_flush_due()
         });
         assert!(answered.unwrap() <= answers_max, "{op:?} {answered:?} times in one turn");
         server.flush();
-        assert!(!server.replica.is_flush_due());
+        assert!(!server.replica.workload().is_flush_due());
     };
     check(LocalOp::Read { op: list("/large"), watch: false }, 3);
     check(LocalOp::Read { op: ReadOp::ChildNames { path: path("/large") }, watch: false }, 4);
@@ -112,7 +112,7 @@ fn waiting_reads_are_answered_over_several_turns() {
         assert_eq!(others.len(), usize::from(turns > 0), "requests of other clients are answered in between");
         answered.extend(replies);
         turns += 1;
-        if !server.replica.has_work() {
+        if !server.replica.workload().has_work() {
             break;
         }
         server.send(2, 100, get("/a"));
@@ -135,9 +135,9 @@ fn large_count_is_exact_at_one_zxid_and_delays_no_other_client() {
     server.step(Input::Client(ClientInput::Closed { outbox: OutboxId(3) }));
     server.sync_all();
     assert_eq!(server.take_replies(), [(40, None)], "the other clients' replies wait for their own counts");
-    assert!(server.replica.has_work());
+    assert!(server.replica.workload().has_work());
     let mut counts = Vec::new();
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         assert!(server.replica.tree().view_count() <= 1);
         server.flush();
         for delivery in server.take_deliveries() {
@@ -162,7 +162,7 @@ fn large_count_stops_at_its_deadline() {
     }
     assert_eq!(server.take_replies(), []);
     server.now.monotonic_ms += 10;
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         server.flush();
     }
     assert_eq!(server.take_replies(), [(1, Some(Code::DeadlineExceeded)), (2, Some(Code::DeadlineExceeded))]);
@@ -202,7 +202,7 @@ fn read_does_not_show_a_later_write_of_its_client_although_another_client_has_sp
     server.sync_all();
     let mut replies = server.take_replies();
     assert!(replies.iter().all(|(tag, _)| *tag != 39), "the other client's reads still wait");
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         server.flush();
         replies.extend(server.take_replies());
     }

@@ -18,7 +18,7 @@ impl Server {
     /// Runs turns until there is no more work. Returns the number of znodes after each.
     fn finish_work(&mut self) -> Vec<usize> {
         let mut counts = Vec::new();
-        while self.replica.has_work() {
+        while self.replica.workload().has_work() {
             self.flush();
             counts.push(self.replica.tree().znode_count());
         }
@@ -44,11 +44,11 @@ fn operations_of_multis_count_towards_the_budget_even_if_they_fail() {
     for prefix in ["/n-", "/none/n-"] {
         let sent = (1..100).find(|_| {
             server.send_creates_in_turn(1, prefix, 1_000);
-            server.replica.is_flush_due()
+            server.replica.workload().is_flush_due()
         });
         assert_eq!(sent, Some(PER_TURN.div_ceil(1_000)));
         server.flush();
-        assert!(!server.replica.is_flush_due());
+        assert!(!server.replica.workload().is_flush_due());
     }
 }
 
@@ -57,7 +57,7 @@ fn operations_of_multis_count_towards_the_budget_even_if_they_fail() {
 fn sync_at_the_only_member_waits_for_all_committed_txns() {
     let mut server = server_with_committed_multis();
     server.send(2, 7, LocalOp::Sync);
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         server.flush();
     }
     let synced = server.take_deliveries().into_iter().find_map(|delivery| match delivery {
@@ -130,7 +130,7 @@ fn events_for_many_watchers_are_spread_over_several_turns() {
     server.take_deliveries();
     server.sync(200);
     let mut counts = std::vec![server.take_deliveries().len()];
-    while server.replica.has_work() {
+    while server.replica.workload().has_work() {
         server.flush();
         counts.push(server.take_deliveries().len());
     }
