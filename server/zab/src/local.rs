@@ -170,8 +170,10 @@ impl Local {
     }
 
     fn log(&mut self, frame: Frame, out: &mut Vec<Output>) {
+        let (zxid, promised) = (frame.zxid(), self.promise.epoch);
+        assert!(zxid.epoch() <= promised, "PromiseTruth: logs {zxid:?}, but has promised only {promised:?}");
         let changes_configs = frame.kind() != FrameKind::Txn;
-        let token = self.submit(DiskOp::Append(frame.zxid()));
+        let token = self.submit(DiskOp::Append(zxid));
         out.push(Output::Append { token, frame });
         if changes_configs {
             self.update_configs(out);
@@ -180,8 +182,8 @@ impl Local {
 
     /// Promises an epoch to a leader, unless this server has already done so.
     pub(crate) fn promise(&mut self, promise: Promise, out: &mut Vec<Output>) {
-        assert!(promise.epoch >= self.promise.epoch, "{promise:?} would take back {:?}", self.promise);
         if self.promise != promise {
+            assert!(promise.epoch > self.promise.epoch, "PromiseUniqueness: {promise:?} follows {:?}", self.promise);
             self.promise = promise;
             let token = self.submit(DiskOp::Promise);
             out.push(Output::Promise { token, promise });
@@ -269,6 +271,13 @@ impl Local {
         if has_undelivered_config {
             self.report_members(out);
         }
+    }
+
+    pub(crate) fn assert_invariant(&self) {
+        let Local { commit, durable, .. } = *self;
+        let (delivered, last) = (self.history.delivered(), self.history.last());
+        assert!(delivered <= commit.min(last), "AppliedBound: {delivered:?} is beyond {commit:?} or {last:?}");
+        assert!(durable <= last, "AckTruth: {durable:?} is durable, but the log ends at {last:?}");
     }
 
     /// The version of the newest configuration known to be committed.

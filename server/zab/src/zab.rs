@@ -146,6 +146,7 @@ impl Zab {
         self.apply_transition(transition, out);
         if !matches!(self.state, State::Halted) {
             self.local.deliver(out);
+            self.local.assert_invariant();
         }
     }
 

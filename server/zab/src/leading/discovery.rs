@@ -114,6 +114,8 @@ impl Leader {
             return;
         }
         let marker = Zxid::new(self.epoch, 0);
+        let own = Promise { epoch: self.epoch, leader: Some(local.me()) };
+        assert_eq!(local.promise, own, "ElectionSafety: begins an epoch without its own promise");
         (self.marker, self.borrower, local.has_met_quorum) = (Some(marker), None, true);
         self.enter_stage(Stage::Synchronizing, local);
         let payload = local.marker_payload();
