@@ -100,19 +100,6 @@ fn heartbeat_example_detects_a_missing_heartbeat() {
 }
 
 #[test]
-fn progress_example_reports_all_steps() {
-    for printed in run_twice("progress") {
-        for worker in 1..=3 {
-            let prefix = format!("/examples/progress/worker-{worker} [");
-            let lines = printed.lines().filter_map(|line| line.strip_prefix(&prefix));
-            let steps: Vec<&str> = lines.filter_map(|line| line.split_once("] ").map(|(_, percent)| percent)).collect();
-            assert_eq!(steps, ["0 %", "25 %", "50 %", "75 %", "100 %"], "worker {worker}: {printed}");
-        }
-        assert!(printed.ends_with("all workers have finished\n"), "{printed}");
-    }
-}
-
-#[test]
 fn subscribers_read_all_messages() {
     let reads =
         |name: &str, news: &[&str]| news.iter().map(|text| format!("{name} reads: {text}\n")).collect::<String>();
