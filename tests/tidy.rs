@@ -34,7 +34,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("client", "proto text"),
     ("json", "client"),
     ("cli", "client json text"),
-    ("gateway", "client json"),
+    ("gateway", "client json text"),
     (
         "quorate",
         "server grpc zookeeper takeover runtime net auth peers types jute zab tree storage replica client cli gateway text",

@@ -10,18 +10,11 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 
 /// Does the same as [`parse`], but accepts 0.
 pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let milliseconds_each = match &text[digits.len()..] {
-        "ms" => 1,
-        "s" | "" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        unit => return Err(format!("`{unit}` is not a unit of time: use ms, s, m or h")),
-    };
-    let number: u64 = digits.parse().map_err(|_| format!("`{text}` is not a time: write 500ms, 10s or 2m"))?;
-    match number.checked_mul(milliseconds_each) {
-        None => Err(format!("`{text}` is too long a time")),
-        Some(milliseconds) => Ok(Duration::from_millis(milliseconds)),
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    match seconds.or_else(|| quorate_text::duration::parse(text, &["ms", "s", "m", "h"])) {
+        None => Err(format!("`{text}` is not a time: write 500ms, 10s, 2m or 1h")),
+        Some(time) if time > Duration::from_millis(u64::MAX) => Err(format!("`{text}` is too long a time")),
+        Some(time) => Ok(time),
     }
 }
 

@@ -96,19 +96,9 @@ impl WatchParameters {
 
 /// Parses `500ms`, `30s` or `1m`.
 pub(super) fn parse_wait(text: &str) -> Result<Duration, Problem> {
-    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_lowercase());
-    let unit_ms = match &text[digits.len()..] {
-        "ms" => Some(1),
-        "s" => Some(1_000),
-        "m" => Some(60_000),
-        _ => None,
-    };
-    let number = Some(digits).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
-    let number = number.and_then(|digits| digits.parse::<u64>().ok());
-    let Some(Some(ms)) = number.zip(unit_ms).map(|(number, unit_ms)| number.checked_mul(unit_ms)) else {
+    let Some(wait) = quorate_text::duration::parse(text, &["ms", "s", "m"]).filter(|_| !text.starts_with('+')) else {
         return Err(Problem::bad_arguments(format!("invalid wait {text:?}: send a time such as 500ms, 30s or 1m")));
     };
-    let wait = Duration::from_millis(ms);
     if wait > WAIT_MAX {
         return Err(Problem::bad_arguments(format!("wait must be at most {} s, not {text}", WAIT_MAX.as_secs())));
     }

@@ -7,17 +7,8 @@ use std::time::Duration;
 /// # Errors
 /// A message that shows the format.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let number = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-    let seconds = match &text[number.len()..] {
-        "s" => Some(1),
-        "m" => Some(60),
-        "h" => Some(3_600),
-        "d" => Some(86_400),
-        _ => None,
-    };
-    let seconds = seconds.zip(number.parse().ok()).and_then(|(unit, number): (u64, u64)| unit.checked_mul(number));
-    let seconds = seconds.filter(|seconds| *seconds > 0);
-    seconds.map(Duration::from_secs).ok_or_else(|| format!("{text:?} is not a duration: write 90s, 15m, 1h or 7d"))
+    let duration = quorate_text::duration::parse(text, &["s", "m", "h", "d"]).filter(|duration| !duration.is_zero());
+    duration.ok_or_else(|| format!("{text:?} is not a duration: write 90s, 15m, 1h or 7d"))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! Editors and shells on Windows begin a file with a byte order mark, or save it in UTF-16. Everything here returns the
 //! text in UTF-8 without the mark. Other input, such as Latin-1 or a binary key store, passes unchanged.
 
+pub mod duration;
 pub mod nearest;
 
 use std::fs::File;
