@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 99e9509e9b5aa1ec
+    quorate/pod-checksum: 1a8149e509cdd96e
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

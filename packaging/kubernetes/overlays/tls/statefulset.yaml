@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 5f65905723505847
+    quorate/pod-checksum: b2c9119608c34aeb
   labels:
     app.kubernetes.io/name: quorate
   name: quorate
