@@ -104,13 +104,13 @@ impl CatchUp {
         out: &mut Effects,
     ) -> Outcome {
         let Some((_, id)) = self.by_cursor.pop_first() else { return Outcome::Paused };
-        let next = self.by_cursor.first_key_value().map(|(cursor, id)| (*cursor, *id));
+        let next = self.by_cursor.first_key_value().map(|(cursor, _)| *cursor);
         let cohort = &mut self.cohorts[id];
         let Some(mut reader) = history.read(cohort.cursor) else {
             let Cohort { registry, sent_zxid, cursor: _ } = self.cohorts.remove(id);
             return Outcome::Lost { groups: registry.into_groups().collect(), sent_zxid };
         };
-        while slice.has_budget() && next.is_none_or(|(cursor, _)| cohort.cursor < cursor) {
+        while slice.has_budget() && next.is_none_or(|cursor| cohort.cursor < cursor) {
             let Some((zxid, changes)) = reader.next() else {
                 let cohort = self.cohorts.remove(id);
                 return Outcome::CaughtUp(cohort.registry.into_groups().collect());
@@ -121,12 +121,10 @@ impl CatchUp {
             cohort.cursor = reader.cursor();
             cohort.sent_zxid = cohort.sent_zxid.max(zxid);
         }
-        match next {
-            Some((cursor, other)) if cursor == cohort.cursor => self.merge(id, other),
-            _ => {
-                self.by_cursor.insert(cohort.cursor, id);
-                Outcome::Paused
-            }
+        // The cohort reads whole txns. So it passes cohorts that resume within a txn, and may meet any later one.
+        match self.by_cursor.insert(cohort.cursor, id) {
+            Some(other) => self.merge(id, other),
+            None => Outcome::Paused,
         }
     }
 

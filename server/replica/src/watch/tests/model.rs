@@ -504,6 +504,27 @@ fn check_end(client: &Client, log: &[Change], error: Option<&Error>, resume: Zxi
     assert!(resume >= last_complete, "resuming from {resume:?} repeats events up to {last_complete:?}");
 }
 
+#[test]
+fn watches_that_resume_before_within_and_after_one_txn_all_catch_up() {
+    let mut run = Run::new(1 << 20, WatchConfig::default());
+    run.txn(&[(0, 0, 1)]);
+    run.txn(&[(0, 1, 1), (0, 2, 1), (0, 3, 1)]);
+    run.txn(&[(0, 0, 2)]);
+    for (id, (back, index)) in (0..).zip([(2, u32::MAX), (1, 0), (1, 1), (1, u32::MAX)]) {
+        let options = WatchOptions {
+            scope: WatchScope::Recursive,
+            path: 0,
+            start: Start::TxnsBack(back, index),
+            is_ann: false,
+            with_data: false,
+            with_previous_data: false,
+            exclude: 0,
+        };
+        run.act(&Action::Create { outbox: 0, id, options });
+    }
+    run.finish();
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
