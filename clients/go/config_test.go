@@ -54,7 +54,7 @@ func TestExposedAddresses(t *testing.T) {
 }
 
 func TestInvalidTokensAreNotShown(t *testing.T) {
-	for _, token := range []string{" \n", "Bearer secret", "secret\nsecret", "secrét", strings.Repeat("secret", 2000)} {
+	for _, token := range []string{" \n", "Bearer secret", "secret\nsecret", "secrét", strings.Repeat("secret", 5000)} {
 		_, err := NewWithConfig(Config{Token: token})
 		if !errors.Is(err, ErrAuthFailed) || strings.Contains(err.Error(), "secr") {
 			t.Errorf("%.20q: %v", token, err)

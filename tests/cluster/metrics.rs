@@ -93,6 +93,8 @@ async fn dashboard_and_alerts_use_existing_metrics() {
         for (name, labels) in used.iter().flatten().filter(|(name, _)| name != CERTIFICATE_EXPIRY) {
             let expected_sources = match name {
                 name if name.starts_with("quorate_tenant_") => vec![&tenant_metrics],
+                // Only that server has an auth file.
+                name if name == "quorate_unusable_files" => vec![&tenant_metrics],
                 // A separate gateway has the same metrics as the gateway in a server.
                 name if name.starts_with("quorate_gateway_") => vec![&server_metrics, &gateway_metrics],
                 _ => vec![&server_metrics],

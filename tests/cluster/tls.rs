@@ -213,7 +213,7 @@ async fn client_certificates_of_zookeeper_work() {
     for (certificate, identity) in [
         (&own, "x509: CN=own,O=Example\\, Inc.\n"),
         (&any_purpose, "x509: CN=any,O=Example\\, Inc.\n"),
-        (&without_subject, "x509: \n"),
+        (&without_subject, "x509: DNS=nameless\n"),
     ] {
         let tls =
             ["--ca", path_text(&ca), "--cert", path_text(&certificate.cert), "--key", path_text(&certificate.key)];
@@ -376,7 +376,7 @@ async fn certificates_are_replaced_under_load_without_failed_requests() {
 
     // If the new certificates are invalid, both APIs log an error and keep the previous certificates.
     fs::write(&files.cert, "not a certificate").unwrap();
-    wait_for_log(&server, "cannot use new certificates", 2).await;
+    wait_for_log(&server, "cannot use a changed file", 2).await;
     assert!(server.log().contains(path_text(&files.cert)), "{}", server.log());
     assert!(client_trusting(&after).get("/busy").await.is_ok());
     load.wait_for_progress().await;

@@ -188,7 +188,7 @@ test("an ACL is changed after a warning, and then decides which buttons exist", 
   await button(page, "Edit").click();
   await page.getByLabel("Write").uncheck();
   await page.getByLabel("Change the ACL").uncheck();
-  await shows(page, "No entry lets you change this ACL again");
+  await shows(page, "No caller gets the permission to change this ACL again");
   await button(page, "Add an entry").click();
   await page.getByLabel("Scheme").last().selectOption("ip");
   await page.getByLabel("Id", { exact: true }).last().fill("10.0.0.0/8");

@@ -64,7 +64,7 @@ def test_incomplete_client_certificate_is_rejected(tmp_path):
         Tls(cert=b"x", key=empty).context()
 
 
-@pytest.mark.parametrize("token", ["", " ", "Bearer secret", "sécret", "secret" * 2000])
+@pytest.mark.parametrize("token", ["", " ", "Bearer secret", "sécret", "secret" * 5000])
 def test_invalid_token_is_not_shown(token):
     with pytest.raises(QuorateError) as raised:
         Credentials(Threads(), token).latest()

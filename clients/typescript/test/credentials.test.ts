@@ -76,7 +76,7 @@ test("a token is not sent where others can read it", async () => {
 });
 
 test("an invalid token or tenant is rejected without showing the token", () => {
-  for (const token of ["", "Bearer secret", "secrét", "secret".repeat(2_000)]) {
+  for (const token of ["", "Bearer secret", "secrét", "secret".repeat(5_000)]) {
     assert.throws(
       () => new Credentials(token, undefined),
       ({ message }: Error) => !message.includes("secr"),
