@@ -8,6 +8,7 @@ pub(crate) mod request_ids;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
@@ -154,20 +155,23 @@ impl Core {
         self.connection_of(self.call_connections(), deadline).await
     }
 
-    pub(crate) async fn connection_of(
-        &self,
-        connections: &ConnectionManager,
+    /// The future is boxed, so that its code is not compiled again with each caller.
+    pub(crate) fn connection_of<'a>(
+        &'a self,
+        connections: &'a ConnectionManager,
         deadline: Instant,
-    ) -> Result<Arc<Connection>, Error> {
-        let connecting = async {
-            loop {
-                match connections.get().await {
-                    Err(error) if error.reason() == Reason::Unreachable && !self.fail_fast => {}
-                    outcome => return outcome,
+    ) -> BoxFuture<'a, Result<Arc<Connection>, Error>> {
+        Box::pin(async move {
+            let connecting = async {
+                loop {
+                    match connections.get().await {
+                        Err(error) if error.reason() == Reason::Unreachable && !self.fail_fast => {}
+                        outcome => return outcome,
+                    }
                 }
-            }
-        };
-        timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(connections.unsent_error()))
+            };
+            timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(connections.unsent_error()))
+        })
     }
 
     /// Returns the connection for calls with the present token. Waits for the token file until the deadline.
@@ -227,32 +231,35 @@ impl Core {
         self.on_failure_of(self.call_connections(), connection, sent_at, error).await;
     }
 
-    pub(crate) async fn on_failure_of(
-        &self,
-        connections: &ConnectionManager,
-        connection: &Arc<Connection>,
+    /// The future is boxed, so that its code is not compiled again with each caller.
+    pub(crate) fn on_failure_of<'a>(
+        &'a self,
+        connections: &'a ConnectionManager,
+        connection: &'a Arc<Connection>,
         sent_at: Instant,
-        error: &Error,
-    ) {
-        if let Some(header) = error.header() {
-            self.observed.record(Header::from(&header), Timeline::of(&header));
-        }
-        let server_may_have_failed = match error.reason() {
-            Reason::ConnectionLost | Reason::Unavailable => true,
-            // The token file was not read in time: see `authorize`.
-            Reason::Timeout if error.states_not_applied() => false,
-            Reason::Timeout | Reason::DeadlineExceeded => sent_at.elapsed() >= self.stall_timeout,
-            _ => false,
-        };
-        if !server_may_have_failed || connections.check_health_for_other_callers(connection).await {
-            return;
-        }
-        if error.reason() == Reason::Unavailable {
-            // Usually the server has no leader. A gRPC status does not show its role.
-            connections.record_looking(connection);
-        } else {
-            connections.retire(connection);
-        }
+        error: &'a Error,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(header) = error.header() {
+                self.observed.record(Header::from(&header), Timeline::of(&header));
+            }
+            let server_may_have_failed = match error.reason() {
+                Reason::ConnectionLost | Reason::Unavailable => true,
+                // The token file was not read in time: see `authorize`.
+                Reason::Timeout if error.states_not_applied() => false,
+                Reason::Timeout | Reason::DeadlineExceeded => sent_at.elapsed() >= self.stall_timeout,
+                _ => false,
+            };
+            if !server_may_have_failed || connections.check_health_for_other_callers(connection).await {
+                return;
+            }
+            if error.reason() == Reason::Unavailable {
+                // Usually the server has no leader. A gRPC status does not show its role.
+                connections.record_looking(connection);
+            } else {
+                connections.retire(connection);
+            }
+        })
     }
 
     /// Returns the error of a call that timed out before it was sent.

@@ -4,10 +4,9 @@
 //! It also reports a malformed message as an internal error of the server.
 
 use std::collections::HashMap;
-use std::marker::PhantomData;
 use std::sync::{Arc, LazyLock};
 
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost::{DecodeError, Message, Name};
 use prost_types::field_descriptor_proto::{Label, Type};
@@ -31,21 +30,14 @@ fn buffer_settings() -> BufferSettings {
     BufferSettings::new(0, YIELD_BYTES)
 }
 
-pub(super) struct Encoder<M>(PhantomData<fn(M)>);
+pub(super) struct Encoder<M>(pub(super) fn(M, &mut EncodeBuf<'_>));
 
-impl<M> Encoder<M> {
-    pub(super) fn new() -> Encoder<M> {
-        Encoder(PhantomData)
-    }
-}
-
-impl<M: Message> tonic::codec::Encoder for Encoder<M> {
+impl<M> tonic::codec::Encoder for Encoder<M> {
     type Item = M;
     type Error = Status;
 
     fn encode(&mut self, item: M, into: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        into.reserve(item.encoded_len());
-        item.encode_raw(into);
+        self.0(item, into);
         Ok(())
     }
 
@@ -54,33 +46,38 @@ impl<M: Message> tonic::codec::Encoder for Encoder<M> {
     }
 }
 
+/// A response of any type, which encodes itself. With it, tonic's code is compiled once for all unary methods.
+pub(super) type AnyResponse = Box<dyn FnOnce(&mut EncodeBuf<'_>) + Send>;
+
+pub(super) fn encode<M: Message>(message: M, into: &mut EncodeBuf<'_>) {
+    into.reserve(message.encoded_len());
+    message.encode_raw(into);
+}
+
 pub(super) struct Decoder<M> {
-    repeated_fields: Option<RepeatedFields>,
-    undecoded: Arc<UndecodedBytes>,
-    message: PhantomData<fn() -> M>,
+    pub(super) undecoded: Arc<UndecodedBytes>,
+    pub(super) decode: fn(Bytes) -> Result<M, Status>,
 }
 
-impl<M: Name> Decoder<M> {
-    pub(super) fn new(undecoded: Arc<UndecodedBytes>) -> Decoder<M> {
-        Decoder { repeated_fields: RepeatedFields::of::<M>(), undecoded, message: PhantomData }
-    }
-}
-
-impl<M: Message + Default> tonic::codec::Decoder for Decoder<M> {
+impl<M> tonic::codec::Decoder for Decoder<M> {
     type Item = M;
     type Error = Status;
 
     fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<M>, Status> {
         self.undecoded.remove_message(PREFIX_BYTES + from.remaining());
-        let malformed = |failed: prost::DecodeError| Refusal::bad("message", failed.to_string());
-        // tonic collects each message in one buffer, so this chunk is the whole message.
-        let counted = self.repeated_fields.map_or(Ok(()), |repeated_fields| repeated_fields.check(from.chunk()));
-        counted.and_then(|()| M::decode(from).map_err(malformed)).map(Some).map_err(|refusal| error::refused(&refusal))
+        // tonic collects each message in one buffer, which this shares.
+        (self.decode)(from.copy_to_bytes(from.remaining())).map(Some)
     }
 
     fn buffer_settings(&self) -> BufferSettings {
         buffer_settings()
     }
+}
+
+pub(super) fn decode<M: Name + Default>(message: Bytes) -> Result<M, Status> {
+    let malformed = |failed: DecodeError| Refusal::bad("message", failed.to_string());
+    let counted = RepeatedFields::of::<M>().map_or(Ok(()), |repeated_fields| repeated_fields.check(&message));
+    counted.and_then(|()| M::decode(message).map_err(malformed)).map_err(|refusal| error::refused(&refusal))
 }
 
 /// Converts tonic's own errors, which have no details: to `TOO_LARGE` for an oversized message, otherwise to

@@ -23,13 +23,13 @@ use quorate_runtime::inbox::tenant_traffic::Cost;
 use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Header;
 use quorate_runtime::telemetry::slow::LoggedOp;
-use quorate_types::{Caller, Code, Error, SessionId};
+use quorate_types::{Caller, Code, Error, SessionId, Zxid};
 use tonic::body::Body;
-use tonic::codec::EncodeBody;
+use tonic::codec::{EncodeBody, EncodeBuf};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Status, Streaming};
 
-use super::codec::{Decoder, Encoder, receive_failure};
+use super::codec::{self, AnyResponse, Decoder, Encoder, receive_failure};
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
 use super::error::{self, Idempotency};
@@ -212,8 +212,8 @@ impl IncomingCall<'_> {
         F: Future<Output = Result<R, Status>>,
     {
         let response = async {
-            let (call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
-            handler(call, receive_single(&mut requests).await?).await
+            let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
+            handler(call, receive_single(&mut requests).await.and_then(codec::decode)?).await
         };
         respond_once(response.await)
     }
@@ -226,7 +226,7 @@ impl IncomingCall<'_> {
         F: Future<Output = Result<R, Status>>,
     {
         let response = async {
-            let (call, requests) = self.into_parts::<Q>(RequestCount::Any)?;
+            let (call, requests) = self.into_parts(RequestCount::Any, codec::decode)?;
             handler(call, requests).await
         };
         respond_once(response.await)
@@ -241,11 +241,11 @@ impl IncomingCall<'_> {
         F: Future<Output = Result<S, Status>>,
     {
         let response = async {
-            let (call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
-            handler(call, receive_single(&mut requests).await?).await
+            let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
+            handler(call, receive_single(&mut requests).await.and_then(codec::decode)?).await
         };
         match response.await {
-            Ok(responses) => respond::<R>(responses),
+            Ok(responses) => respond(responses, codec::encode),
             Err(status) => status.into_http(),
         }
     }
@@ -262,11 +262,11 @@ impl IncomingCall<'_> {
     {
         // Not through `unary`: each level of async functions keeps, and copies, its arguments once more.
         let handles = &self.router.handles;
-        let (call, mut requests) = match self.into_parts::<Q>(RequestCount::One) {
+        let (call, mut requests) = match self.into_parts(RequestCount::One, Ok) {
             Ok(parts) => parts,
             Err(status) => return status.into_http(),
         };
-        respond_once(match receive_single(&mut requests).await {
+        respond_once(match receive_single(&mut requests).await.and_then(codec::decode) {
             Ok(message) => call_replica(handles, &call, convert(message), convert_reply).await,
             Err(status) => Err(status),
         })
@@ -287,7 +287,7 @@ impl IncomingCall<'_> {
         // The server's own gateway has Channels on each thread, and limits them itself. If they counted, the number of
         // cores would decide how many streams are left for a tenant.
         let is_counted = !refuses_excess || router.connection.peer().is_some();
-        let opened = self.into_parts::<H::In>(RequestCount::Any).and_then(|(mut call, requests)| {
+        let opened = self.into_parts(RequestCount::Any, codec::decode).and_then(|(mut call, requests)| {
             if !refuses_excess {
                 call.traffic = None;
             }
@@ -295,8 +295,8 @@ impl IncomingCall<'_> {
             Exchange::new(router, order, is_counted, credentials, handler, requests, Vec::new())
         });
         match opened {
-            Ok(exchange) if refuses_excess => respond::<H::Out>(exchange),
-            Ok(exchange) => respond::<H::Out>(exchange.with_limited_rates()),
+            Ok(exchange) if refuses_excess => respond(exchange, codec::encode),
+            Ok(exchange) => respond(exchange.with_limited_rates(), codec::encode),
             Err(status) => status.into_http(),
         }
     }
@@ -312,8 +312,8 @@ impl IncomingCall<'_> {
     {
         let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
         let started = async {
-            let (mut call, mut requests) = self.into_parts::<Q>(RequestCount::One)?;
-            let message = receive_single(&mut requests).await?;
+            let (mut call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
+            let message = receive_single(&mut requests).await.and_then(codec::decode)?;
             let (traffic, mut outgoing) = (call.traffic.take(), Outgoing::new());
             let handler = begin(call, message, &mut outgoing)
                 .map_err(|refusal| error::refused_with_options(&refusal, router.handles.published.header()))?;
@@ -330,7 +330,7 @@ impl IncomingCall<'_> {
             Exchange::new(router, Order::None, is_counted, credentials, handler, further_requests, outgoing)
         });
         match opened {
-            Ok(exchange) => respond::<H::Out>(exchange),
+            Ok(exchange) => respond(exchange, codec::encode),
             Err(status) => status.into_http(),
         }
     }
@@ -342,9 +342,10 @@ impl IncomingCall<'_> {
     }
 
     /// Returns the context of the call, and its requests.
-    fn into_parts<Q: Name + Default + 'static>(
+    fn into_parts<Q: 'static>(
         mut self,
         request_count: RequestCount,
+        decode: fn(Bytes) -> Result<Q, Status>,
     ) -> Result<(Call, Streaming<Q>), Status> {
         if self.headers.get("grpc-encoding").is_some_and(|encoding| encoding != "identity") {
             let detail = "compressed messages are not supported; use the encoding `identity`";
@@ -372,15 +373,15 @@ impl IncomingCall<'_> {
             body.reset_on_drop();
         }
         let undecoded = UndecodedBytes::new(Arc::clone(&self.router.budget));
-        let decoder = Decoder::<Q>::new(Arc::clone(&undecoded));
+        let decoder = Decoder { undecoded: Arc::clone(&undecoded), decode };
         let body = RequestBody::new(self.body, undecoded, self.router.config.receive_timeout, request_count);
         let compression = None;
         Ok((call, Streaming::new_request(decoder, body, compression, Some(self.router.config.message_bytes_max))))
     }
 }
 
-/// Receives the message of a call with a single request.
-async fn receive_single<Q>(requests: &mut Streaming<Q>) -> Result<Q, Status> {
+/// Receives the message of a call with a single request. It is not decoded yet, so that all methods share this code.
+async fn receive_single(requests: &mut Streaming<Bytes>) -> Result<Bytes, Status> {
     match requests.message().await {
         Ok(Some(message)) => Ok(message),
         Ok(None) => Err(error::refused(&Refusal::bad("message", "missing"))),
@@ -395,6 +396,18 @@ pub(super) async fn call_replica<R>(
     parsed: Result<ParsedRequest, Refusal>,
     convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
 ) -> Result<R, Status> {
+    let (reply, context, zxid, idempotency) = replica_reply(handles, call, parsed).await?;
+    let header = handles.published.header();
+    convert_reply(reply, &context, Some(reply_header(&header)))
+        .ok_or_else(|| error::status(&convert::unexpected_reply(), zxid, header, idempotency))
+}
+
+/// The part of [`call_replica`] that is the same for all methods.
+async fn replica_reply(
+    handles: &Handles,
+    call: &Call,
+    parsed: Result<ParsedRequest, Refusal>,
+) -> Result<(quorate_types::Reply, ReplyContext, Zxid, Idempotency), Status> {
     let span = parsed.as_ref().ok().and_then(ParsedRequest::span);
     let request = parsed
         .and_then(|parsed| call.build_request(parsed))
@@ -412,9 +425,7 @@ pub(super) async fn call_replica<R>(
     let reply = answer.response.map_err(|failed| {
         error::status_with_limit(&failed, limited, answer.zxid, handles.published.header(), idempotency)
     })?;
-    convert_reply(reply, &context, Some(reply_header(&handles.published.header()))).ok_or_else(|| {
-        error::status(&convert::unexpected_reply(), answer.zxid, handles.published.header(), idempotency)
-    })
+    Ok((reply, context, answer.zxid, idempotency))
 }
 
 pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
@@ -431,14 +442,18 @@ pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
 }
 
 fn respond_once<R: Message + 'static>(response: Result<R, Status>) -> http::Response<Body> {
-    response.map_or_else(Status::into_http, |response| respond(tokio_stream::once(Ok(response))))
+    response.map_or_else(Status::into_http, |response| {
+        let response: AnyResponse = Box::new(|into| codec::encode(response, into));
+        respond(tokio_stream::once(Ok(response)), |response, into| response(into))
+    })
 }
 
-fn respond<R: Message + 'static>(
+fn respond<R: 'static>(
     responses: impl tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
+    encode: fn(R, &mut EncodeBuf<'_>),
 ) -> http::Response<Body> {
     let (compression, message_bytes_max) = (None, None);
-    let encoder = Encoder::<R>::new();
+    let encoder = Encoder(encode);
     let body = EncodeBody::new_server(encoder, responses, compression, Default::default(), message_bytes_max);
     let mut response = http::Response::new(Body::new(body));
     let headers: &mut HeaderMap = response.headers_mut();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tonic::transport::{Channel, Endpoint};
@@ -78,20 +79,23 @@ impl Dialer {
     }
 
     /// Connects to the address with this index. The error is a message for users.
-    pub(crate) async fn dial(&self, index: usize) -> Result<Channel, String> {
-        let address = self.address(index);
-        let (host_and_port, is_encrypted) = parse_address(address)?;
-        let is_encrypted = is_encrypted.unwrap_or(self.tls.is_some());
-        let tls = is_encrypted.then(|| self.tls.clone().unwrap_or_default());
-        let failures = &self.failures[index];
-        let connecting = self.connect(host_and_port, tls, failures.load(Ordering::Relaxed));
-        let failure = match tokio::time::timeout(self.timeout, connecting).await {
-            Ok(Ok(channel)) => return Ok(channel),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("timed out after {:?}", self.timeout),
-        };
-        failures.fetch_add(1, Ordering::Relaxed);
-        Err(format!("cannot connect to {address}: {failure}"))
+    /// The future is boxed, so that its code is not compiled again with each caller.
+    pub(crate) fn dial(&self, index: usize) -> BoxFuture<'_, Result<Channel, String>> {
+        Box::pin(async move {
+            let address = self.address(index);
+            let (host_and_port, is_encrypted) = parse_address(address)?;
+            let is_encrypted = is_encrypted.unwrap_or(self.tls.is_some());
+            let tls = is_encrypted.then(|| self.tls.clone().unwrap_or_default());
+            let failures = &self.failures[index];
+            let connecting = self.connect(host_and_port, tls, failures.load(Ordering::Relaxed));
+            let failure = match tokio::time::timeout(self.timeout, connecting).await {
+                Ok(Ok(channel)) => return Ok(channel),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => format!("timed out after {:?}", self.timeout),
+            };
+            failures.fetch_add(1, Ordering::Relaxed);
+            Err(format!("cannot connect to {address}: {failure}"))
+        })
     }
 
     async fn connect(

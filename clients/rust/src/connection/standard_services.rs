@@ -2,6 +2,7 @@
 //! their messages, so requests and responses are encoded bytes here.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
+use futures_util::future::BoxFuture;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
@@ -70,11 +71,18 @@ fn check_status(status: &Status) -> Result<(), String> {
 }
 
 /// Sends a request, and returns the first response.
-async fn call(channel: Channel, path: &'static str, request: &'static [u8]) -> Result<Response<Bytes>, Status> {
-    let mut grpc = Grpc::new(channel);
-    grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let request = Request::new(Bytes::from_static(request));
-    grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await
+/// The future is boxed, so that its code is not compiled again with each caller.
+fn call(
+    channel: Channel,
+    path: &'static str,
+    request: &'static [u8],
+) -> BoxFuture<'static, Result<Response<Bytes>, Status>> {
+    Box::pin(async move {
+        let mut grpc = Grpc::new(channel);
+        grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
+        let request = Request::new(Bytes::from_static(request));
+        grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await
+    })
 }
 
 /// Passes encoded messages on.

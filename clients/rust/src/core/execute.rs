@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use futures_util::future::Either;
+use futures_util::future::{BoxFuture, Either};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::core::Core;
@@ -51,29 +51,31 @@ impl Client {
     ) -> impl Future<Output = Result<Response, Error>> + Send {
         match options.trace.as_ref().and_then(Span::begin) {
             None => Either::Left(self.execute_untraced(operation, is_write, options)),
-            // Boxed, since otherwise this variant would enlarge the future of every call.
-            Some(span) => Either::Right(Box::pin(self.execute_traced(span, operation, is_write, options))),
+            Some(span) => Either::Right(self.execute_traced(span, operation, is_write, options)),
         }
     }
 
     /// Records the call as a span of a trace.
-    async fn execute_traced(
+    /// The future is boxed, since otherwise it would enlarge the future of every call.
+    fn execute_traced(
         &self,
         span: Span,
         operation: WireOperation,
         is_write: bool,
         options: CallOptions,
-    ) -> Result<Response, Error> {
-        let (name, rpc) = (operation::name(&operation), operation::rpc(&operation));
-        let options = CallOptions { trace: Some(span.context), ..options };
-        let response = self.execute_untraced(operation, is_write, options).await;
-        let failed = response.as_ref().err().map(|error| error.reason().as_str());
-        tracing::trace!(
-            target: "quorate::span",
-            span = name, kind = "client", parent = %span.parent, span_id = span.context.span_id,
-            began_ns = span.began_ns, failed, rpc.system.name = "grpc", rpc.method = rpc.as_str(),
-        );
-        response
+    ) -> BoxFuture<'_, Result<Response, Error>> {
+        Box::pin(async move {
+            let (name, rpc) = (operation::name(&operation), operation::rpc(&operation));
+            let options = CallOptions { trace: Some(span.context), ..options };
+            let response = self.execute_untraced(operation, is_write, options).await;
+            let failed = response.as_ref().err().map(|error| error.reason().as_str());
+            tracing::trace!(
+                target: "quorate::span",
+                span = name, kind = "client", parent = %span.parent, span_id = span.context.span_id,
+                began_ns = span.began_ns, failed, rpc.system.name = "grpc", rpc.method = rpc.as_str(),
+            );
+            response
+        })
     }
 
     /// Executes a call without recording a span.
@@ -162,8 +164,7 @@ impl Client {
 
     async fn attempt(&self, mut request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
         match &self.transport {
-            // Boxed, since otherwise this variant would enlarge the future of every call.
-            CallTransport::Unary => Box::pin(self.attempt_unary(request, in_doubt)).await,
+            CallTransport::Unary => self.attempt_unary_boxed(request, in_doubt).await,
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 let channel = if request.is_write {
@@ -179,6 +180,11 @@ impl Client {
             }
             CallTransport::Session(transport) => transport.call(request).await,
         }
+    }
+
+    /// A boxed future does not enlarge the future of every call, and is not compiled again with each crate that calls.
+    fn attempt_unary_boxed(&self, request: Request, in_doubt: bool) -> BoxFuture<'_, Result<Response, FailedAttempt>> {
+        Box::pin(self.attempt_unary(request, in_doubt))
     }
 
     async fn attempt_unary(&self, request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
