@@ -1,4 +1,4 @@
-//! Checksums, and little-endian fields at fixed offsets of a header.
+//! Checksums, zeros, and little-endian fields at fixed offsets of a header.
 
 /// CRC-32C, in hardware where available.
 pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
@@ -10,6 +10,11 @@ pub(crate) fn crc32c_parts<'a>(parts: impl Iterator<Item = &'a [u8]>) -> u32 {
     let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
     parts.for_each(|part| digest.update(part));
     u32::try_from(digest.finalize()).expect("a 32-bit checksum")
+}
+
+pub(crate) fn is_zero(bytes: &[u8]) -> bool {
+    // Much faster than a loop over the bytes. Each start checks the whole unused part of a segment.
+    bytes.chunks(512).all(|chunk| chunk == &[0; 512][..chunk.len()])
 }
 
 /// Writes the fields of a header one after the other into a zeroed block.

@@ -8,7 +8,7 @@ use quorate_types::{Frame, LogPosition};
 use super::batch::{BatchHeader, HEADER_BYTES};
 use super::segment::Segment;
 use crate::DiskFile;
-use crate::bytes_le::crc32c;
+use crate::bytes_le::{crc32c, is_zero};
 use crate::salt::Mark;
 
 pub(crate) struct Batch {
@@ -117,7 +117,7 @@ impl<'a, F: DiskFile> BatchReader<'a, F> {
         let offset = self.offset;
         let bytes = self.pieces.get(offset, HEADER_BYTES)?;
         let Some(header) = BatchHeader::decode(&bytes, self.mark) else {
-            let blank = bytes.iter().all(|byte| *byte == 0);
+            let blank = is_zero(&bytes);
             return Ok(Err(if blank { NoBatch::Blank } else { NoBatch::Header }));
         };
         drop(bytes);

@@ -17,6 +17,7 @@ use super::find::{ReadError, find_position};
 use super::reader::{Batch, BatchReader, NoBatch, PieceReader};
 use super::replace::cut_segments;
 use super::segment::{DATA_OFFSET, Index, Segment, SegmentHeader};
+use crate::bytes_le::is_zero;
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir, Name};
 use crate::{Disk, DiskFile};
@@ -255,7 +256,7 @@ impl<F: DiskFile> Scan<F> {
             self.segments.push(segment);
         } else {
             // A spare has only zeros here. Other bytes are the torn header of a segment.
-            self.clean &= block[..read].iter().all(|byte| *byte == 0);
+            self.clean &= is_zero(&block[..read]);
             self.leftovers.push(segment);
         }
         Ok(())
@@ -438,7 +439,7 @@ impl<F: DiskFile> Segment<F> {
         let (mut offset, mut blank_bytes) = (offset.max(DATA_OFFSET), 0);
         loop {
             let piece = pieces.get(offset, PIECE_BYTES).during("read", &self.path)?;
-            if piece.iter().all(|byte| *byte == 0) {
+            if is_zero(&piece) {
                 blank_bytes += piece.len() as u64;
             } else {
                 blank_bytes = 0;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::Faults;
 use super::rng::Rng;
+use crate::bytes_le::is_zero;
 
 /// Sectors by number. A missing sector is zero, and zero sectors are not stored. The view of the processes and the
 /// content of the device mostly share their memory.
@@ -161,10 +162,6 @@ impl SimFile {
         self.write(content, 0, sector_bytes);
         self.sync(sector_bytes);
     }
-}
-
-fn is_zero(bytes: &[u8]) -> bool {
-    bytes.iter().all(|byte| *byte == 0)
 }
 
 /// Removes the content after `len` bytes.
