@@ -49,7 +49,6 @@ pub use crate::config::{Config, Origins};
 pub use crate::metrics::Metrics;
 pub use crate::metrics::exposition::Exposition;
 pub use crate::openapi::openapi;
-pub use crate::problem::http_status;
 pub use crate::serve::handshake::Handshake;
 pub use crate::serve::serve;
 pub use crate::serve::threads::{Placement, Routers};

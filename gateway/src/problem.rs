@@ -21,7 +21,6 @@ use quorate_json::Hex;
 pub(crate) use self::document::{FailureDocument, ProblemDocument};
 use self::kind::ProblemKind;
 pub(crate) use self::kind::Rejection;
-pub use self::kind::http_status;
 use crate::header::NO_STORE;
 use crate::request::path::PathError;
 

@@ -105,9 +105,3 @@ impl From<Reason> for ProblemKind {
         }
     }
 }
-
-/// Returns the HTTP status for a server's reason, for requests without a condition.
-#[must_use]
-pub fn http_status(reason: Reason) -> u16 {
-    ProblemKind::from(reason).status
-}

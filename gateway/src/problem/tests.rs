@@ -70,7 +70,6 @@ async fn render(problem: &Problem, method: Method, format: ProblemFormat) -> (Re
 #[tokio::test(flavor = "current_thread")]
 async fn every_reason_has_status_and_code() {
     for (reason, status) in TABLE {
-        assert_eq!(http_status(reason), status, "{reason}");
         let problem = Problem::new(reason, "why");
         let (response, body) = render(&problem, Method::GET, ProblemFormat::Json).await;
         assert_eq!(response.status().as_u16(), status);

@@ -29,7 +29,6 @@ HEADER_BYTES_MAX = 64 * 1024
 """Maximum size of received headers. Servers stay below 8 KiB."""
 
 DEFAULT_WINDOW_BYTES = 65_535
-DEFAULT_TABLE_BYTES = 4096
 
 NUMBER_MAX = 2**31 - 1
 """The highest id of a stream, and the largest window."""
