@@ -11,7 +11,6 @@ mod rust_proxies;
 mod servers;
 mod shared_lock;
 
-use std::process::Command;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,21 +21,16 @@ use quorate_simulation::report;
 use quorate_tests::harness::Proxy;
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 use program::Program;
 use reports::{ClientReport, Reports};
 use servers::Servers;
 
-/// The directory and the options of each program, and the tool that runs or compiles its language.
-const PROGRAMS: [(&str, &[&str], &str); 5] = [
-    ("python", &[], "python3"),
-    ("python", &["--asyncio"], "python3"),
-    ("go", &[], "go"),
-    ("typescript", &[], "node"),
-    ("java", &[], "java"),
-];
+/// The directory and the options of each program.
+const PROGRAMS: [(&str, &[&str]); 5] =
+    [("python", &[]), ("python", &["--asyncio"]), ("go", &[]), ("typescript", &[]), ("java", &[])];
 
 /// Title of the Rust client in the reports.
 const RUST: &str = "rust";
@@ -65,25 +59,24 @@ async fn clients_of_all_languages_share_a_lock_and_follow_all_writes() {
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long integrations"]
 async fn clients_of_all_languages_work_through_nginx() {
     check(Some("nginx-defaults")).await;
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long integrations"]
 async fn clients_of_all_languages_work_through_envoy() {
     check(Some("envoy")).await;
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long integrations"]
 async fn clients_of_all_languages_work_through_a_proxy_that_buffers_channels() {
     check(Some("envoy-buffering")).await;
 }
 
-/// Each test runs ten processes. Too many of them would delay each other until sessions expire.
-static RUNNING: Semaphore = Semaphore::const_new(1);
-
 async fn check(proxy_kind: Option<&str>) {
-    let _turn = RUNNING.acquire().await;
     let mut servers = Servers::start().await;
     let proxy = proxy_kind.map(|kind| Proxy::start(kind, servers.addresses()));
     let addresses = proxy.as_ref().map_or_else(|| servers.addresses().to_vec(), |proxy| vec![proxy.address().into()]);
@@ -93,12 +86,8 @@ async fn check(proxy_kind: Option<&str>) {
     let (lines, incoming) = mpsc::unbounded_channel();
     let mut reports = Reports::new(incoming);
     let mut programs = Vec::new();
-    for (name, options, tool) in PROGRAMS {
+    for (name, options) in PROGRAMS {
         let title = [&[name][..], options].concat().join(" ");
-        if Command::new(tool).arg("--help").output().is_err() {
-            report::note(&format!("clients: `{title}` skipped, because `{tool}` is not installed"));
-            continue;
-        }
         programs.push(Program::start(reports.add(title), name, options, &addresses, lines.clone()));
     }
     let rust = reports.add(RUST.to_owned());

@@ -30,7 +30,6 @@ mod recipes;
 mod reconfiguration;
 mod released;
 mod search_and_history;
-mod shared_server;
 mod startup;
 mod streams;
 mod threads;

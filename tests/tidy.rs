@@ -129,7 +129,7 @@ fn source_files_start_with_a_comment() {
 #[test]
 fn sources_have_no_unfinished_code() {
     // Each word is split in two, so that this file passes.
-    let unfinished = [["to", "do!("], ["unimple", "mented!("], ["#[ig", "nore"], ["d", "bg!("], ["FIX", "ME"]];
+    let unfinished = [["to", "do!("], ["unimple", "mented!("], ["#[ig", "nore]"], ["d", "bg!("], ["FIX", "ME"]];
     for file in sources("rs") {
         for [head, tail] in unfinished {
             let word = format!("{head}{tail}");

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::program::Program;
 use super::reports::{Line, Reports};
-use super::{HOLD_TIME, PROGRAMS, RUNNING, read_counter};
+use super::{HOLD_TIME, PROGRAMS, read_counter};
 use crate::cluster::locks::{Caller, LOCK, attempt, one_call};
 
 /// Each fault lasts until every contender has had two more turns.
@@ -34,7 +34,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[tokio::test]
 async fn clients_of_all_languages_share_a_lock_with_curl_and_curator() {
-    let _turn = RUNNING.acquire().await;
     let installation = Installation::prepare(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
     let [grpc, http, zookeeper] = [(); 3].map(|()| [(); 3].map(|()| free_address().to_string()));
     let arguments =
@@ -51,7 +50,7 @@ async fn clients_of_all_languages_share_a_lock_with_curl_and_curator() {
     let (lines, incoming) = mpsc::unbounded_channel();
     let mut reports = Reports::new(incoming);
     let mut programs = Vec::new();
-    for (name, options, _) in PROGRAMS {
+    for (name, options) in PROGRAMS {
         let mut program = Program::start(reports.add(name.into()), name, options, &grpc, lines.clone());
         program.send(&json!({"op": "turns", "lock": LOCK, "counter": "/counter", "count": TURNS}));
         program.close_input();
@@ -59,7 +58,11 @@ async fn clients_of_all_languages_share_a_lock_with_curl_and_curator() {
         callers[0].wait_for_length(1 + programs.len()).await;
     }
     let mut curator = Command::new("java");
-    curator.arg("-cp").arg(installation.class_path()).arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=off");
+    curator
+        .arg("-XX:TieredStopAtLevel=1")
+        .arg("-cp")
+        .arg(installation.class_path())
+        .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=off");
     curator.args([concat!(env!("CARGO_MANIFEST_DIR"), "/clients/Turns.java"), &zookeeper.join(","), LOCK]);
     curator.arg(TURNS.to_string());
     programs.push(Program::spawn(reports.add("Curator".into()), curator, lines.clone()));

@@ -240,18 +240,6 @@ fn run_to_end(mut command: Command, input: &[u8]) -> CommandOutput {
     CommandOutput { code: output.status.code().unwrap(), stdout, stderr }
 }
 
-/// Whether these tests, and so the programs that they start, ignore SIGHUP: `nohup` starts programs in this way.
-fn ignores_hangup() -> bool {
-    ignores_signal(1)
-}
-
-/// Whether these tests, and so the programs that they start, ignore the signal with this number.
-fn ignores_signal(number: u32) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:\t")).unwrap();
-    (u64::from_str_radix(ignored, 16).unwrap() >> (number - 1)) & 1 == 1
-}
-
 /// Parses a zxid in JSON output: a string with `0x` and hexadecimal digits.
 fn parse_zxid(text: &Value) -> u64 {
     let text = text.as_str().unwrap_or_else(|| panic!("{text} is not a zxid"));

@@ -14,11 +14,9 @@ use super::bad_input::check_serving;
 use super::grpc_client::{GrpcClient, Watcher, reason, with_session};
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long loads"]
 async fn ephemerals_beyond_the_limit_are_refused() {
-    // This test takes long. A unit test of `quorate-tree` checks the limit in every run, without a server.
-    if report::scale() == 1 {
-        return report::note("ephemerals: the limit is tried on a server only with a QUORATE_TEST_SCALE above 1");
-    }
+    // A unit test of `quorate-tree` checks the limit in every run, without a server.
     let began = Instant::now();
     let mut server = Server::start();
     let mut client = GrpcClient::connect(&server).await;

@@ -4,12 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-use quorate_tests::harness::examples_dir;
-
-use super::shared_server::SharedServer;
-
-/// Each example has znodes of its own.
-static SERVER: SharedServer = SharedServer::new();
+use quorate_tests::harness::{Server, examples_dir};
 
 fn example_names() -> Vec<String> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients/rust/examples");
@@ -24,7 +19,7 @@ fn program(name: &str) -> PathBuf {
 
 /// Runs an example twice, since znodes of the first run must not disturb the second run. Returns both outputs.
 fn run_twice(name: &str) -> [String; 2] {
-    let server = SERVER.get();
+    let server = Server::start();
     [(); 2].map(|()| {
         let mut command = Command::new(program(name));
         let output = command.arg(server.address("grpc")).stdin(Stdio::null()).output().unwrap();

@@ -12,8 +12,7 @@
 //! | `manual` | the steps in the manual, as they are printed |
 //! | `million` | a large state with many sessions |
 //!
-//! The tests limit the pauses of clients, so they need a quiet machine: `tests/run` runs them one at a time. Those with
-//! `long` in their path run with `tests/run --long`.
+//! The tests limit the pauses of clients, so they need a quiet machine: see `.config/nextest.toml`.
 
 mod fleet;
 mod following;
@@ -42,12 +41,14 @@ async fn zookeeper_3_9_is_taken_over_and_given_back() {
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long takeovers"]
 async fn zookeeper_3_5_is_taken_over_and_given_back() {
     take_over_and_give_back(Some("3.5.10")).await;
 }
 
 #[tokio::test]
-async fn long_other_versions_are_taken_over_and_given_back() {
+#[ignore = "needs minutes: tests/run --long takeovers"]
+async fn other_versions_are_taken_over_and_given_back() {
     for version in ["3.4.14", "3.6.4", "3.7.2", "3.8.4"] {
         take_over_and_give_back(Some(version)).await;
     }

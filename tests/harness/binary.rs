@@ -26,7 +26,9 @@ pub fn server_binary() -> &'static Path {
 /// The program under test, without the `QUORATE_` variables of the tests.
 #[must_use]
 pub fn quorate_command() -> Command {
-    let mut command = Command::new(server_binary());
+    // The tests themselves ignore these signals if they run with `nohup`, or in the background of a script.
+    let mut command = Command::new("/usr/bin/env");
+    command.arg("--default-signal=HUP,INT").arg(server_binary());
     remove_settings(&mut command);
     command
 }

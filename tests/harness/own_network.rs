@@ -6,16 +6,13 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 
-use quorate_simulation::report;
-
 use super::server_binary;
 
 /// Has the index of the case in a test that runs in its own network.
 const CASE: &str = "QUORATE_TEST_CASE";
 
 /// Runs the calling test again for each case, in a network of its own, and up to `parallel` cases at a time. In these
-/// runs it returns the case. In the first run it returns `None`: when all cases have passed, or after a note in the
-/// report if the machine forbids such networks.
+/// runs it returns the case. In the first run it returns `None`, when all cases have passed.
 ///
 /// # Panics
 /// If a case fails. All cases are tried before that.
@@ -24,11 +21,6 @@ pub fn enter_own_network<C: Debug + Sync>(mut cases: Vec<C>, parallel: usize) ->
         return Some(cases.swap_remove(index.parse().expect("the index of a case")));
     }
     let test = test_name();
-    let probe = unshare().args(["ip", "link", "add", "type", "veth"]).output().expect("`unshare` runs");
-    if !probe.status.success() {
-        report::note(&format!("{test}: not tried, {}", String::from_utf8_lossy(&probe.stderr).trim()));
-        return None;
-    }
     let (waiting, failed) = (Mutex::new(cases.iter().enumerate()), Mutex::new(Vec::new()));
     let next = || waiting.lock().expect("no holder panics").next();
     let run_cases = || {
@@ -79,7 +71,7 @@ fn test_name() -> String {
 
 fn rerun(test: &str) -> Command {
     let mut command = unshare();
-    command.args(["sh", "-c", r#"ip link set lo up && exec "$0" --exact "$1""#]);
+    command.args(["sh", "-c", r#"ip link set lo up && exec "$0" --include-ignored --exact "$1""#]);
     command.arg(std::env::current_exe().expect("the test has a program")).arg(test);
     command.env(CASE, "0").env("QUORATE_BIN", server_binary());
     command

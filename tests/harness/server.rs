@@ -240,6 +240,11 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
         }
     };
     remove_settings(&mut command);
+    // Tests with a `SmallDisk` check the size that the server chooses for it.
+    let volume = data_dir(options, home).ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok());
+    if volume.is_some_and(|volume| volume.f_blocks * volume.f_frsize <= 1 << 30) {
+        command.env_remove("QUORATE_SEGMENT_BYTES");
+    }
     let has = |option: &str| options.arguments.iter().any(|argument| argument == option);
     command
         .arg("serve")
@@ -256,12 +261,15 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
 
 /// Removes the `QUORATE_` variables of the tests, which must not configure the program.
 ///
-/// Servers and gateways get three API threads on every machine, or as many as `QUORATE_THREADS` says. In benchmarks,
-/// which are optimized, they keep their default.
+/// Two settings are passed on, and have other defaults in tests. Servers and gateways get three API threads on every
+/// machine. Segments of the log are small, because each new server fills two of them with zeros. Benchmarks, which are
+/// optimized, have the defaults of the program.
 pub fn remove_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
         command.env_remove(name);
     }
-    let threads = std::env::var_os("QUORATE_THREADS").or_else(|| cfg!(debug_assertions).then(|| "3".into()));
-    command.envs(threads.map(|threads| ("QUORATE_THREADS", threads)));
+    for (name, default) in [("QUORATE_THREADS", "3"), ("QUORATE_SEGMENT_BYTES", "4MiB")] {
+        let value = std::env::var_os(name).or_else(|| cfg!(debug_assertions).then(|| default.into()));
+        command.envs(value.map(|value| (name, value)));
+    }
 }

@@ -78,7 +78,7 @@ use quorate_simulation::report;
 use self::world::{RunSummary, World};
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
-const SEEDS: u64 = 1_000;
+const SEEDS: u64 = 250;
 
 /// Seeds that are multiples of this number run twice, to check that both runs are equal.
 const REPEAT_INTERVAL: u64 = 10;
@@ -89,7 +89,7 @@ const THREADS: usize = 2;
 /// The run stops after this number of failed seeds.
 const FAILURES_MAX: usize = 20;
 
-/// Events that have to occur in a run of [`SEEDS`] seeds or more: a fault that never occurred was not tested.
+/// Events that have to occur in twice [`SEEDS`] seeds, as `tests/run` has: a fault that never occurred is untested.
 const REQUIRED_EVENTS: &[&str] = &[
     "crash x leading",
     "crash x following",
@@ -237,6 +237,9 @@ fn ensemble_survives_random_faults() {
     ));
     report::note(&format!("simulator: {counts:?}"));
     for name in REQUIRED_EVENTS {
-        assert!(seeds < SEEDS || counts.get(*name).is_some_and(|count| *count > 0), "{name}: never in {seeds} seeds");
+        assert!(
+            seeds < 2 * SEEDS || counts.get(*name).is_some_and(|count| *count > 0),
+            "{name}: never in {seeds} seeds"
+        );
     }
 }

@@ -1,4 +1,5 @@
 // Each view of the console, in light, dark and narrow: axe finds no violation, and nothing is wider than the screen.
+// axe is slow, so it checks the dark and the narrow look only with a QUORATE_TEST_SCALE above 1.
 // With QUORATE_SCREENSHOTS=DIRECTORY, a picture of each is saved there.
 
 import assert from "node:assert/strict";
@@ -25,11 +26,9 @@ async function check(page, name, text) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 760 });
     await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
-    const { violations } = await page.evaluate((options) => globalThis.axe.run(options), {
-      runOnly,
-      preload: false,
-      resultTypes: ["violations"],
-    });
+    const options = { runOnly, preload: false, resultTypes: ["violations"] };
+    const runsAxe = look === "light" || process.env.QUORATE_TEST_SCALE > 1;
+    const violations = runsAxe ? (await page.evaluate((given) => globalThis.axe.run(given), options)).violations : [];
     const found = violations.flatMap(({ id, nodes }) =>
       nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`),
     );

@@ -19,7 +19,8 @@ const QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 
 /** Defines the test of a language. `body` gets a directory with the program, and a function that runs commands there. */
 function testLanguage(language, name, body) {
-  test(`${language}: ${name}`, { skip: !languages.includes(language) }, (t) => {
+  if (!languages.includes(language)) return;
+  test(`${language}: ${name}`, (t) => {
     // The same path each time, so that compilers can use their caches.
     const cwd = join(here, "generated", language);
     rmSync(cwd, { recursive: true, force: true });

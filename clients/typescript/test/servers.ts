@@ -90,6 +90,7 @@ async function start<A>(args: string[], home: string): Promise<Servers<A>> {
   const log = openSync(join(home, "log"), "a");
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
   env.QUORATE_THREADS = "3";
+  env.QUORATE_SEGMENT_BYTES = "4MiB";
   const options = { cwd: home, env, stdio: ["pipe" as const, "pipe" as const, log] };
   const child = spawn(program!, [...args, "--print-addresses", "json"], options);
   closeSync(log);

@@ -11,7 +11,7 @@ use quorate_client::Client;
 use quorate_tests::harness::{Server, remove_settings, server_binary};
 use quorate_tree::Tree;
 
-use super::{Cli, RunningCommand, ignores_hangup, parse_zxid};
+use super::{Cli, RunningCommand, parse_zxid};
 use crate::cluster::disks::snapshots::decode_snapshot;
 
 fn read_state(file: &Path) -> Tree {
@@ -191,9 +191,6 @@ fn failed_or_interrupted_backup_leaves_no_file() {
     // A paused server sends no data, so the backup cannot finish before the signal arrives.
     server.pause();
     for signal in ["TERM", "HUP"] {
-        if signal == "HUP" && ignores_hangup() {
-            continue;
-        }
         let backup = start(cli.command(&arguments));
         backup.signal(signal);
         let output = backup.wait();

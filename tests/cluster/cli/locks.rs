@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_tests::harness::{Faults, Server, is_running};
 
-use super::{Cli, CommandOutput, RunningCommand, ignores_hangup};
+use super::{Cli, CommandOutput, RunningCommand};
 
 /// Maximum time to wait for a condition.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -158,9 +158,6 @@ fn signals_are_forwarded_to_the_command_and_its_children() {
     let server = Server::start();
     let cli = Cli::of(&server);
     for (signal, name) in [("USR1", "usr1"), ("HUP", "hup"), ("TERM", "term"), ("INT", "int")] {
-        if signal == "HUP" && ignores_hangup() {
-            continue;
-        }
         let script = format!("trap 'echo {name}; exit 9' {signal}; echo ready; while :; do sleep 0.02; done");
         let mut running = cli.start(&["lock", "/locks/a", "--exec", "--", "sh", "-c", &script]);
         assert_eq!(running.next_line(), "ready");

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_tests::harness::{Server, remove_settings, send_signal, server_binary};
 use rexpect::session::PtySession;
 
-use super::{Cli, ignores_signal};
+use super::Cli;
 
 const COMMANDS: &[u8] = b"# a comment
 create -p '/app/two words' 1
@@ -49,10 +49,6 @@ fn piped_commands_end_at_the_first_failure_without_keep_going() {
 
 #[test]
 fn ctrl_c_ends_a_shell_that_waits_for_the_next_piped_line() {
-    // In the background of a script, programs ignore SIGINT.
-    if ignores_signal(2) {
-        return;
-    }
     let server = Server::start();
     let mut command = Cli::of(&server).command(&["shell"]);
     let mut shell = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

@@ -83,6 +83,7 @@ async fn one_server_rewrites_its_state_without_filling_its_volume() {
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long loads"]
 async fn three_servers_rewrite_their_state_without_filling_their_volumes() {
     for &volume_mib in volume_sizes_mib() {
         let disks = [(); 3].map(|()| SmallDisk::mount(volume_mib * MIB));

@@ -77,6 +77,7 @@ async fn addresses_in_order(ensemble: &Ensemble, servers: &[u8]) -> Vec<String> 
 }
 
 #[tokio::test]
+#[ignore = "needs an idle machine: tests/run --long networks"]
 async fn clients_find_the_majority_after_two_servers_without_a_leader() {
     let Some(name) = enter_own_network(NAMES.to_vec(), 1) else { return };
     let wan = Arc::new(Wan::new(5, Link::LAN));
@@ -93,6 +94,7 @@ async fn clients_find_the_majority_after_two_servers_without_a_leader() {
 }
 
 #[tokio::test]
+#[ignore = "needs an idle machine: tests/run --long networks"]
 async fn large_write_succeeds_although_it_takes_longer_than_the_stall_timeout() {
     // A server closes the Channel of a session when its state is out of date, as it is after two such transfers.
     let names = NAMES.into_iter().filter(|name| *name != "rust session").collect();

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions};
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, enter_own_network};
 use socket2::{SockFilter, SockRef};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -23,7 +23,7 @@ async fn open_events(address: &str) -> TcpStream {
     open(address, b"GET /v1/watch?path=/ HTTP/1.1\r\nHost: localhost\r\n\r\n").await
 }
 
-/// Makes this end of the connection ignore all packets, without any answer.
+/// Makes this end of the connection ignore all packets, without any answer. Only the owner of a network may do that.
 fn vanish(stream: &TcpStream) {
     // `BPF_RET | BPF_K`: keeps 0 bytes of each packet.
     SockRef::from(stream).attach_filter(&[SockFilter::new(0x06, 0, 0, 0)]).unwrap();
@@ -38,6 +38,7 @@ async fn wait_for_metric(rest: &RestClient, name: &str, expected: u64, deadline:
 
 #[tokio::test]
 async fn server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
     let arguments = ["--read-timeout-ms", "3000", "--zookeeper-tick-ms", "10000"].map(str::to_owned).to_vec();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     // Its timeout of 200 s is too long to end a connection.
@@ -60,10 +61,9 @@ async fn server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
 }
 
 #[tokio::test]
+#[ignore = "needs minutes: tests/run --long loads"]
 async fn streams_of_vanished_hosts_end_within_about_a_minute() {
-    if report::scale() == 1 {
-        return;
-    }
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
     let server = Server::start();
     let gateway = Gateway::start(&[server.address("grpc")], &[]);
     let streams = [open_events(server.address("http")).await, open_events(gateway.address()).await];

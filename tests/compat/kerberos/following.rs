@@ -48,8 +48,7 @@ async fn wait_for_status(server: &Server, expected: &str) {
 async fn zookeeper_with_kerberos_is_followed_and_taken_over() {
     let Some(realm) = Realm::enter().await else { return };
     realm.administer(PRINCIPALS).await;
-    let mut java_arguments = realm.properties(&[]);
-    java_arguments.extend(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"].map(str::to_owned));
+    let java_arguments = realm.properties(&[]);
     let options = ZooKeeperOptions { java_arguments, settings: SETTINGS.map(str::to_owned).into() };
     let zookeeper = ZooKeeper::start_ensemble(&realm.installation, realm.path("zk").as_ref(), 3, &options).await;
     let start = |login_file: &str, further: &str| {

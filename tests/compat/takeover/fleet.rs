@@ -10,9 +10,7 @@ use serde_json::Value;
 use tokio::process::Command;
 
 /// A small memory and a fast start. Durability does not matter here, but syncs make ZooKeeper as slow as usual.
-const JAVA_OPTIONS: [&str; 5] = [
-    "-XX:+UseSerialGC",
-    "-XX:TieredStopAtLevel=1",
+const JAVA_OPTIONS: [&str; 3] = [
     "-Dzookeeper.extendedTypesEnabled=true",
     "-Dzookeeper.jmx.log4j.disable=true",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",

@@ -13,7 +13,8 @@ use super::fleet::{Fleet, FleetOptions};
 use crate::compat::clients::{java, source};
 
 #[tokio::test]
-async fn long_kafka_only_reconnects() {
+#[ignore = "needs minutes: tests/run --long takeovers"]
+async fn kafka_only_reconnects() {
     let installation = Installation::of_kafka(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
     let mut fleet = Fleet::start(FleetOptions::default()).await;
     let (home, address) = (tempfile::tempdir().unwrap(), free_address());

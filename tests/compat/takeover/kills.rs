@@ -41,7 +41,8 @@ async fn leaders_are_killed_during_a_takeover() {
 }
 
 #[tokio::test]
-async fn long_each_server_is_killed_in_each_phase() {
+#[ignore = "needs minutes: tests/run --long takeovers"]
+async fn each_server_is_killed_in_each_phase() {
     let [of_leader, of_follower] = gaps_of_zookeeper_alone().await;
     let mut fleet = Fleet::start(FleetOptions::default()).await;
     let mut load = Load::start(&fleet.relay_addresses(), None).await;

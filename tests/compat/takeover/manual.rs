@@ -165,7 +165,8 @@ async fn stop_zookeeper(zookeeper: &mut [ZooKeeper], host: &Host) {
 }
 
 #[tokio::test]
-async fn long_takeover_and_way_back_work_as_printed() {
+#[ignore = "needs minutes: tests/run --long takeovers"]
+async fn takeover_and_way_back_work_as_printed() {
     let mut takeover = Section::of(include_str!("../../../docs/zookeeper/takeover.md"), "Take over a running ensemble");
     let mut way_back = Section::of(include_str!("../../../docs/zookeeper/takeover.md"), "The way back");
     let settings = ["skipACL=yes", "4lw.commands.whitelist=*"].map(str::to_owned).into();

@@ -24,7 +24,8 @@ const OPENED_TOGETHER: usize = 100;
 const PROBES: usize = 500;
 
 #[tokio::test]
-async fn long_a_million_znodes_and_5000_sessions_are_taken_over() {
+#[ignore = "needs minutes: tests/run --long takeovers"]
+async fn a_million_znodes_and_5000_sessions_are_taken_over() {
     let files = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     rustix::process::setrlimit(
         rustix::process::Resource::Nofile,

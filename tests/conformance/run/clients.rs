@@ -20,44 +20,42 @@ const START_TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Kinds of [`Proxy`], and whether they pass a Channel on.
 const PROXY_KINDS: [(&str, bool); 4] =
-    [("nginx", true), ("envoy", true), ("nginx-unary", false), ("envoy-buffering", false)];
+    [("nginx-unary", false), ("nginx", true), ("envoy", true), ("envoy-buffering", false)];
 
 /// After this number of failed cases, the other cases are not run: each failure can take the time limit of a case.
 const FAILURES_MAX: usize = 10;
 
 #[tokio::test]
 async fn python_client_passes_all_vectors() {
-    check("python", "python3", &[]).await;
+    check("python", &[]).await;
 }
 
 #[tokio::test]
 async fn asyncio_client_passes_all_vectors() {
-    check("python", "python3", &["--asyncio"]).await;
+    check("python", &["--asyncio"]).await;
 }
 
 #[tokio::test]
 async fn go_client_passes_all_vectors() {
-    check("go", "go", &[]).await;
+    check("go", &[]).await;
 }
 
 #[tokio::test]
 async fn typescript_client_passes_all_vectors() {
-    check("typescript", "node", &[]).await;
+    check("typescript", &[]).await;
 }
 
 #[tokio::test]
 async fn java_client_passes_all_vectors() {
-    check("java", "java", &[]).await;
+    check("java", &[]).await;
 }
 
-/// Runs all cases for unary calls through the program in `clients/NAME`. `tool` runs or compiles the client's language.
-async fn check(name: &str, tool: &str, options: &[&str]) {
+/// Runs all cases for unary calls through the program in `clients/NAME`.
+async fn check(name: &str, options: &[&str]) {
     let title = [&[name][..], options].concat().join(" ");
-    if Command::new(tool).arg("--help").output().await.is_err() {
-        return report::note(&format!("conformance: client `{title}` skipped, because `{tool}` is not installed"));
-    }
     run_cases(name, options, Server::start().address("grpc"), &format!("`{title}`")).await;
-    for (kind, passes_channels) in PROXY_KINDS {
+    // With the first kind, the vectors have run both on a Channel and as unary calls.
+    for (kind, passes_channels) in PROXY_KINDS.into_iter().take(report::scale()) {
         let server = Server::start();
         let proxy = Proxy::start(kind, &[server.address("grpc")]);
         let step_count = run_cases(name, options, proxy.address(), &format!("`{title}` and {kind}")).await;

@@ -93,6 +93,10 @@ impl ZooKeeper {
         // ZooKeeper cannot report a port that it has chosen itself.
         let address = free_address();
         let mut command = Command::new("java");
+        if cfg!(debug_assertions) {
+            // Unlike a benchmark, a test ends before better optimized code would pay off.
+            command.args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
+        }
         command
             .args(&options.java_arguments)
             .arg("-cp")

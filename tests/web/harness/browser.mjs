@@ -6,10 +6,10 @@ import { delimiter, join } from "node:path";
 
 import { chromium } from "playwright-core";
 
-/** Returns the path of the system's Chromium. */
+/** Returns the path of the system's Chromium. Its variant without windows takes half the processor time. */
 function findChromium() {
-  for (const directory of process.env.PATH.split(delimiter)) {
-    const path = join(directory, "chromium");
+  const places = (name) => process.env.PATH.split(delimiter).map((directory) => join(directory, name));
+  for (const path of ["chromium-headless-shell", "chromium"].flatMap(places)) {
     try {
       accessSync(path, constants.X_OK);
       return path;
@@ -17,7 +17,7 @@ function findChromium() {
       // Another directory may contain the program.
     }
   }
-  throw new Error("these tests need the program `chromium`");
+  throw new Error("these tests need the program `chromium-headless-shell` or `chromium`");
 }
 
 /** Serves empty pages that run `script`. Returns their origin. */

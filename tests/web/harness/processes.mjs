@@ -20,7 +20,7 @@ function findProgram() {
 /** The environment without settings of the program. */
 function environment() {
   const others = Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_"));
-  return { ...Object.fromEntries(others), QUORATE_THREADS: "3" };
+  return { ...Object.fromEntries(others), QUORATE_THREADS: "3", QUORATE_SEGMENT_BYTES: "4MiB" };
 }
 
 /** Runs a command of the program, and returns its output. */

@@ -37,6 +37,7 @@ async fn released_program(release: &'static str) -> PathBuf {
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn rolling_update_from_the_first_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 9f11184", FIRST_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_from_first_release).await;
@@ -44,6 +45,7 @@ async fn rolling_update_from_the_first_release_works_with_leaders_of_both_versio
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 15481274", SECOND_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
@@ -51,6 +53,7 @@ async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versi
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from eccdc6f0", THIRD_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
@@ -58,6 +61,7 @@ async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versio
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn rolling_update_from_the_fourth_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 1bb3f034", FOURTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
@@ -70,6 +74,7 @@ async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn updated_server_goes_back_to_its_release_with_the_same_data() {
     for release in RELEASES {
         let (program, configuration) = (Some(released_program(release).await), Configuration::new());
@@ -93,6 +98,7 @@ async fn updated_server_goes_back_to_its_release_with_the_same_data() {
 }
 
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
     for release in [THIRD_RELEASE, SECOND_RELEASE, FIRST_RELEASE] {
         let program = Some(released_program(release).await);
@@ -126,6 +132,7 @@ async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
 
 /// A backup by a released program contains nothing that this program cannot read, so its servers can restore it.
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn released_programs_back_up_updated_servers() {
     let server = Server::start();
     let run = |program: &Path, address: &str, arguments: &[&str]| {
@@ -152,6 +159,7 @@ async fn released_programs_back_up_updated_servers() {
 
 /// Servers of the first release ignore tokens, so all clients of the gateway would have the gateway's rights.
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn gateway_with_tokens_does_not_use_released_servers() {
     let program = Some(released_program(FIRST_RELEASE).await);
     let server = Server::start_with(ServerOptions { program, ..ServerOptions::default() });
@@ -166,6 +174,7 @@ async fn gateway_with_tokens_does_not_use_released_servers() {
 
 /// Servers of the first release would serve the callers of a tenant like callers without a tenant.
 #[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
 async fn tenants_need_the_last_server_to_be_updated() {
     let program = released_program(FIRST_RELEASE).await;
     let files = AuthFiles::create();
