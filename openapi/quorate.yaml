@@ -7029,6 +7029,9 @@ components:
       - events
       - next
       properties:
+        code:
+          type: string
+          description: The reason if the wait has failed, such as `UNAVAILABLE`. There may be changes that are not among the events yet.
         events:
           type: array
           items:

@@ -11,14 +11,15 @@ import (
 )
 
 // CachedZnodes is a copy of znodes in memory, which a watch updates. Reads are local, and may be stale. The copy always
-// shows the state at one txn, and goes back in time only if the ensemble's data is replaced by older data. Without a
-// connection it shows its last state.
+// shows the state at one txn, and goes back in time only if the ensemble's data is replaced by older data. While its
+// [Health] is stale, it shows its last state.
 type CachedZnodes struct {
 	// includes tells whether a znode belongs to the copy; nil if all do.
 	includes func(path string) bool
 	// onChange is called after each change, before readers are notified.
 	onChange func()
 	stop     context.CancelCauseFunc
+	health   *Health
 
 	mu     sync.Mutex
 	byPath map[string]Znode
@@ -49,8 +50,11 @@ func (c *Client) cache(ctx context.Context, path string, copied *CachedZnodes,
 	copied.changed = complete
 	// The copy outlives the context of this call, but has its values.
 	following, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	copied.stop = stop
-	go copied.follow(following, c, request)
+	copied.stop, copied.health = stop, newHealth(c.log, "cache", path)
+	go func() {
+		err := copied.health.keep(following, noError, func() error { return copied.follow(following, c, request) })
+		copied.update(func() { copied.err = err })
+	}()
 	select {
 	case <-complete:
 		if err := copied.Err(); err != nil {
@@ -90,8 +94,11 @@ func (c *CachedZnodes) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// Err returns the reason why the copy is no longer updated, if any: the ensemble rejected the watch, or the copy was
-// closed.
+// Health tells whether the copy is current.
+func (c *CachedZnodes) Health() *Health { return c.health }
+
+// Err returns the reason why the copy is not updated, if the ensemble refuses its watch for now, or the copy was closed.
+// [CachedZnodes.Health] also tells about outages.
 func (c *CachedZnodes) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,23 +111,26 @@ func (c *CachedZnodes) Close() error {
 	return nil
 }
 
-func (c *CachedZnodes) follow(ctx context.Context, client *Client, request *quoratepb.WatchCreate) {
+// follow loads the present state, because a caller that was refused may have other rights now. Then it applies changes.
+func (c *CachedZnodes) follow(ctx context.Context, client *Client, request *quoratepb.WatchCreate) error {
 	// initial is the initial state until it is complete; then nil.
 	initial := make(map[string]Znode)
-	for txn, err := range client.watchTxns(ctx, request) {
+	for txn, err := range client.watchTxns(ctx, request, c.health) {
 		switch {
 		case err != nil:
 			c.update(func() { c.err = err })
+			return err
 		case txn[0].Type == EventReset:
 			initial = make(map[string]Znode)
 		case txn[0].Type == EventSynced:
-			c.update(func() { c.byPath, initial = initial, nil })
+			c.update(func() { c.byPath, c.err, initial = initial, nil, nil })
 		case initial != nil:
 			c.apply(initial, txn)
 		case txn[0].Type != EventProgress:
 			c.update(func() { c.apply(c.byPath, txn) })
 		}
 	}
+	return nil
 }
 
 // update changes the copy and notifies its readers.
@@ -131,6 +141,9 @@ func (c *CachedZnodes) update(change func()) {
 	c.mu.Unlock()
 	if c.onChange != nil {
 		c.onChange()
+	}
+	if c.Err() == nil {
+		c.health.confirm()
 	}
 	// The channel is replaced last, so that a reader with the new channel also sees what onChange has changed.
 	c.mu.Lock()

@@ -59,6 +59,9 @@ func (c *Cached[T]) Err() error {
 // value.
 func (c *Cached[T]) Changed() <-chan struct{} { return c.copied.Changed() }
 
+// Health tells whether the value is current.
+func (c *Cached[T]) Health() *Health { return c.copied.health }
+
 // Close ends the updates.
 func (c *Cached[T]) Close() error { return c.copied.Close() }
 

@@ -44,6 +44,9 @@ func (s *Session) keepAlive() {
 		s.log.Debug("keep-alive interrupted", "session", s.ID(), "replies", replies, "error", err)
 		// Leaves time for several attempts before the session expires.
 		wait = min(retryBackoff.waitAfter(err, failures), s.keepAliveInterval()/4)
+		if !err.Retryable() && s.life.remaining() <= 0 {
+			wait = refusedBackoff.waitAfter(err, failures)
+		}
 		if replies > 0 {
 			// The next stream follows at once.
 			failures, wait = 0, 0

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"iter"
+	"log/slog"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +15,9 @@ import (
 // leaderSilenceMax is the time without a message after which the client asks again. A server sends nothing while the
 // leader stays, so only a new call shows whether the server still works.
 const leaderSilenceMax = defaultProgressInterval
+
+// leaderPatience is the time without a message after which the leader is stale: the new call has no reply either.
+const leaderPatience = leaderSilenceMax + 3*time.Second
 
 // Leader is the leader of an election, or the first holder of a lock. Only Path is set if you may not read its znode.
 type Leader struct {
@@ -31,7 +35,7 @@ type Leader struct {
 func (c *Client) Leader(ctx context.Context, path string) (leader *Leader, err error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	for leader, err = range c.FollowLeader(ctx, path) {
+	for leader, err = range c.followLeader(ctx, path, newHealth(slog.New(slog.DiscardHandler), "leader", path)) {
 		break
 	}
 	return leader, err
@@ -40,16 +44,35 @@ func (c *Client) Leader(ctx context.Context, path string) (leader *Leader, err e
 // FollowLeader returns the present leader, then each new one; nil while nobody leads. A leader of only some milliseconds
 // may be skipped.
 //
-// When a server fails, the loop continues on another one. It ends with an error: when it cannot continue, or when the
-// context ends.
+// After its first result, the loop outlasts all failures. It ends with an error when the context ends, or the client is
+// closed.
 func (c *Client) FollowLeader(ctx context.Context, path string) iter.Seq2[*Leader, error] {
 	return func(yield func(*Leader, error) bool) {
-		o := &leaderObserver{path: path, yield: yield}
-		for !o.isStopped {
-			if err := c.callLockService(ctx, path, c.failFast && !o.hasStarted, o.receiveAll); err != nil {
-				yield(nil, err)
-				return
+		leaders, _ := c.FollowLeaderWithHealth(ctx, path)
+		leaders(yield)
+	}
+}
+
+// FollowLeaderWithHealth does the same as [Client.FollowLeader], for one loop. It also tells whether the last result is
+// current, while the loop waits for the next one.
+func (c *Client) FollowLeaderWithHealth(ctx context.Context, path string) (iter.Seq2[*Leader, error], *Health) {
+	health := newHealth(c.log, "leader", path)
+	return c.followLeader(ctx, path, health), health
+}
+
+func (c *Client) followLeader(ctx context.Context, path string, health *Health) iter.Seq2[*Leader, error] {
+	return func(yield func(*Leader, error) bool) {
+		o := &leaderObserver{path: path, health: health, yield: yield}
+		err := health.keep(ctx, noError, func() error {
+			for !o.isStopped {
+				if err := c.callLockService(ctx, path, c.failFast && !o.hasStarted, health, o.receiveAll); err != nil {
+					return err
+				}
 			}
+			return nil
+		})
+		if err != nil {
+			yield(nil, err)
 		}
 	}
 }
@@ -57,8 +80,9 @@ func (c *Client) FollowLeader(ctx context.Context, path string) iter.Seq2[*Leade
 // leaderObserver follows an election on one stream after another. Each begins with a linearizable read, so no earlier
 // leader comes back.
 type leaderObserver struct {
-	path  string
-	yield func(*Leader, error) bool
+	path   string
+	health *Health
+	yield  func(*Leader, error) bool
 	// last is the holder that the caller knows, if hasStarted is set.
 	last       *quoratepb.Holder
 	hasStarted bool
@@ -80,9 +104,11 @@ func (o *leaderObserver) receiveAll(stream *stream) *Error {
 	}
 	for ; err == nil; message, err = receive(stream, rpc, leaderSilenceMax) {
 		stream.link.record(stream.connection, message.Header)
+		o.health.confirm()
 		if o.isStopped = !o.emit(message.Holders); o.isStopped {
 			return nil
 		}
+		o.health.expect(leaderPatience)
 	}
 	if context.Cause(stream.ctx) == errStalled {
 		return nil

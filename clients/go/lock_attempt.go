@@ -74,14 +74,14 @@ func (a *lockAttempt) run(ctx context.Context) error {
 	}
 	s.options(&request.Options).RequestId = id
 	// The first call does not wait, because its unfinished id would fill the window of the session's writes.
-	failure := s.callLockService(ctx, request.Path, s.failFast && !request.KeepPlace, a.ask)
+	failure := s.callLockService(ctx, request.Path, s.failFast && !request.KeepPlace, nil, a.ask)
 	s.ids.finish(id.Sequence)
 	request.WaitMs, id.AcknowledgedThrough = lockWaitMs, 0
 	for failure == nil {
 		if a.held != nil || !request.KeepPlace {
 			return nil
 		}
-		failure = s.callLockService(ctx, request.Path, false, a.ask)
+		failure = s.callLockService(ctx, request.Path, false, nil, a.ask)
 	}
 	return failure
 }
@@ -128,7 +128,7 @@ func (a *lockAttempt) release() {
 		return failure
 	}
 	for failures := 0; sleep(s.running, refusedBackoff.randomWait(failures)) == nil; failures++ {
-		err := s.callLockService(s.running, hold.Path, false, attempt)
+		err := s.callLockService(s.running, hold.Path, false, nil, attempt)
 		// A path that the server rejects has no queue.
 		if err == nil || err.Reason == ErrInvalidPath || err.Reason == ErrBadArguments || err.Reason == ErrTooLarge {
 			return

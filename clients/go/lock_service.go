@@ -6,8 +6,9 @@ import (
 )
 
 // callLockService repeats a call about a path until it succeeds, fails for a permanent reason, or the context ends. Each
-// attempt has a stream, because it can last long, and has to end when the client leaves its server.
-func (c *core) callLockService(ctx context.Context, path string, failFast bool, attempt func(*stream) *Error) *Error {
+// attempt has a stream, because it can last long, and has to end when the client leaves its server. health can be nil.
+func (c *core) callLockService(ctx context.Context, path string, failFast bool, health *Health,
+	attempt func(*stream) *Error) *Error {
 	if !utf8.ValidString(path) {
 		// The error of the gRPC library would look like a broken connection.
 		return newError(ErrBadArguments, "the path %q is not valid UTF-8", path)
@@ -36,6 +37,9 @@ func (c *core) callLockService(ctx context.Context, path string, failFast bool, 
 			return err
 		}
 		isTokenRejected = err.tokenRejection != nil
+		if health != nil {
+			health.interrupt(err)
+		}
 		c.log.Debug("retrying call", "path", path, "error", err)
 		if sleep(ctx, retryBackoff.waitAfter(err, failures)) != nil {
 			return c.pool.calls.contextError(ctx, err.Error())

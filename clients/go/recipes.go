@@ -3,6 +3,7 @@ package quorate
 import (
 	"context"
 	"errors"
+	"log/slog"
 )
 
 // reasonOf returns the reason of an error of this client; empty for other errors.
@@ -92,7 +93,9 @@ func (z *znodes) waitUntilGone(ctx context.Context, path string) error {
 func (z *znodes) watchUntilGone(ctx context.Context, path string, czxid uint64, watched string,
 	options ...WatchOption) (existed bool, err error) {
 	exists, isComplete := false, false
-	for event, err := range z.Watch(ctx, watched, append(options, Initial())...) {
+	// The state of the session tells the caller about an outage, so the watch logs nothing.
+	health := newHealth(slog.New(slog.DiscardHandler), "watch", watched)
+	for event, err := range z.watch(ctx, watchRequest(watched, append(options, Initial())), health) {
 		switch {
 		case err != nil:
 			return existed, err

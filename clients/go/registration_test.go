@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,13 +11,15 @@ import (
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
-// If the ensemble rejects the watch of a registration, the registration opens its next sessions ever more slowly.
-func TestRejectedRegistrationOpensFewSessions(t *testing.T) {
+// If the ensemble rejects the watch of a registration, the registration keeps its session, and tries ever more slowly.
+func TestRejectedRegistrationSlowsDown(t *testing.T) {
+	var watches atomic.Int32
 	server := &fakeServer{
 		create: func(_ context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
 			return &quoratepb.CreateResponse{Header: header(1), Path: r.Path}, nil
 		},
 		watch: func(quoratepb.WatchService_WatchServer) error {
+			watches.Add(1)
 			return serverError(codes.PermissionDenied, ErrNoAuth, nil)
 		},
 	}
@@ -28,7 +31,7 @@ func TestRejectedRegistrationOpensFewSessions(t *testing.T) {
 	}
 	time.Sleep(500 * time.Millisecond)
 	registration.Close()
-	if sessions := server.sessions.Load(); sessions < 2 || sessions > 20 {
-		t.Errorf("%d sessions", sessions)
+	if sessions := server.sessions.Load(); sessions != 1 || watches.Load() < 2 || watches.Load() > 20 {
+		t.Errorf("%d sessions, %d watches", sessions, watches.Load())
 	}
 }

@@ -82,5 +82,8 @@ func instanceOf(znode Znode) Instance { return Instance{path.Base(znode.Path), z
 // Changed returns a channel that is closed at the next change. To miss no change, call Changed before reading the list.
 func (i *Instances) Changed() <-chan struct{} { return i.copied.Changed() }
 
+// Health tells whether the list is current.
+func (i *Instances) Health() *Health { return i.copied.health }
+
 // Close ends the updates of the list.
 func (i *Instances) Close() error { return i.copied.Close() }

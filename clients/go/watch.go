@@ -28,13 +28,32 @@ const (
 // When a connection breaks, the watch continues on another one, after the last event. It ends with an error: when it
 // cannot continue, or when the context ends. Unread events stay on the server.
 func (z *znodes) Watch(ctx context.Context, path string, options ...WatchOption) iter.Seq2[Event, error] {
-	request := watchRequest(path, options)
+	return func(yield func(Event, error) bool) {
+		events, _ := z.WatchWithHealth(ctx, path, options...)
+		events(yield)
+	}
+}
+
+// WatchWithHealth does the same as [Client.Watch], for one loop. It also tells whether the watch is current.
+func (z *znodes) WatchWithHealth(ctx context.Context, path string,
+	options ...WatchOption) (iter.Seq2[Event, error], *Health) {
+	health := newHealth(z.log, "watch", path)
+	return z.watch(ctx, watchRequest(path, options), health), health
+}
+
+func (z *znodes) watch(ctx context.Context, request *quoratepb.WatchCreate, health *Health) iter.Seq2[Event, error] {
 	hasProgress := request.ProgressIntervalMs != 0
 	return func(yield func(Event, error) bool) {
-		for txn, err := range z.watchTxns(ctx, request) {
+		defer health.end(nil)
+		health.expect(startPatience)
+		for txn, err := range z.watchTxns(ctx, request, health) {
 			if err != nil {
+				health.end(err)
 				yield(Event{}, err)
 				return
+			}
+			if txn[0].Type != EventReset {
+				health.confirm()
 			}
 			for _, event := range txn {
 				isProgress := event.Type == EventStarted || event.Type == EventProgress
@@ -55,10 +74,11 @@ func watchRequest(path string, options []WatchOption) *quoratepb.WatchCreate {
 }
 
 // watchTxns returns the events of a watch: all changes of a txn together, a part of the initial state, or one event of
-// another type.
-func (z *znodes) watchTxns(ctx context.Context, request *quoratepb.WatchCreate) iter.Seq2[[]Event, error] {
+// another type. The caller has to confirm the health when it has applied an initial state.
+func (z *znodes) watchTxns(ctx context.Context, request *quoratepb.WatchCreate,
+	health *Health) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
-		w := &watcher{core: z.core, state: watchState{request: request}, yield: yield}
+		w := &watcher{core: z.core, state: watchState{request: request}, health: health, yield: yield}
 		for !w.isStopped {
 			err := w.runStream(ctx)
 			if err == nil || w.awaitNextStream(ctx, err) {
@@ -76,8 +96,9 @@ func (z *znodes) watchTxns(ctx context.Context, request *quoratepb.WatchCreate) 
 // watcher runs a watch on one stream after another.
 type watcher struct {
 	*core
-	state watchState
-	yield func([]Event, error) bool
+	state  watchState
+	health *Health
+	yield  func([]Event, error) bool
 	// isStopped is set when the caller has ended the loop.
 	isStopped bool
 	// failures counts the streams that broke since the last received item.
@@ -106,6 +127,7 @@ func (w *watcher) awaitNextStream(ctx context.Context, err *Error) bool {
 		return false
 	}
 	w.log.Debug("watch interrupted", "error", err)
+	w.health.interrupt(err)
 	w.failures++
 	if !w.emit(events) {
 		// The caller has ended the loop, which is not an error. No stream follows.
@@ -153,6 +175,8 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 	})
 	silenceMax := w.stallTimeout
 	for {
+		// A large event on a thin link may still arrive after this time, so the client stays for a little longer.
+		w.health.expect(max(w.silenceMax()*3/4, grace))
 		message, err := receive(stream, watch, silenceMax)
 		if err != nil {
 			return stream.failure(err)
@@ -164,11 +188,15 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 			if item.GetCanceled() == nil {
 				w.state.timelineID = message.Header.GetTimelineId()
 			}
+			wasLive := w.state.phase == watchLive
 			events, err := w.state.process(item)
 			if err != nil {
 				return err
 			}
 			w.failures, w.isTokenRejected = 0, false
+			if wasLive {
+				w.health.confirm()
+			}
 			if !w.emit(events) {
 				return nil
 			}

@@ -342,7 +342,7 @@ func TestClosedCacheReportsItsEnd(t *testing.T) {
 // A reader takes the channel, and then reads the cached value. If onChange has not replaced the value yet, the channel
 // has to tell the reader of that change.
 func TestReaderOfCacheMissesNoChange(t *testing.T) {
-	copied := &CachedZnodes{changed: make(chan struct{})}
+	copied := &CachedZnodes{changed: make(chan struct{}), health: newHealth(slog.Default(), "cache", "/a")}
 	var changed <-chan struct{}
 	copied.onChange = func() { changed = copied.Changed() }
 	copied.update(func() {})

@@ -184,6 +184,10 @@ pub(crate) struct EventsDocument<'a> {
     /// The position for `from` in the next request. Null if the next request must start without a position.
     #[schema(required, example = "0x100000007.0")]
     next: Option<&'a str>,
+    /// The reason if the wait has failed, such as `UNAVAILABLE`. There may be changes that are not among the events yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    code: Option<&'a str>,
 }
 
 /// A change of a znode (`Event`), or another message (`Mark`).
@@ -306,7 +310,7 @@ impl EventEncoder {
                 let next = (!self.id.is_empty()).then_some(self.id.as_str());
                 // The head and the events are already encoded, so only the part after them is appended.
                 let mut whole = BytesMut::new();
-                write_json(&mut whole, &EventsDocument { events: Vec::new(), next });
+                write_json(&mut whole, &EventsDocument { events: Vec::new(), next, code: problem.map(Problem::code) });
                 self.buffer.put_slice(&whole[DOCUMENT_HEAD.len()..]);
             }
         }

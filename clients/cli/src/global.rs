@@ -12,7 +12,7 @@ use crate::exit::Failure;
 use crate::password::Password;
 
 /// Variable with a token. No option takes a token, since other users of the host can see the options of a process.
-const TOKEN_VARIABLE: &str = "QUORATE_TOKEN";
+pub(crate) const TOKEN_VARIABLE: &str = "QUORATE_TOKEN";
 
 /// Variable with the name of a tenant. clap does not read this variable, because it would also set the options --tenant
 /// of `quorate token`, which have another meaning.

@@ -22,6 +22,7 @@ mod guarded_command;
 mod hidden_znodes;
 mod input;
 mod member_spec;
+mod outage;
 mod password;
 mod precondition;
 mod printer;

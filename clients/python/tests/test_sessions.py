@@ -152,7 +152,7 @@ def test_timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive(start_
         assert session.state == "LOST"
 
 
-def test_registration_waits_longer_before_each_session_while_its_watches_are_rejected(start_fake, monkeypatch):
+def test_registration_waits_longer_before_each_attempt_while_its_watches_are_rejected(start_fake, monkeypatch):
     failures, has_repeated = [], threading.Event()
 
     def wait(count):
@@ -171,7 +171,7 @@ def test_registration_waits_longer_before_each_session_while_its_watches_are_rej
     server = start_fake({**SESSION_HANDLERS, messages.CREATE: create, messages.WATCH: reject})
     with Client(server.address) as client, client.services("/services").register("search", "host-7"):
         assert has_repeated.wait(10)
-    assert failures[:4] == [0, 1, 2, 3]
+    assert failures[:4] == [1, 2, 3, 4]
 
 
 def open_slowly(request, context):

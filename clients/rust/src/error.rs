@@ -33,6 +33,7 @@ struct Body {
     /// Whether the write may have been applied, as stated by the server or known to this client. If `None`, the reason
     /// decides: servers of the first release state nothing.
     stated_maybe_applied: Option<bool>,
+    is_foreign: bool,
 }
 
 impl Error {
@@ -56,6 +57,7 @@ impl Error {
             header: None,
             maybe_applied: false,
             stated_maybe_applied: None,
+            is_foreign: false,
         }))
     }
 
@@ -121,6 +123,12 @@ impl Error {
     #[must_use]
     pub fn is_retryable(&self) -> bool {
         self.0.reason.is_retryable()
+    }
+
+    /// Whether the error is not from Quorate, but from a proxy or from the connection.
+    #[must_use]
+    pub fn is_foreign(&self) -> bool {
+        self.0.is_foreign
     }
 
     /// Adds a name that is more specific than the reason.
@@ -216,6 +224,7 @@ impl From<v1::Error> for Error {
             header: None,
             maybe_applied: false,
             stated_maybe_applied: error.maybe_applied,
+            is_foreign: false,
         }))
     }
 }

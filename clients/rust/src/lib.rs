@@ -50,6 +50,7 @@ mod credentials;
 mod error;
 #[cfg(test)]
 mod fake;
+mod health;
 pub mod ops;
 mod options;
 pub mod recipes;
@@ -73,6 +74,7 @@ pub use self::cluster::tenant::{Tenant, TenantLimits, TenantOverhead, TenantPage
 pub use self::cluster::who_am_i::{Caller, Identity, WhoAmI};
 pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};
+pub use self::health::{Health, Stale};
 pub use self::ops::{
     AcquireLock, Acquired, Call, Check, ClusterCall, History, Hold, Holder, Holders, ListedSession, LockMode, Match,
     Matches, Released, Renewed, Restored, SessionClient, SessionPage, Snapshot, Status, TenantCall, Tree,

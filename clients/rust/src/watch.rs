@@ -18,7 +18,8 @@ use quorate_proto::v1;
 use self::state::WatchState;
 use self::watch_stream::{IndexedEvent, WatchStream};
 use crate::core::Core;
-use crate::{CallOptions, Client, Error, Timeline};
+use crate::health::{Upkeep, WhenStale};
+use crate::{CallOptions, Client, Error, Health, Timeline};
 
 pub use self::event::{Event, EventKind, WatchEvent, WatchKind};
 
@@ -51,6 +52,8 @@ pub struct WatchBuilder {
     options: CallOptions,
     restart_when_compacted: bool,
     stall_timeout: Option<Duration>,
+    fail_when_stale: bool,
+    owner: Option<Arc<Upkeep>>,
 }
 
 impl WatchBuilder {
@@ -61,6 +64,8 @@ impl WatchBuilder {
             options: CallOptions::default(),
             restart_when_compacted: false,
             stall_timeout: None,
+            fail_when_stale: false,
+            owner: None,
         }
     }
 
@@ -123,6 +128,19 @@ impl WatchBuilder {
         self
     }
 
+    /// Once the watch has started, it ends with [`crate::Reason::Unavailable`] when it becomes [stale](Health), and so do
+    /// the other watches of its stream. This is for a program that passes events on to others, who can go elsewhere.
+    pub fn fail_when_stale(mut self) -> Self {
+        self.fail_when_stale = true;
+        self
+    }
+
+    /// Reports to the upkeep of a recipe, which has to confirm it when it has applied an initial state.
+    pub(crate) fn owned_by(mut self, upkeep: Arc<Upkeep>) -> Self {
+        self.owner = Some(upkeep);
+        self
+    }
+
     /// Sets all options. The watch starts on a server that has applied `min_zxid`. A session in the options has to be
     /// alive when the watch starts on a server. But a running watch continues when the session ends.
     pub fn options(mut self, options: CallOptions) -> Self {
@@ -133,7 +151,8 @@ impl WatchBuilder {
     /// Creates the stream. The watch starts when the stream is polled.
     pub fn start(self) -> Watch {
         let core = Arc::clone(&self.client.core);
-        Watch { events: event_stream(&core, vec![self]).map(|item| item.event).boxed() }
+        let (events, health) = event_stream(&core, vec![self]);
+        Watch { events: events.map(|item| item.event).boxed(), health }
     }
 
     fn interval(&self) -> Duration {
@@ -152,14 +171,21 @@ impl WatchBuilder {
     }
 }
 
-fn event_stream(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> BoxStream<'static, IndexedEvent> {
+fn event_stream(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> (BoxStream<'static, IndexedEvent>, Health) {
     let timeout_of = |watch: &WatchBuilder| watch.stall_timeout.unwrap_or(watch.interval() * MISSED_INTERVALS_MAX);
     let stall_timeout = watches.iter().map(timeout_of).max().unwrap_or_default();
-    let watches = watches.into_iter().map(WatchBuilder::into_state).collect();
-    let watch_stream = WatchStream::new(Arc::clone(core), watches, stall_timeout);
-    stream::unfold(watch_stream, async |mut watch_stream| watch_stream.next().await.map(|item| (item, watch_stream)))
-        .fuse()
-        .boxed()
+    let owner = watches.iter().find_map(|watch| watch.owner.clone());
+    let has_owner = owner.is_some();
+    let upkeep = owner.unwrap_or_else(|| match watches.first() {
+        Some(first) if !watches.iter().any(|watch| watch.fail_when_stale) => {
+            Upkeep::new(WhenStale::Warn(format!("the watch of {}", first.request.path)))
+        }
+        Some(_) | None => Upkeep::new(WhenStale::Fail),
+    });
+    let (watches, health) = (watches.into_iter().map(WatchBuilder::into_state).collect(), upkeep.health());
+    let watch_stream = WatchStream::new(Arc::clone(core), watches, stall_timeout, upkeep, has_owner);
+    let events = stream::unfold(watch_stream, async |mut stream| stream.next().await.map(|item| (item, stream)));
+    (events.fuse().boxed(), health)
 }
 
 /// A watch: a stream of events.
@@ -171,6 +197,15 @@ fn event_stream(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> BoxStream<'stat
 /// cancels the watch because it is read too slowly, the watch continues from the server's history.
 pub struct Watch {
     events: BoxStream<'static, Result<WatchEvent, Error>>,
+    health: Health,
+}
+
+impl Watch {
+    /// Whether the watch is current, while it is polled.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.health.clone()
+    }
 }
 
 impl Stream for Watch {
@@ -191,11 +226,19 @@ impl fmt::Debug for Watch {
 pub struct Watches {
     events: BoxStream<'static, IndexedEvent>,
     timeline: Option<Timeline>,
+    health: Health,
 }
 
 impl Watches {
     fn start(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> Watches {
-        Watches { events: event_stream(core, watches), timeline: None }
+        let (events, health) = event_stream(core, watches);
+        Watches { events, timeline: None, health }
+    }
+
+    /// Whether the watches are current, while they are polled.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.health.clone()
     }
 
     /// Timeline of the zxids in the last item; `None` if the server sent none.

@@ -7,7 +7,7 @@ import type { CallOptions, ReadOptions } from "./options.js";
 import { ErrorReason } from "./proto/quorate/v1/common_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { Cache, type CacheOptions } from "./recipes/cache.js";
-import { findLeader, followLeader, type Leader } from "./recipes/leader.js";
+import { findLeader, followLeader, type Leader, type Leaders } from "./recipes/leader.js";
 import { type Change, update } from "./recipes/update.js";
 import * as transaction from "./transaction.js";
 import type { AclPrecondition, Created, CreateProperties, Operation, OperationResult } from "./transaction.js";
@@ -176,13 +176,10 @@ export class ZnodeClient {
 
   /**
    * Yields the result of {@link ZnodeClient.leader}, and then each other leader, or undefined when there is none. After
-   * the first result, it continues when servers fail, until the loop ends, the signal aborts or the client is closed.
+   * the first result, it outlasts all failures, until the loop ends, the signal aborts or the client is closed.
    * A leader can be skipped if it leads only briefly, or while the caller is busy.
    */
-  followLeader(
-    path: string,
-    options: { signal?: AbortSignal } = {},
-  ): AsyncGenerator<Leader | undefined, void, undefined> {
+  followLeader(path: string, options: { signal?: AbortSignal } = {}): Leaders {
     return followLeader(this.calls, path, options.signal);
   }
 

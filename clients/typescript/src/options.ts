@@ -19,7 +19,7 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** Whether calls fail as soon as all servers were tried without success, instead of at their time limit. */
   failFast?: boolean;
-  /** Default: no log. */
+  /** Default: no log, except that `console.warn` tells when a watch, a cache or the like is not current. */
   logger?: Logger;
 }
 

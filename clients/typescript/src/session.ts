@@ -16,7 +16,7 @@ import { lead } from "./recipes/election.js";
 import { acquireLock, acquireSharedLock, tryLock, withLock } from "./recipes/lock.js";
 import type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
 import { RequestIds } from "./request-ids.js";
-import { waitBeforeRetryMs } from "./retry.js";
+import { Backoff, isTransient } from "./retry.js";
 
 /**
  * - `CONNECTED`: the first state. The session is alive.
@@ -201,15 +201,17 @@ export class Session extends ZnodeClient {
     const { core } = this.calls;
     /** Number of streams since the last reply. */
     let failures = 0;
+    let backoff = Backoff.call;
     while (!this.ended.aborted) {
       try {
-        await sleep(waitBeforeRetryMs(failures), this.ended);
+        await sleep(backoff.waitMs(failures), this.ended);
         failures++;
         for await (const aliveUntil of keepAlive(core, opened, this.ended)) {
           failures = 0;
           this.#recover(aliveUntil);
         }
       } catch (error) {
+        backoff = this.lost.aborted && !isTransient(error) ? Backoff.refusal : Backoff.call;
         if (hasReason(error, "SESSION_EXPIRED", "SESSION_MOVED", "CLOSED")) this.#ending.abort(this.#closed ?? error);
         else core.logger?.debug(`session 0x${this.id.toString(16)} has lost its connection:`, error);
       }

@@ -117,8 +117,8 @@ export class WatchCursor {
   }
 
   /**
-   * Returns the events of a reply: those of a transaction together. Throws the error with which the server has ended
-   * the watch.
+   * Returns the events of a reply: those of a transaction together, and none for a sign of life. Throws the error with
+   * which the server has ended the watch.
    */
   *read({ header, items }: { header?: ReplyHeader; items: WatchItem[] }): Generator<(WatchEvent | WatchStart)[]> {
     for (const { item } of items) {
@@ -127,7 +127,7 @@ export class WatchCursor {
       switch (item.case) {
         case "created":
           if (!this.options.initial) this.#position ??= { zxid: item.value.zxid, index: END_OF_TXN };
-          if (!this.#hasStarted) yield [{ type: "started", zxid: item.value.zxid }];
+          yield this.#hasStarted ? [] : [{ type: "started", zxid: item.value.zxid }];
           this.#hasStarted = true;
           break;
         case "events":
@@ -140,6 +140,7 @@ export class WatchCursor {
           break;
         case "progress":
           if (this.#position) this.#advance({ zxid: item.value.zxid, index: END_OF_TXN });
+          yield [];
           break;
         case "canceled": {
           const { error, resumeZxid, compactedZxid } = item.value;

@@ -3,6 +3,7 @@
 import { LinkedAbortController, sleep } from "./abort.js";
 import type { Core } from "./core.js";
 import { hasReason, QuorateError } from "./errors.js";
+import { type Health, Upkeep } from "./health.js";
 import { WatchService } from "./proto/quorate/v1/watch_pb.js";
 import { waitBeforeRetryMs } from "./retry.js";
 import { openStream } from "./stream.js";
@@ -81,12 +82,16 @@ const PROGRESS_INTERVAL_MIN_MS = 100;
 /** After this number of intervals without a message, the client connects to another server. */
 const MISSED_INTERVALS_MAX = 3;
 
-/** @internal Follows a znode until `closing` aborts. Yields the events of a transaction together. */
+/**
+ * @internal Follows a znode until `closing` aborts. Yields the events of a transaction together. Each item except a
+ * `reset` comes from a server, so the caller can confirm the `upkeep`.
+ */
 export async function* followZnode(
   core: Core,
   path: string,
   options: WatchOptions,
   closing: AbortSignal,
+  upkeep: Upkeep,
 ): AsyncGenerator<(WatchEvent | WatchStart)[], void, undefined> {
   const cursor = new WatchCursor(path, options);
   const controller = new LinkedAbortController([closing, core.closed, options.signal]);
@@ -95,21 +100,26 @@ export async function* followZnode(
   // 0 also stands for the default.
   const intervalMs = progressIntervalMs === 0 ? PROGRESS_INTERVAL_MS : progressIntervalMs;
   const silenceMaxMs = Math.max(intervalMs, PROGRESS_INTERVAL_MIN_MS) * MISSED_INTERVALS_MAX;
+  upkeep.expect();
   try {
     for (let failures = 0, waitMs = 0, hasStarted = false; ;) {
       try {
         await sleep(waitMs, controller.signal);
         for await (const events of core.openWatch(core, cursor, { signals, silenceMaxMs })) {
-          failures = 0;
+          if (events.length > 0) failures = 0;
           hasStarted = true;
           yield events;
+          // A large event on a thin link may still arrive after this time, so the client stays for a little longer.
+          upkeep.expect(silenceMaxMs * 0.75);
         }
         throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
       } catch (error) {
         if (closing.aborted || core.closed.aborted) return;
         options.signal?.throwIfAborted();
         if (core.failFast && !hasStarted && hasReason(error, "UNREACHABLE")) throw error;
-        yield cursor.recover(error);
+        const marks = cursor.recover(error);
+        if (marks.length > 0) yield marks;
+        upkeep.interrupt(error as QuorateError);
         core.logger?.debug(`continuing the watch of ${path}:`, error);
         waitMs = waitBeforeRetryMs(++failures, error);
       }
@@ -132,11 +142,30 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   /** The start of the watch, or its end. */
   #first?: Promise<IteratorResult<WatchEvent | WatchStart, void>>;
 
+  /** Whether the watch is current. */
+  readonly health: Health;
+
   /** @internal */
-  constructor(core: Core, path: string, options: WatchOptions) {
+  constructor(
+    core: Core,
+    path: string,
+    options: WatchOptions,
+    upkeep = new Upkeep(`the watch of ${path}`, core.logger),
+  ) {
     const { signal } = this.#closing;
+    this.health = upkeep;
+    signal.addEventListener("abort", () => upkeep.end());
     this.#events = (async function* () {
-      for await (const events of followZnode(core, path, options, signal)) yield* events;
+      try {
+        for await (const events of followZnode(core, path, options, signal, upkeep)) {
+          if (events[0]?.type !== "reset") upkeep.confirm();
+          yield* events;
+        }
+        upkeep.end();
+      } catch (error) {
+        upkeep.end(error);
+        throw error;
+      }
     })();
   }
 

@@ -1,10 +1,11 @@
 // The program `contender ADDRESSES`: shares a lock and follows a znode in the test of all clients. The protocol is
 // described in `docs/developing/client-libraries.md`.
 
+import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Client, QuorateError } from "@quorate/client";
+import { Client, type Health, QuorateError } from "@quorate/client";
 
 import { stringify } from "./json.js";
 
@@ -13,6 +14,12 @@ interface Turns {
   lock: string;
   counter: string;
   count: number;
+}
+
+interface Consume {
+  op: "consume";
+  kind: "watch" | "cache" | "leader" | "discovery" | "registration";
+  path: string;
 }
 
 interface Follow {
@@ -25,7 +32,8 @@ const SESSION_TIMEOUT_MS = 5_000;
 
 const HOLD_TIME_MS = 50;
 
-const client = new Client(process.argv[2]);
+const { TOKEN_FILE } = process.env;
+const client = new Client(process.argv[2], { token: TOKEN_FILE ? () => readFile(TOKEN_FILE, "utf8") : undefined });
 
 async function takeTurns({ lock: path, counter, count }: Turns): Promise<void> {
   for (let turn = 1; turn <= count;) {
@@ -62,14 +70,52 @@ async function follow({ path, count }: Follow): Promise<void> {
   }
 }
 
+async function consume({ kind, path }: Consume): Promise<void> {
+  const report = async ({ health }: { health: Health }) => {
+    for await (const stale of health.states()) write({ path, stale: stale?.error.reason ?? null });
+  };
+  const reported = <T extends { health: Health }>(consumer: T): T => {
+    void report(consumer);
+    return consumer;
+  };
+  const show = (shows?: string) => write({ path, shows: shows ?? null });
+  const [, directory, service = "", instance = ""] = path.split("/");
+  const services = client.services(`/${directory}`);
+  try {
+    switch (kind) {
+      case "watch":
+        for await (const event of reported(client.watch(path, { initial: true, data: true }))) {
+          if ("zxid" in event) show(event.text);
+        }
+        break;
+      case "cache":
+        for await (const { value } of reported(await client.cache(path)).changes()) show(value);
+        break;
+      case "leader":
+        for await (const leader of reported(client.followLeader(path))) show(leader?.text);
+        break;
+      case "discovery":
+        for await (const all of reported(await services.follow(service)).changes()) show(String(all.length));
+        break;
+      case "registration":
+        await report(await services.register(service, instance));
+    }
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    write({ path, ended: error.reason });
+  }
+}
+
 function write(line: object): void {
   process.stdout.write(`${stringify(line)}\n`);
 }
 
 const operations: Promise<void>[] = [];
 for await (const line of createInterface({ input: process.stdin })) {
-  const operation = JSON.parse(line) as Turns | Follow;
-  operations.push(operation.op === "turns" ? takeTurns(operation) : follow(operation));
+  const operation = JSON.parse(line) as Turns | Follow | Consume | { op: "ping" };
+  if (operation.op === "ping") write({});
+  else if (operation.op === "consume") operations.push(consume(operation));
+  else operations.push(operation.op === "turns" ? takeTurns(operation) : follow(operation));
 }
 await Promise.all(operations);
 client.close();

@@ -54,7 +54,7 @@ test("an instance is registered again although a server rejects the next session
   await registration.close();
 });
 
-test("a registration waits longer before each session while its watches are rejected", async (context) => {
+test("a registration waits longer before each attempt while its watches are rejected", async (context) => {
   const failures: number[] = [];
   context.mock.method(Backoff.refusal, "waitMs", (count: number) => {
     failures.push(count);
@@ -82,7 +82,8 @@ test("a registration waits longer before each session while its watches are reje
       }),
   );
   const registration = await new Services(client, "/services").register("search", "host-7");
-  while (sessions < 4) await wait(5);
+  while (failures.length < 3) await wait(5);
   await registration.close();
   assert.deepEqual(failures.slice(0, 3), [1, 2, 3]);
+  assert.equal(sessions, 1);
 });

@@ -249,5 +249,5 @@ fn incomplete_initial_state_has_no_next_position() {
     encoder.push(0, WatchEvent::Created { zxid: 0x10 });
     encoder.end(Some(&Problem::bad_arguments("")));
     let document: Value = serde_json::from_slice(&encoder.take().unwrap()).unwrap();
-    assert_eq!(document, json!({"events": [], "next": null}));
+    assert_eq!(document, json!({"events": [], "next": null, "code": "BAD_ARGUMENTS"}));
 }

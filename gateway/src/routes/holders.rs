@@ -61,7 +61,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let wait = wait.as_deref().map(parse_wait).transpose()?.or(from.as_ref().map(|_| WAIT_DEFAULT));
     let from = from.as_deref().map(parse_fingerprint).transpose()?;
     let options = options::parse_read(&gateway.config, &parts.headers, None)?;
-    let call = || gateway.client.lock_holders(&*path).options(options.clone());
+    let call = || gateway.client.lock_holders(&*path).options(options.clone()).fail_when_stale();
     let mut states = call().follow();
     let mut state = next_state(&mut states).await?;
     if let Some(wait) = wait.filter(|wait| !wait.is_zero())
@@ -92,7 +92,7 @@ pub(crate) async fn observe(ForCaller(gateway): ForCaller, request: Request) -> 
     let NoParameters {} = query::parse(&parts.uri)?;
     let options = options::parse_read(&gateway.config, &parts.headers, None)?;
     let permit = gateway.acquire_stream_permit()?;
-    let mut states = gateway.client.lock_holders(&*path).options(options).follow();
+    let mut states = gateway.client.lock_holders(&*path).options(options).fail_when_stale().follow();
     let first = next_state(&mut states).await?;
     let response = ResponseBuilder::new(&gateway, StatusCode::OK, first.zxid);
     let states = stream::once(ready(Ok(first))).chain(states).boxed();

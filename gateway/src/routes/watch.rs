@@ -252,7 +252,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     };
     let client = gateway.client_for_timeline(start_point.timeline());
     let builders = parameters.path.iter().enumerate().map(|(index, path)| {
-        let watch = client.watch(path).kind(kind).options(options.clone());
+        let watch = client.watch(path).kind(kind).options(options.clone()).fail_when_stale();
         let watch =
             if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
         start_point.apply(index, if parameters.data { watch.with_data() } else { watch })

@@ -10,6 +10,7 @@ use quorate_json::HoldersDocument;
 
 use crate::exit::Failure;
 use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Outcome};
+use crate::outage;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::Signals;
@@ -86,16 +87,24 @@ impl Elect {
     }
 
     async fn print_leaders(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let mut states = client.lock_holders(&self.path).follow().take(self.count.map_or(usize::MAX, usize::from));
-        while let Some(state) = states.try_next().await? {
-            if printer.is_json() {
-                printer.json(&HoldersDocument::from(&state))?;
-            } else {
-                printer.line(&state.leader().map(leader_line).unwrap_or_default())?;
-            }
-            printer.flush()?;
+        if self.count.is_none() {
+            // The stream reports a refusal itself.
+            let _ = outage::wait_for_servers(client, &self.path).await;
         }
-        Ok(())
+        let (states, health) = client.lock_holders(&self.path).follow_with_health();
+        let mut states = states.take(self.count.map_or(usize::MAX, usize::from));
+        let print = async {
+            while let Some(state) = states.try_next().await? {
+                if printer.is_json() {
+                    printer.json(&HoldersDocument::from(&state))?;
+                } else {
+                    printer.line(&state.leader().map(leader_line).unwrap_or_default())?;
+                }
+                printer.flush()?;
+            }
+            Ok(())
+        };
+        outage::reporting(&self.path, health, print).await
     }
 
     /// Takes part in one election, with a session of its own.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_client::recipes::{PersistentEphemeral, Presence};
-use quorate_client::{Client, Error};
+use quorate_client::{Client, Error, Reason};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
@@ -15,6 +15,7 @@ use crate::duration;
 use crate::exit::Failure;
 use crate::exposure::warn_if_open;
 use crate::guarded_command::{ChildProcess, result_of};
+use crate::outage::{START_PAUSE, stale_for};
 use crate::report::print_message;
 use crate::signals::Signals;
 
@@ -58,6 +59,10 @@ pub struct Register {
     /// Time between SIGTERM and SIGKILL when the servers refuse the instance
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     grace: Duration,
+
+    /// Go on when the servers refuse the instance, for example because a token has expired
+    #[arg(long)]
+    keep_trying: bool,
 
     /// Run the command after `--`; without this option, stay registered until interrupted
     #[arg(long, requires = "command")]
@@ -114,7 +119,7 @@ impl Register {
                 let advice = "give the instance a path of its own, such as /services/SERVICE/INSTANCE";
                 return Err(Failure::Usage(format!("{path} exists, and is not ephemeral: {advice}")));
             }
-            Err(error) if error.is_retryable() => {
+            Err(error) if error.is_retryable() || self.keep_trying => {
                 print_message(format_args!("quorate: cannot register {path} yet: {}", Failure::from(error)));
             }
             Err(error) => return Err(error.into()),
@@ -124,7 +129,7 @@ impl Register {
 
     /// Keeps the instance registered whenever it is healthy. Returns if the servers refuse it.
     async fn maintain(&self, client: &Client, instance: &mut Option<PersistentEphemeral>) -> Error {
-        let mut health = self.check_health().await;
+        let (mut health, mut refused_for) = (self.check_health().await, None);
         loop {
             if let Err(problem) = &health {
                 withdraw(instance).await;
@@ -135,10 +140,30 @@ impl Register {
             let data = self.data.clone().map(bytes::Bytes::from);
             let instance = instance.insert(PersistentEphemeral::start(client, &self.path, data, self.session_timeout));
             health = tokio::select! {
-                error = report_presence(client, instance) => return error,
+                biased;
+                error = self.wait_for_refusal(instance) => return error,
+                error = report_presence(client, instance) => {
+                    if !self.keep_trying && !error.is_foreign() {
+                        return error;
+                    }
+                    if refused_for.replace(error.reason()) != Some(error.reason()) {
+                        print_message(format_args!("quorate: cannot register {} yet: {error}", self.path));
+                    }
+                    sleep(START_PAUSE).await;
+                    self.check_health().await
+                }
                 next = self.next_health(&health) => next,
             };
         }
+    }
+
+    /// Returns a refusal that ends this command. The answer of a proxy is none.
+    async fn wait_for_refusal(&self, instance: &PersistentEphemeral) -> Error {
+        let is_final = |error: &Error| {
+            let passes = [Reason::SessionExpired, Reason::DiskFull, Reason::NoNode, Reason::NodeExists];
+            !(self.keep_trying || error.is_retryable() || error.is_foreign() || passes.contains(&error.reason()))
+        };
+        stale_for(&instance.health(), is_final).await
     }
 
     /// Repeats the check until it has another result.
@@ -196,7 +221,10 @@ async fn report_presence(client: &Client, instance: &PersistentEphemeral) -> Err
                 print_message(format_args!("quorate: registered {path}"));
                 warn_if_open(client, path).await;
             }
-            Presence::Absent => print_message(format_args!("quorate: lost {path}; registering it again")),
+            Presence::Absent => {
+                let reason = instance.health().stale().map(|stale| format!(" ({})", stale.error)).unwrap_or_default();
+                print_message(format_args!("quorate: lost {path}; registering it again{reason}"));
+            }
             Presence::Ended(error) => return error.clone(),
         }
     }

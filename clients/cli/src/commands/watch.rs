@@ -10,6 +10,7 @@ use quorate_client::{Client, Event, EventKind, WatchEvent, WatchKind};
 
 use crate::document::{EventDocument, hex, parse_id};
 use crate::exit::Failure;
+use crate::outage;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::text;
@@ -116,7 +117,11 @@ impl Watch {
         if self.data {
             watch = watch.with_data();
         }
-        let mut watch = watch.start();
+        let watch = watch.start();
+        outage::reporting(&self.path, watch.health(), self.print_events(watch, printer)).await
+    }
+
+    async fn print_events(&self, mut watch: quorate_client::Watch, printer: &mut Printer) -> Result<(), Failure> {
         let mut remaining = self.count.unwrap_or(u64::MAX);
         while let Some(item) = watch.next().await {
             match item? {

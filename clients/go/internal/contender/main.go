@@ -24,6 +24,7 @@ const (
 
 type operation struct {
 	Op      string
+	Kind    string
 	Lock    string
 	Counter string
 	Path    string
@@ -31,7 +32,14 @@ type operation struct {
 }
 
 func main() {
-	client, err := quorate.New(strings.Split(os.Args[1], ",")...)
+	config := quorate.Config{Addresses: strings.Split(os.Args[1], ",")}
+	if file := os.Getenv("TOKEN_FILE"); file != "" {
+		config.TokenFunc = func(context.Context) (string, error) {
+			token, err := os.ReadFile(file)
+			return string(token), err
+		}
+	}
+	client, err := quorate.NewWithConfig(config)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -62,6 +70,12 @@ func (c *contender) run(ctx context.Context, o operation) {
 		c.takeTurns(ctx, o)
 	case "follow":
 		c.follow(ctx, o)
+	case "ping":
+		c.write(struct{}{})
+	case "consume":
+		if err := c.consume(ctx, o.Kind, o.Path); err != nil {
+			c.write(map[string]any{"path": o.Path, "ended": failureOf(0, err).Error})
+		}
 	default:
 		log.Fatalf("unknown operation %q", o.Op)
 	}

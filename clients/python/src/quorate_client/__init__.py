@@ -7,7 +7,9 @@ from quorate_client.blocking import (
     CachedValue,
     CachedZnodes,
     Client,
+    Health,
     Instances,
+    Leaders,
     Lock,
     Registration,
     Services,
@@ -25,6 +27,7 @@ from quorate_client.errors import (
     SessionExpired,
     Timeout,
 )
+from quorate_client.health import Stale
 from quorate_client.model import Access, Acl, AclEntry, Child, Permission, Stat, TreeNode, Znode
 from quorate_client.recipes.leader import Leader
 from quorate_client.watch_state import Event
@@ -39,8 +42,10 @@ __all__ = [
     "Child",
     "Client",
     "Event",
+    "Health",
     "Instances",
     "Leader",
+    "Leaders",
     "Lock",
     "NoAuth",
     "NoNode",
@@ -52,6 +57,7 @@ __all__ = [
     "Services",
     "Session",
     "SessionExpired",
+    "Stale",
     "Stat",
     "Timeout",
     "Transaction",

@@ -11,9 +11,10 @@ from quorate_client.errors import (
     SessionExpired,
     Timeout,
 )
+from quorate_client.health import Health, Stale
 from quorate_client.model import Access, Acl, AclEntry, Child, Permission, Stat, TreeNode, Znode
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
-from quorate_client.recipes.leader import Leader
+from quorate_client.recipes.leader import Leader, Leaders
 from quorate_client.recipes.lock import Lock
 from quorate_client.recipes.services import Instances, Registration, Services
 from quorate_client.session import Session
@@ -31,8 +32,10 @@ __all__ = [
     "Child",
     "Client",
     "Event",
+    "Health",
     "Instances",
     "Leader",
+    "Leaders",
     "Lock",
     "NoAuth",
     "NoNode",
@@ -44,6 +47,7 @@ __all__ = [
     "Services",
     "Session",
     "SessionExpired",
+    "Stale",
     "Stat",
     "Timeout",
     "Transaction",

@@ -19,11 +19,46 @@ from quorate_client.watch_state import Event
 
 T = TypeVar("T")
 R_co = TypeVar("R_co", bound=resource.Resource, covariant=True)
+C_co = TypeVar("C_co", bound=cache.Cache, covariant=True)
 Self = TypeVar("Self", bound="Cache[Any]")
+
+
+class Health(Blocking[aio.Health]):
+    __doc__ = aio.Health.__doc__
+
+    states = iterate(aio.Health.states)
+
+    @property
+    def stale(self) -> aio.Stale | None:
+        """`None` while it is current."""
+        return self._core.stale
+
+
+class Leaders(Blocking[aio.Leaders]):
+    __doc__ = aio.Leaders.__doc__
+
+    close = call(aio.Leaders.aclose)
+
+    @property
+    def health(self) -> Health:
+        return Health(self._core.health)
+
+    def __iter__(self) -> Leaders:
+        return self
+
+    def __next__(self) -> aio.Leader | None:
+        try:
+            return run(self._core.__anext__())
+        except StopAsyncIteration:
+            raise StopIteration from None
 
 
 class Watch(Resource[aio.Watch]):
     __doc__ = aio.Watch.__doc__
+
+    @property
+    def health(self) -> Health:
+        return Health(self._core.health)
 
     def __iter__(self) -> Watch:
         return self
@@ -113,6 +148,10 @@ class Session(Znodes[aio.Session]):
     def state(self) -> State:
         return self._core.state
 
+    @property
+    def has_ended(self) -> bool:
+        return self._core.has_ended
+
     def lead(self, path: str, work: Callable[[Lock], T], *, data: bytes | None = None) -> T:
         """Waits for leadership, runs `work(leadership)`, and gives leadership up. Returns the result of `work`.
 
@@ -123,9 +162,13 @@ class Session(Znodes[aio.Session]):
             return work(leadership)
 
 
-class Cache(Resource[R_co]):
+class Cache(Resource[C_co]):
     wait_for = call(cache.Cache.wait_for)
     _changes = iterate(cache.Cache.changes)
+
+    @property
+    def health(self) -> Health:
+        return Health(self._core.health)
 
     def changes(self: Self) -> Iterator[Self]:
         """Iterates over the changes, beginning with the present state. Each item is the cache itself.
@@ -180,6 +223,10 @@ class Registration(Resource[aio.Registration]):
     __doc__ = aio.Registration.__doc__
 
     @property
+    def health(self) -> Health:
+        return Health(self._core.health)
+
+    @property
     def path(self) -> str:
         return self._core.path
 
@@ -205,18 +252,23 @@ class Client(Znodes[aio.Client]):
 
     session = open_as(Session, aio.Client.session)
     leader = call(aio.Client.leader)
-    follow_leader = iterate(aio.Client.follow_leader)
+    follow_leader = wrap(Leaders, aio.Client.follow_leader)
     services = wrap(Services, aio.Client.services)
     cache_children = open_as(CachedZnodes, aio.Client.cache_children)
     cache_tree = open_as(CachedZnodes, aio.Client.cache_tree)
 
     @overload
-    def cache(self, path: str) -> CachedValue[bytes]: ...
+    def cache(self, path: str, *, start_timeout: float | None = None) -> CachedValue[bytes]: ...
     @overload
-    def cache(self, path: str, decode: Callable[[bytes], T]) -> CachedValue[T]: ...
-    def cache(self, path: str, decode: Callable[[bytes], Any] = bytes) -> CachedValue[Any]:
+    def cache(
+        self, path: str, decode: Callable[[bytes], T], *, start_timeout: float | None = None
+    ) -> CachedValue[T]: ...
+    def cache(
+        self, path: str, decode: Callable[[bytes], Any] = bytes, *, start_timeout: float | None = None
+    ) -> CachedValue[Any]:
         """Keeps a value in memory during `with`, for example a setting: `client.cache("/limit", int)`.
 
-        If `decode` raises an exception for new data, the cache keeps the last valid value.
+        If `decode` raises an exception for new data, the cache keeps the last valid value. The call waits for the
+        servers, by default without a limit. After `start_timeout` seconds, it raises the reason of the wait.
         """
-        return CachedValue(open_now(self._core.cache(path, decode)))
+        return CachedValue(open_now(self._core.cache(path, decode, start_timeout=start_timeout)))

@@ -16,6 +16,7 @@ from quorate_client.connections import Connections
 from quorate_client.credentials import Credentials
 from quorate_client.errors import QuorateError, Timeout
 from quorate_client.future import Future
+from quorate_client.health import Upkeep
 from quorate_client.messages import CONSISTENCY_LOCAL, MULTI, SYNC, Message, Method, RequestOptions
 from quorate_client.observed_state import Freshness, ObservedState
 from quorate_client.request_ids import RequestIds
@@ -82,6 +83,9 @@ class Context:
         # A client whose calls have no time limit also has to leave a stopped server.
         timeout = DEFAULT_TIMEOUT if self.timeout == math.inf else self.timeout
         return max(timeout / len(self.connections), STALL_TIMEOUT_MIN)
+
+    def upkeep(self, subject: str | None) -> Upkeep:
+        return Upkeep(self.runtime, self.connections.watchdog, subject)
 
     async def connect(
         self, deadline: float, *, wait: float = 0, interrupts: tuple[Future[None], ...] = ()

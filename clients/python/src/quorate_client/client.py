@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, ClassVar, TypeVar, overload
 
 from quorate_client.address import Address
@@ -12,7 +12,7 @@ from quorate_client.credentials import Credentials, TokenSource
 from quorate_client.errors import QuorateError
 from quorate_client.observed_state import ObservedState
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
-from quorate_client.recipes.leader import Leader, ask, follow
+from quorate_client.recipes.leader import Leader, Leaders, ask
 from quorate_client.recipes.services import Services
 from quorate_client.resource import Opening
 from quorate_client.runtime import Runtime
@@ -83,40 +83,41 @@ class Client(Znodes):
         """Returns who leads the election of `Session.lead` on a path; `None` if nobody does."""
         return await ask(self._calls.context, path, timeout)
 
-    def follow_leader(self, path: str) -> AsyncIterator[Leader | None]:
+    def follow_leader(self, path: str) -> Leaders:
         """Iterates over the leaders, beginning with the present one; `None` means that nobody leads.
 
-        A leader of only some milliseconds may be skipped. When a server fails, the iteration continues on another one.
-        It fails with `CLOSED` when the client is closed.
+        A leader of only some milliseconds may be skipped. After its first item, the iteration outlasts all failures,
+        which its `health` shows. It fails with `CLOSED` when the client is closed.
         """
-        return follow(self._calls.context, path)
+        return Leaders(self._calls.context, path)
 
     def services(self, path: str) -> Services:
         """Returns the services below a path, for registration and discovery."""
-        return Services(self, path)
+        return Services(self, self._calls, path)
 
     @overload
-    def cache(self, path: str) -> Opening[CachedValue[bytes]]: ...
+    def cache(self, path: str, *, start_timeout: float | None = None) -> Opening[CachedValue[bytes]]: ...
     @overload
-    def cache(self, path: str, decode: Callable[[bytes], T]) -> Opening[CachedValue[T]]: ...
-    def cache(self, path: str, decode: Callable[[bytes], Any] = bytes) -> Opening[CachedValue[Any]]:
+    def cache(
+        self, path: str, decode: Callable[[bytes], T], *, start_timeout: float | None = None
+    ) -> Opening[CachedValue[T]]: ...
+    def cache(
+        self, path: str, decode: Callable[[bytes], Any] = bytes, *, start_timeout: float | None = None
+    ) -> Opening[CachedValue[Any]]:
         """Keeps a value in memory during `with`, for example a setting: `client.cache("/limit", int)`.
 
-        If `decode` raises an exception for new data, the cache keeps the last valid value.
+        If `decode` raises an exception for new data, the cache keeps the last valid value. The call waits for the
+        servers, by default without a limit. After `start_timeout` seconds, it raises the reason of the wait.
         """
-        watch = self.watch(path, initial=True, data=True)
-        return Opening(CachedValue(self.runtime, watch, decode).start())
+        return Opening(CachedValue(self._calls, path, decode).start(start_timeout))
 
-    def cache_children(self, path: str) -> Opening[CachedZnodes]:
+    def cache_children(self, path: str, *, start_timeout: float | None = None) -> Opening[CachedZnodes]:
         """Keeps the children of a znode in memory during `with`, as a mapping by name."""
-        # A watch with `children=True` does not report changes of data.
-        watch = self.watch(path, recursive=True, initial=True, data=True)
-        return Opening(CachedZnodes(self.runtime, watch, path).start())
+        return Opening(CachedZnodes(self._calls, path, only_children=True).start(start_timeout))
 
-    def cache_tree(self, path: str) -> Opening[CachedZnodes]:
+    def cache_tree(self, path: str, *, start_timeout: float | None = None) -> Opening[CachedZnodes]:
         """Keeps a znode and its descendants in memory during `with`, as a mapping by path."""
-        watch = self.watch(path, recursive=True, initial=True, data=True)
-        return Opening(CachedZnodes(self.runtime, watch).start())
+        return Opening(CachedZnodes(self._calls, path, only_children=False).start(start_timeout))
 
     async def close(self) -> None:
         """Closes the sessions of this client, and ends its watches and caches. Takes at most 2 s."""

@@ -13,6 +13,7 @@ from quorate_client import retry
 from quorate_client.address import Address
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
+from quorate_client.health import Watchdog
 from quorate_client.messages import HEALTH, REFLECTION, Method
 from quorate_client.observed_state import ObservedState
 from quorate_client.runtime import Runtime
@@ -54,6 +55,7 @@ class Connections:
         self._leaderless = 0  # servers left for lack of a leader, since the last reply of a server with one
         self._last_failure: str | None = None  # of the last round; `None` if it connected
         self._reactor = Reactor()
+        self.watchdog = Watchdog(self._reactor)
         weakref.finalize(self, self._reactor.stop).atexit = False  # `atexit` functions may still make calls
 
     def __len__(self) -> int:

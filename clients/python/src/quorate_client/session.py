@@ -117,6 +117,11 @@ class Session(Znodes):
         """`"CONNECTED"`, `"SUSPENDED"`, `"RECONNECTED"` or `"LOST"`."""
         return self._state.state if self.runtime.is_open else "LOST"
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether the session has ended for certain. One that is only `"LOST"` can turn out to be alive."""
+        return self._state.end is not None
+
     async def states(self) -> AsyncIterator[State]:
         """Iterates over the states, from the present one to the end of the session.
 
@@ -218,10 +223,11 @@ class Session(Znodes):
     async def _stay_alive(self) -> None:
         """Sends keep-alives until the session has ended, on one stream after another."""
         context, interval, failures = self._calls.context, self.timeout / 3, 0
+        backoff = retry.RETRY
         try:
             while self._state.end is None:
                 try:
-                    wait = retry.RETRY.random_wait(failures)
+                    wait = backoff.random_wait(failures)
                     failures += 1
                     stream = await Stream.open(context, messages.KEEP_ALIVE, wait + interval, wait=wait)
                     try:
@@ -237,6 +243,7 @@ class Session(Znodes):
                         self._end(error)
                         context.sessions.discard(self)
                     else:
+                        backoff = retry.RETRY if error.is_retryable or self._state.remaining else retry.REJECTED
                         self._state.on_break()
                         self._changed.notify()
         finally:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from asyncio import CancelledError
 from collections import deque
 from contextlib import suppress
 
@@ -11,7 +12,8 @@ from quorate_client import retry
 from quorate_client.calls import Calls
 from quorate_client.errors import QuorateError, from_message
 from quorate_client.future import Future
-from quorate_client.messages import WATCH, Message
+from quorate_client.health import CHECK_INTERVAL, START_PATIENCE, Health, Upkeep
+from quorate_client.messages import WATCH, Message, WatchCreate
 from quorate_client.resource import Resource
 from quorate_client.signals import Signal, Turns
 from quorate_client.stream import Stream
@@ -19,6 +21,9 @@ from quorate_client.watch_state import Batch, Event, WatchState
 
 SILENCE_MAX = 30.0
 """Time without a message after which the watch leaves the server, in seconds: servers send one every 10 s."""
+
+PATIENCE = 22.0
+"""Seconds without a message after which the watch is stale. A large event on a thin link may still arrive later."""
 
 log = logging.getLogger("quorate_client")
 
@@ -30,8 +35,13 @@ class Watch(Resource):
     only as fast as its events are taken. If it has several readers, each event goes to one of them.
     """
 
-    def __init__(self, calls: Calls, request: Message) -> None:
+    def __init__(self, calls: Calls, request: Message, owner: Upkeep | None = None) -> None:
+        """A recipe passes its own upkeep as `owner`. It has to confirm that when it has applied an initial state."""
         self._calls = calls
+        self._has_owner = owner is not None
+        self._upkeep = owner or calls.context.upkeep(f"the watch of {request.path}")
+        self.health: Health = self._upkeep
+        """Whether the watch is current."""
         self._state = WatchState(request)
         self._stream: Stream | None = None
         self._failures = 0  # streams that broke since the last message
@@ -89,6 +99,8 @@ class Watch(Resource):
         self._events.clear()
         self._closed.notify()
         self._close_stream()
+        if not self._has_owner:
+            self._upkeep.end()
 
     def _close_stream(self) -> None:
         stream, self._stream = self._stream, None
@@ -106,6 +118,8 @@ class Watch(Resource):
         closed = self._closed.next()
         if self._is_closed:
             raise QuorateError("CLOSED", "the watch is closed")
+        silence = waiting.silence if (waiting := self._stream) else 0
+        self._upkeep.expect(max(PATIENCE - silence, CHECK_INTERVAL) if self._upkeep.has_worked else START_PATIENCE)
         try:
             stream = self._stream
             if stream is None:
@@ -122,6 +136,9 @@ class Watch(Resource):
         except QuorateError as error:
             if not self._is_closed:
                 self._on_error(error)
+        except CancelledError:
+            self._upkeep.stop_waiting()
+            raise
 
     async def _open(self, closed: Future[None]) -> None:
         context, wait = self._calls.context, max(self._next_start - time.monotonic(), 0)
@@ -132,11 +149,14 @@ class Watch(Resource):
             self._close_stream()
 
     async def _process(self, message: Message) -> None:
+        was_live = self._state.position is not None
         for item in message.items:
             if item.HasField("canceled"):
                 await self._on_canceled(item.canceled)
                 return
             self._failures = 0
+            if was_live or not self._has_owner:
+                self._upkeep.confirm()
             self._add(self._state.on_item(item, message.header.timeline_id))
 
     async def _on_canceled(self, canceled: Message) -> None:
@@ -148,7 +168,7 @@ class Watch(Resource):
         stream, self._stream, error = self._stream, None, from_message(canceled.error)
         if stream is not None:
             error = await stream.fail(error)
-        self._delay_next_start()
+        self._delay_next_start(error)
         self._add(self._state.on_canceled(canceled, error))
 
     def _on_error(self, error: QuorateError) -> None:
@@ -157,15 +177,24 @@ class Watch(Resource):
         fails_fast = self._calls.context.fail_fast and self._state.started_zxid is None
         if not error.is_retryable or (fails_fast and error.reason == "UNREACHABLE"):
             self._is_closed, self._error = True, error
+            if not self._has_owner:
+                self._upkeep.end(error)
             return
         log.debug("watch stream ended error=%s", error)
-        self._delay_next_start()
+        self._delay_next_start(error)
         self._add(self._state.on_break())
 
-    def _delay_next_start(self) -> None:
+    def _delay_next_start(self, error: QuorateError) -> None:
+        self._upkeep.interrupt(error)
         self._failures += 1
         self._next_start = time.monotonic() + retry.RETRY.random_wait(self._failures)
 
     def _add(self, batch: Batch | None) -> None:
         if batch is not None:
             self._batches.append(batch)
+
+
+def recipe_watch(calls: Calls, owner: Upkeep, path: str, kind: str, *, data: bool = False) -> Watch:
+    """Returns the watch of a recipe, which begins with the present state."""
+    request = WatchCreate(watch_id=1, path=path, kind=f"WATCH_KIND_{kind}", send_initial=True, with_data=data)
+    return Watch(calls, request, owner)

@@ -39,6 +39,7 @@ impl From<tonic::Status> for Error {
             zxid: number("zxid"),
             header: number("cluster_id").map(header),
             maybe_applied: false,
+            is_foreign: info.is_none(),
             stated_maybe_applied: match info {
                 Some(_) => metadata("maybe_applied").map(|text| text == "true"),
                 // A busy proxy may have forwarded the request before it replied.

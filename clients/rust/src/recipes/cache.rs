@@ -13,9 +13,9 @@ use tokio::sync::watch;
 
 use super::changes::next_event;
 use super::paths::{join_path, name_of};
-use super::retry::Retry;
 use super::task::Task;
-use crate::{Client, Error, Event, EventKind, Reason, Stat, WatchEvent, WatchKind};
+use crate::health::{Upkeep, WhenStale};
+use crate::{Client, Error, Event, EventKind, Health, Reason, Stat, WatchEvent, WatchKind};
 
 /// A znode in a cache.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub enum CacheState {
     /// The cache shows the state as of this zxid. Txns that change nothing in the cache advance the zxid only at
     /// intervals.
     UpTo(u64),
-    /// The ensemble rejected the watch: the cache keeps its last state.
+    /// The ensemble rejected the first watch. Later failures only make the cache [stale](Cache::health).
     Ended(Error),
 }
 
@@ -53,13 +53,18 @@ struct Shared {
     /// By path.
     znodes: RwLock<BTreeMap<String, Arc<CachedZnode>>>,
     state: watch::Sender<CacheState>,
+    upkeep: Arc<Upkeep>,
+    /// Why the servers refuse the cache for now.
+    refusal: RwLock<Option<Error>>,
 }
 
 impl Cache {
     /// `filter` returns whether a znode belongs to the cache. Its arguments are the path of the cache and that of the
     /// znode.
     fn start(client: &Client, path: String, kind: WatchKind, filter: fn(&str, &str) -> bool) -> Cache {
-        let shared = Arc::new(Shared { znodes: RwLock::default(), state: watch::Sender::new(CacheState::Filling) });
+        let upkeep = Upkeep::new(WhenStale::Warn(format!("the cache of {path}")));
+        let state = watch::Sender::new(CacheState::Filling);
+        let shared = Arc::new(Shared { znodes: RwLock::default(), state, upkeep, refusal: RwLock::default() });
         let follow = follow(client.clone(), path.clone(), kind, filter, Arc::clone(&shared));
         Cache { path, shared, _task: Task::spawn(follow) }
     }
@@ -77,19 +82,28 @@ impl Cache {
     /// the cache.
     ///
     /// # Errors
-    /// The error that ended the cache.
+    /// The error for which the servers refuse the cache.
     pub async fn up_to(&self, zxid: u64) -> Result<(), Error> {
         let mut states = self.states();
-        let is_decided = |state: &CacheState| match state {
-            CacheState::Filling => false,
-            CacheState::UpTo(shown) => *shown >= zxid,
-            CacheState::Ended(_) => true,
-        };
-        match states.wait_for(is_decided).await.as_deref() {
-            Ok(CacheState::Ended(error)) => Err(error.clone()),
-            Ok(_) => Ok(()),
-            Err(_) => Err(Error::new(Reason::Closed, "the cache has ended")),
+        loop {
+            match &*states.borrow_and_update() {
+                CacheState::UpTo(shown) if *shown >= zxid => return Ok(()),
+                CacheState::UpTo(_) => self.refusal().map_or(Ok(()), Err)?,
+                CacheState::Filling => {}
+                CacheState::Ended(error) => return Err(error.clone()),
+            }
+            states.changed().await.map_err(|_| Error::new(Reason::Closed, "the cache has ended"))?;
         }
+    }
+
+    pub(super) fn refusal(&self) -> Option<Error> {
+        self.shared.refusal.read().clone()
+    }
+
+    /// Whether the cache is current.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.shared.upkeep.health()
     }
 
     /// Progress of the cache, as a watch channel. Every change of the cache notifies the receiver.
@@ -107,23 +121,24 @@ impl Cache {
     }
 }
 
-/// Updates a cache until it is dropped or the ensemble rejects the watch.
+/// Updates a cache. After a refusal it loads the present state, because the caller may have other rights now.
 async fn follow(client: Client, path: String, kind: WatchKind, filter: fn(&str, &str) -> bool, shared: Arc<Shared>) {
-    let mut retries = Retry::default();
+    let watch = client.watch(&path).kind(kind).send_initial().with_data().restart_when_compacted();
     loop {
-        let mut watch = client.watch(&path).kind(kind).send_initial().with_data().restart_when_compacted().start();
+        let mut watch = watch.clone().owned_by(Arc::clone(&shared.upkeep)).start();
         // The initial state, shown when it is complete.
         let mut initial = Some(BTreeMap::new());
         let error = loop {
             match next_event(&mut watch).await {
-                Ok(event) => {
-                    retries = Retry::default();
-                    shared.process(event, &mut initial, |event| filter(&path, &event.path));
-                }
+                Ok(event) => shared.process(event, &mut initial, |event| filter(&path, &event.path)),
                 Err(error) => break error,
             }
         };
-        if let Err(error) = retries.wait_if_retryable(error).await {
+        let can_start = error.is_retryable();
+        if !can_start && shared.refusal.write().replace(error.clone()).is_none() {
+            shared.state.send_modify(|_| {});
+        }
+        if let Err(error) = shared.upkeep.supervise(shared.upkeep.recover(error, can_start)).await {
             shared.state.send_replace(CacheState::Ended(error));
             return;
         }
@@ -140,6 +155,7 @@ impl Shared {
     ) {
         let zxid = match event {
             WatchEvent::Reset => {
+                self.upkeep.interrupt(&Error::new(Reason::Compacted, "the present state is being loaded"));
                 *initial = Some(BTreeMap::new());
                 return;
             }
@@ -158,6 +174,8 @@ impl Shared {
             WatchEvent::Synced { zxid } => {
                 if let Some(complete) = initial.take() {
                     *self.znodes.write() = complete;
+                    *self.refusal.write() = None;
+                    self.upkeep.confirm();
                 }
                 Some(zxid)
             }
@@ -183,7 +201,7 @@ fn apply(znodes: &mut BTreeMap<String, Arc<CachedZnode>>, event: Event) {
 
 /// An in-memory copy of a znode (Curator's `NodeCache`).
 ///
-/// Reads are local and may be stale: [`Cache::states`] tells how recent the cache is. The cache goes back in time only
+/// Reads are local and may be stale: [`Cache::health`] tells whether they are. The cache goes back in time only
 /// if the ensemble's data is replaced by older data. It recovers from broken connections, failed servers and a
 /// compacted history. Without a connection it shows its last state.
 /// ```no_run

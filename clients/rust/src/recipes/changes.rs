@@ -6,6 +6,7 @@ use futures_util::StreamExt as _;
 
 use super::paths::parent_of;
 use super::retry::{Retry, retry};
+use crate::health::{Upkeep, WhenStale};
 use crate::{Client, Error, Event, EventKind, Reason, Stat, Watch, WatchBuilder, WatchEvent, WatchKind};
 
 /// Returns the next event of a watch.
@@ -19,6 +20,10 @@ pub(super) async fn next_event(watch: &mut Watch) -> Result<WatchEvent, Error> {
     }
 }
 
+fn quiet(watch: WatchBuilder) -> WatchBuilder {
+    watch.owned_by(Upkeep::new(WhenStale::Nothing))
+}
+
 fn end_of_watch() -> Error {
     Error::new(Reason::ConnectionLost, "the watch has ended")
 }
@@ -28,7 +33,7 @@ fn end_of_watch() -> Error {
 pub(super) async fn wait_for_event(client: &Client, watches: &[WatchBuilder]) -> Result<(), Error> {
     let mut retries = Retry::default();
     loop {
-        let mut all = client.watch_many(watches.iter().cloned());
+        let mut all = client.watch_many(watches.iter().cloned().map(quiet));
         let error = loop {
             match all.next().await {
                 Some((_, Ok(WatchEvent::Events(_)))) => return Ok(()),
@@ -105,7 +110,7 @@ async fn wait_until<T>(
 ) -> Result<T, Error> {
     let mut retries = Retry::default();
     loop {
-        let mut watch = client.watch(path).kind(kind).send_initial().restart_when_compacted().start();
+        let mut watch = quiet(client.watch(path)).kind(kind).send_initial().restart_when_compacted().start();
         let mut znodes = BTreeMap::new();
         let mut is_complete = false;
         let error = loop {

@@ -8,14 +8,14 @@ use super::atomic::Atomic;
 use super::cache::{CacheState, CachedNode};
 use super::task::Task;
 use super::value::Value;
-use crate::{Client, Error, Reason};
+use crate::{Client, Error, Health, Reason};
 
 /// The state of a shared value.
 #[derive(Debug)]
 pub struct Setting<T> {
     /// Newest valid value; `None` if there is none yet, or it was deleted.
     pub value: Option<Arc<T>>,
-    /// Why the present data is invalid, or why the value is no longer followed. `value` is then the last valid one.
+    /// Why the present data is invalid, or why the servers refuse to update it. `value` is then the last valid one.
     pub problem: Option<Error>,
 }
 
@@ -70,6 +70,12 @@ impl<T: Value> Configuration<T> {
         self.setting.borrow().as_ref().and_then(|setting| setting.value.clone())
     }
 
+    /// Whether the value is current.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.node.health()
+    }
+
     /// State of the value, as a watch channel; `None` before the first state has arrived.
     #[must_use]
     pub fn settings(&self) -> watch::Receiver<Option<Setting<T>>> {
@@ -105,11 +111,13 @@ async fn follow<T: Value>(node: Arc<CachedNode>, path: String, setting: watch::S
         let znode = node.get();
         let mzxid = znode.as_ref().map(|znode| znode.stat.mzxid);
         let last_valid = setting.borrow().as_ref().and_then(|setting| setting.value.clone());
-        if let CacheState::Ended(error) = state {
+        if let Some(error) = node.refusal() {
+            shown = None;
             setting.send_replace(Some(Setting { value: last_valid, problem: Some(error) }));
-            return;
-        }
-        if state != CacheState::Filling && shown != Some(mzxid) {
+            if matches!(state, CacheState::Ended(_)) {
+                return;
+            }
+        } else if state != CacheState::Filling && shown != Some(mzxid) {
             shown = Some(mzxid);
             let read = znode.map(|znode| T::from_data(znode.data.as_deref().unwrap_or_default())).transpose();
             setting.send_replace(Some(match read {

@@ -10,7 +10,7 @@ use super::cache::{CacheState, CachedChildren, CachedZnode};
 use super::paths::join_path;
 use super::persistent_ephemeral::PersistentEphemeral;
 use super::znodes::list_names;
-use crate::{Client, Data, Error};
+use crate::{Client, Data, Error, Health};
 
 /// Service discovery: instances are the znodes `<path>/<service>/<instance>`, as in Curator. The data of an instance
 /// can be any bytes, for example an address; Curator's clients use JSON.
@@ -100,6 +100,12 @@ impl Instances {
     #[must_use]
     pub fn all(&self) -> Vec<Arc<CachedZnode>> {
         self.all.all()
+    }
+
+    /// Whether the list is current.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.all.health()
     }
 
     /// Progress of the list, as a watch channel. Every change of the instances notifies the receiver.

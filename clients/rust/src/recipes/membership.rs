@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::cache::{CacheState, CachedChildren, CachedZnode};
 use super::paths::join_path;
 use super::persistent_ephemeral::PersistentEphemeral;
-use crate::{Client, Data, Error};
+use crate::{Client, Data, Error, Health};
 
 /// Membership in a group, and the list of its members (Curator's `GroupMember`, kazoo's `Party`). Each member is an
 /// ephemeral znode below the group's path, with a name that the member chooses.
@@ -60,6 +60,12 @@ impl Membership {
     #[must_use]
     pub fn members(&self) -> Vec<Arc<CachedZnode>> {
         self.all.all()
+    }
+
+    /// Whether the list is current.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.all.health()
     }
 
     /// Progress of the list, as a watch channel. Every change of the members notifies the receiver.

@@ -1,5 +1,7 @@
 //! `PersistentEphemeral`: an ephemeral znode that is created again when it disappears.
 
+use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
@@ -9,7 +11,8 @@ use super::paths::parent_of;
 use super::retry::{Retry, retry_while_unavailable};
 use super::task::Task;
 use super::znodes::with_directory;
-use crate::{Client, CreateMode, Data, Error, Reason, Session, Stat};
+use crate::health::{Upkeep, WhenStale};
+use crate::{Client, CreateMode, Data, Error, Health, Reason, Session, Stat};
 
 /// Last known state of the znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,12 +21,12 @@ pub enum Presence {
     Absent,
     /// The znode exists, with this czxid.
     Present(u64),
-    /// The ensemble rejected the znode, or the [`PersistentEphemeral`] was closed or dropped.
+    /// The ensemble rejected the first attempt, or the [`PersistentEphemeral`] was closed or dropped.
     Ended(Error),
 }
 
 /// An ephemeral znode that exists as long as this object (Curator's `PersistentNode`). This object opens a session for
-/// the znode. If the znode is deleted, this object creates it again. If the session is lost, this object opens a new
+/// the znode. If the znode is deleted, this object creates it again. If the session expires, this object opens a new
 /// session.
 ///
 /// If this process fails, the znode exists until its session expires. After a deletion the znode is missing for a short
@@ -46,6 +49,7 @@ pub struct PersistentEphemeral {
     path: String,
     data: watch::Sender<Data>,
     presence: watch::Receiver<Presence>,
+    health: Health,
     end: oneshot::Sender<()>,
     task: Task,
 }
@@ -61,10 +65,20 @@ impl PersistentEphemeral {
         let (presence_sender, presence) = watch::channel(Presence::Absent);
         let (data_sender, data) = watch::channel(data.into());
         let (end, ended) = oneshot::channel();
-        let maintainer =
-            Maintainer { client: client.clone(), path: path.clone(), timeout, data, presence: presence_sender };
+        let upkeep = Upkeep::new(WhenStale::Warn(format!("the registration of {path}")));
+        let health = upkeep.health();
+        let maintainer = Maintainer {
+            client: client.clone(),
+            path: path.clone(),
+            timeout,
+            first_data: data.clone(),
+            data,
+            presence: presence_sender,
+            upkeep,
+            created: None,
+        };
         let task = Task::spawn(maintainer.run(ended));
-        PersistentEphemeral { path, data: data_sender, presence, end, task }
+        PersistentEphemeral { path, data: data_sender, presence, health, end, task }
     }
 
     /// Path of the znode.
@@ -76,6 +90,12 @@ impl PersistentEphemeral {
     /// Replaces the data of the znode, shortly after the call.
     pub fn set(&self, data: impl Into<Data>) {
         self.data.send_replace(data.into());
+    }
+
+    /// Stale while the znode may not exist.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.health.clone()
     }
 
     /// State of the znode, as a watch channel.
@@ -112,7 +132,12 @@ struct Maintainer {
     path: String,
     timeout: Duration,
     data: watch::Receiver<Data>,
+    /// Is never read, so it tells whether the data was ever replaced.
+    first_data: watch::Receiver<Data>,
     presence: watch::Sender<Presence>,
+    upkeep: Arc<Upkeep>,
+    /// The session and the czxid of the last znode.
+    created: Option<(u64, u64)>,
 }
 
 impl Drop for Maintainer {
@@ -129,9 +154,9 @@ impl Drop for Maintainer {
 
 impl Maintainer {
     async fn run(mut self, end: oneshot::Receiver<()>) {
-        let mut session = None;
+        let (mut session, upkeep) = (None, Arc::clone(&self.upkeep));
         let ended = tokio::select! {
-            error = self.maintain(&mut session) => error,
+            Err(error) = upkeep.supervise(self.maintain(&mut session)) => error,
             _ = end => Error::new(Reason::Closed, "the recipe was closed"),
         };
         if let Some(session) = session.take()
@@ -142,32 +167,43 @@ impl Maintainer {
         self.presence.send_replace(Presence::Ended(ended));
     }
 
-    /// Maintains the znode in one session after another; returns the reason of the end. `current` is the present
-    /// session.
-    async fn maintain(&mut self, current: &mut Option<Session>) -> Error {
+    /// Maintains the znode in one session after another. `current` is the present session.
+    async fn maintain(&mut self, current: &mut Option<Session>) -> Result<Infallible, Error> {
         loop {
-            let opened = retry_while_unavailable(|| self.client.open_session(self.timeout)).await;
-            let session = match opened {
-                Ok(session) => current.insert(session),
-                Err(error) => return error,
-            };
-            let handle = session.handle();
-            let end = tokio::select! {
-                _ = handle.lost() => None,
-                error = self.maintain_in(session) => Some(error),
-            };
-            self.presence.send_replace(Presence::Absent);
-            if let Some(error) = end.filter(|_| handle.ensure_alive().is_ok()) {
-                return error;
-            }
+            let Err(error) = self.attempt(current).await;
+            self.presence.send_if_modified(|known| std::mem::replace(known, Presence::Absent) != Presence::Absent);
+            let can_start = error.is_retryable() || matches!(error.reason(), Reason::SessionExpired | Reason::DiskFull);
+            self.upkeep.recover(error, can_start).await?;
         }
+    }
+
+    /// Keeps a lost session until a server says that it has ended: after an outage, it still has the znode.
+    async fn attempt(&mut self, current: &mut Option<Session>) -> Result<Infallible, Error> {
+        let session = match current.take().filter(|session| !session.handle().has_ended()) {
+            Some(session) => current.insert(session),
+            None => current.insert(self.client.open_session(self.timeout).await?),
+        };
+        let handle = session.handle();
+        let hold = async {
+            if handle.ensure_alive().is_err() {
+                // A call shows why the keep-alives fail, for example because the token has expired.
+                session.ephemerals().await?;
+            }
+            handle.while_alive::<Infallible>(async { Err(self.maintain_in(session).await) }).await
+        };
+        let Err(error) = hold.await;
+        Err(if handle.has_ended() { Error::new(Reason::SessionExpired, error.message()) } else { error })
     }
 
     /// Maintains the znode in one session; returns the reason of the end.
     async fn maintain_in(&mut self, session: &Session) -> Error {
         loop {
             match self.create(session).await {
-                Ok(czxid) => drop(self.presence.send_replace(Presence::Present(czxid))),
+                Ok(czxid) => {
+                    self.created = Some((session.id(), czxid));
+                    self.upkeep.confirm();
+                    self.presence.send_replace(Presence::Present(czxid));
+                }
                 Err(error) => return error,
             }
             let result = tokio::select! {
@@ -177,7 +213,7 @@ impl Maintainer {
             self.presence.send_replace(Presence::Absent);
             match result {
                 Err(error) if error.reason() != Reason::NoNode => return error,
-                Ok(()) | Err(_) => {}
+                Ok(()) | Err(_) => self.upkeep.interrupt(&Error::new(Reason::NoNode, "the znode was deleted")),
             }
         }
     }
@@ -192,14 +228,28 @@ impl Maintainer {
                 Err(error) if error.reason() == Reason::NodeExists => {}
                 Err(error) => return Err(error),
             }
+            // The session may have a znode that it may not read.
+            if let Some((_, czxid)) = self.created.filter(|(owner, _)| *owner == session.id())
+                && session.exists(&self.path).await.is_err_and(|error| error.reason() == Reason::NoAuth)
+                && session.ephemerals().await?.paths.contains(&self.path)
+            {
+                return Ok(czxid);
+            }
             match read_existing(session, &self.path).await? {
                 Some(stat) if stat.ephemeral_owner == session.id() => {
                     // An earlier attempt created the znode, perhaps with older data.
-                    self.data.mark_changed();
+                    if self.first_data.has_changed().unwrap_or_default() {
+                        self.data.mark_changed();
+                    }
                     return Ok(stat.czxid);
                 }
                 // A delayed attempt of this session can create the next znode.
-                Some(stat) => wait_until_replaced(session, &self.path, stat.czxid).await?,
+                Some(stat) => {
+                    let advice = "wait until its session ends, or give each instance its own name";
+                    self.upkeep
+                        .interrupt(&Error::new(Reason::NodeExists, format!("another owner has this znode: {advice}")));
+                    wait_until_replaced(session, &self.path, stat.czxid).await?;
+                }
                 None => {}
             }
         }

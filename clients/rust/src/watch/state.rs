@@ -74,6 +74,10 @@ impl WatchState {
         self.phase == Phase::Ended
     }
 
+    pub(super) fn is_live(&self) -> bool {
+        matches!(self.phase, Phase::Live(_))
+    }
+
     pub(super) fn has_started(&self) -> bool {
         self.has_started
     }

@@ -1,9 +1,11 @@
 //! `WatchStream`: one or more watches on one gRPC stream, which is opened again when it breaks.
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use quorate_proto::v1;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -20,6 +22,7 @@ use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::credentials::token::Token;
+use crate::health::Upkeep;
 use crate::{Error, Reason, Timeline};
 
 /// An item of one of the watches.
@@ -48,6 +51,9 @@ pub(super) struct WatchStream {
     failures: u32,
     /// Time without a message after which the client connects to another server.
     stall_timeout: Duration,
+    upkeep: Arc<Upkeep>,
+    /// Whether a recipe confirms the upkeep after an initial state.
+    has_owner: bool,
 }
 
 #[derive(Debug)]
@@ -79,7 +85,13 @@ impl OpenStream {
 }
 
 impl WatchStream {
-    pub(super) fn new(core: Arc<Core>, watches: Vec<WatchState>, stall_timeout: Duration) -> WatchStream {
+    pub(super) fn new(
+        core: Arc<Core>,
+        watches: Vec<WatchState>,
+        stall_timeout: Duration,
+        upkeep: Arc<Upkeep>,
+        has_owner: bool,
+    ) -> WatchStream {
         WatchStream {
             connections: core.watch_connections.lease(),
             core,
@@ -90,6 +102,8 @@ impl WatchStream {
             timeline: None,
             failures: 0,
             stall_timeout,
+            upkeep,
+            has_owner,
         }
     }
 
@@ -102,17 +116,25 @@ impl WatchStream {
             if self.watches.iter().all(WatchState::has_ended) {
                 return None;
             }
-            match &mut self.stream {
-                None => self.open_stream().await,
-                Some(open) => tokio::select! {
-                    biased;
-                    received = next_message(&mut open.items, self.stall_timeout) => match received {
-                        Ok(message) => self.on_message(message).await,
-                        Err(error) => self.on_stream_end(&error).await,
-                    },
-                    token = self.core.credentials.next_token(open.newest_token.as_ref()) => open.renew_token(token),
-                },
+            let upkeep = Arc::clone(&self.upkeep);
+            // A large event on a thin link may still arrive after this time, so the client stays for a little longer.
+            upkeep.expect(self.stall_timeout / 4 * 3);
+            let advanced = upkeep.supervise(pin!(self.advance().map(Ok))).await;
+            if let Err(error) = advanced {
+                self.end_all(&error);
             }
+        }
+    }
+
+    async fn advance(&mut self) {
+        let Some(open) = &mut self.stream else { return self.open_stream().await };
+        tokio::select! {
+            biased;
+            received = next_message(&mut open.items, self.stall_timeout) => match received {
+                Ok(message) => self.on_message(message).await,
+                Err(error) => self.on_stream_end(&error).await,
+            },
+            token = self.core.credentials.next_token(open.newest_token.as_ref()) => open.renew_token(token),
         }
     }
 
@@ -122,6 +144,7 @@ impl WatchStream {
         let connection = match self.connections.get().await {
             Ok(connection) => connection,
             Err(error) => {
+                self.upkeep.interrupt(&error);
                 let has_started = self.watches.iter().any(WatchState::has_started);
                 if error.reason() != Reason::Unreachable || (self.core.fail_fast && !has_started) {
                     self.end_all(&error);
@@ -185,6 +208,9 @@ impl WatchStream {
     async fn on_item(&mut self, index: usize, item: v1::watch_item::Item) {
         if !matches!(item, v1::watch_item::Item::Canceled(_)) {
             self.watches[index].on_timeline(self.timeline);
+            if !self.has_owner || self.watches[index].is_live() && self.events.is_empty() {
+                self.upkeep.confirm();
+            }
         }
         let action = self.watches[index].on_item(item);
         if !matches!(action, Action::ChangeServer(_)) {
@@ -209,6 +235,11 @@ impl WatchStream {
     }
 
     fn emit(&mut self, watch: usize, event: Result<WatchEvent, Error>) {
+        if let Err(error) = &event
+            && self.watches.iter().all(WatchState::has_ended)
+        {
+            self.upkeep.interrupt(error);
+        }
         self.events.push_back(IndexedEvent { watch, event, timeline: self.timeline });
     }
 
@@ -253,6 +284,13 @@ impl WatchStream {
     /// Continues the watches on another stream.
     async fn change_stream(&mut self, connection: &Arc<Connection>, error: &Error) {
         tracing::debug!(%error, "watch stream ended");
+        // A rejected token that has a successor is no refusal.
+        let is_retryable = error.is_retryable();
+        self.upkeep.interrupt(&if is_retryable {
+            error.clone()
+        } else {
+            Error::new(Reason::ConnectionLost, error.message())
+        });
         self.ids.fill(0);
         self.failures = self.failures.saturating_add(1);
         // The client tries a busy server again, but leaves an unavailable server at once: that server has already

@@ -3,8 +3,9 @@
 // Invariant: a cache shows the complete state at one zxid, never a part of a transaction or of the initial state. This
 // zxid decreases only if the data of the ensemble is replaced.
 
+import { LinkedAbortController } from "../abort.js";
 import type { Core } from "../core.js";
-import { QuorateError } from "../errors.js";
+import { type Health, type StartOptions, Upkeep } from "../health.js";
 import { Latest } from "../latest.js";
 import { followZnode } from "../watch.js";
 import type { Znode } from "../znode.js";
@@ -13,9 +14,7 @@ import { parentOf } from "./paths.js";
 /** By their paths. */
 type Znodes = Map<string, Znode>;
 
-type States = AsyncGenerator<Znodes, void, undefined>;
-
-export interface CacheOptions<T> {
+export interface CacheOptions<T> extends StartOptions {
   /** Caches the children of the znode instead of the znode. */
   children?: boolean;
   /** Caches the znode and all its descendants. */
@@ -30,23 +29,33 @@ export interface CacheOptions<T> {
 }
 
 /**
- * A copy of znodes in memory. Reads are local, and may be stale. Without a connection, the cache keeps its last state.
+ * A copy of znodes in memory. Reads are local. While its `health` is stale, the cache keeps its last state.
  * It is updated until {@link Cache.close}.
  */
 export class Cache<T = string> {
-  readonly #closing = new AbortController();
+  readonly #closing: LinkedAbortController;
+  readonly #upkeep: Upkeep;
   readonly #latest = new Latest<this>(this);
   #znodes: Znodes = new Map();
   #value?: T;
   #decoded?: Znode;
   #problem?: unknown;
+  #refusal?: unknown;
 
   /** @internal */
   constructor(
     private readonly core: Core,
     private readonly path: string,
     private readonly options: CacheOptions<T>,
-  ) {}
+  ) {
+    this.#closing = new LinkedAbortController([core.closed, options.signal]);
+    this.#upkeep = new Upkeep(`the cache of ${path}`, core.logger);
+  }
+
+  /** Whether the cache is current. */
+  get health(): Health {
+    return this.#upkeep;
+  }
 
   /** The present znodes, by their paths. */
   get znodes(): ReadonlyMap<string, Znode> {
@@ -58,9 +67,9 @@ export class Cache<T = string> {
     return this.#value;
   }
 
-  /** Why the present data is invalid, or why the cache is not updated any more. */
+  /** Why the present data is invalid, or why the servers refuse to update the cache. */
   get problem(): unknown {
-    return this.#problem;
+    return this.#refusal ?? this.#problem;
   }
 
   /** Yields the cache at once, and again after each change. */
@@ -79,32 +88,31 @@ export class Cache<T = string> {
 
   /** @internal Returns when the cache has its initial state. */
   async start(): Promise<this> {
-    const states = this.#follow();
-    if (!(await this.#showNext(states))) throw new QuorateError("CLOSED", "the client is closed");
-    void this.#showAll(states);
+    const start = new Promise<void>((resolve, reject) => void this.#maintain(resolve).catch(reject));
+    await this.#upkeep.limitStart(start, this.options, this.#closing);
     return this;
   }
 
-  async #showAll(states: States): Promise<void> {
+  /** Throws when the cache is closed, and errors before the first state. */
+  async #maintain(onState: () => void): Promise<void> {
+    const { signal } = this.#closing;
     try {
-      while (await this.#showNext(states));
-    } catch (error) {
-      // With this signal, the caller closes the cache.
-      if (!this.options.signal?.aborted) {
-        this.#problem = error;
-        this.core.logger?.warn(`the cache of ${this.path} is not updated any more:`, error);
+      while (!signal.aborted) {
+        await this.#follow(onState).catch((error: unknown) => this.#upkeep.recover((this.#refusal = error), signal));
       }
+      signal.throwIfAborted();
+    } finally {
+      this.#closing.detach();
+      this.#upkeep.end();
+      this.#latest.end();
     }
-    this.#latest.end();
   }
 
-  async #showNext(states: States): Promise<boolean> {
-    const { done, value } = await states.next();
-    if (done) return false;
-    this.#znodes = value;
-    this.#decode(value.get(this.path));
+  #show(znodes: Znodes): void {
+    this.#znodes = znodes;
+    this.#refusal = undefined;
+    this.#decode(znodes.get(this.path));
     this.#latest.set(this);
-    return true;
   }
 
   #decode(znode: Znode | undefined): void {
@@ -128,14 +136,14 @@ export class Cache<T = string> {
     return value;
   }
 
-  /** Yields each complete state. */
-  async *#follow(): States {
-    const { children = false, recursive = false, signal } = this.options;
+  /** Loads the present state, because a caller that was refused may have other rights now. Then follows it. */
+  async #follow(onState: () => void): Promise<void> {
+    const { children = false, recursive = false } = this.options;
     // A watch of children does not report changes of their data.
-    const options = { initial: true, data: true, recursive: children || recursive, signal };
+    const options = { initial: true, data: true, recursive: children || recursive };
     let znodes: Znodes = new Map<string, Znode>();
     let isComplete = false;
-    for await (const events of followZnode(this.core, this.path, options, this.#closing.signal)) {
+    for await (const events of followZnode(this.core, this.path, options, this.#closing.signal, this.#upkeep)) {
       for (const event of events) {
         switch (event.type) {
           case "created":
@@ -153,7 +161,10 @@ export class Cache<T = string> {
             isComplete = false;
         }
       }
-      if (isComplete && events.length > 0) yield znodes;
+      if (!isComplete) continue;
+      if (events.length > 0) this.#show(znodes);
+      this.#upkeep.confirm();
+      onState();
     }
   }
 

@@ -3,15 +3,24 @@
 import { LinkedAbortController } from "../abort.js";
 import { Calls } from "../calls.js";
 import { explainOldServer, QuorateError } from "../errors.js";
+import { type Health, Upkeep } from "../health.js";
 import { dataJson, hex, type Json } from "../json.js";
 import type { ReadOptions } from "../options.js";
 import { LockService, type ObserveResponse } from "../proto/quorate/v1/lock_pb.js";
-import { persist } from "../retry.js";
 import { fromWireData } from "../wire.js";
 import { Content } from "../znode.js";
 
 /** A server sends nothing while the leader stays, and neither does one that hangs. So the client asks this often. */
 const QUIET_MAX_MS = 10_000;
+
+/** Time without a message after which the leader is stale, because the new call has no reply either. */
+const PATIENCE_MS = QUIET_MAX_MS + 3_000;
+
+/** The leaders of an election, one after the other. */
+export interface Leaders extends AsyncGenerator<Leader | undefined, void, undefined> {
+  /** Whether the last one is current, while you wait for the next. */
+  readonly health: Health;
+}
 
 /** The candidate that leads an election, or the first holder of a lock. */
 export class Leader extends Content {
@@ -54,10 +63,17 @@ export async function findLeader(
   throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
 }
 
-/** @internal No stream is open while the caller handles a state, so a slow caller gets no outdated ones. */
-export async function* followLeader(
+/** @internal */
+export function followLeader(calls: Calls, path: string, signal: AbortSignal | undefined): Leaders {
+  const health = new Upkeep(`the leader of ${path}`, calls.core.logger);
+  return Object.assign(leaders(calls, path, health, signal), { health });
+}
+
+/** No stream is open while the caller handles a state, so a slow caller gets no outdated ones. */
+async function* leaders(
   { core, requestIds }: Calls,
   path: string,
+  upkeep: Upkeep,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   // Like a watch, this does not depend on a session.
@@ -66,12 +82,15 @@ export async function* followLeader(
   try {
     let leader = await findLeader(calls, path, { signal });
     for (;;) {
+      upkeep.confirm();
       yield leader;
-      leader = await persist(() => awaitOtherLeader(calls, path, leader, following.signal), following.signal);
+      upkeep.expect(PATIENCE_MS);
+      leader = await awaitOtherLeader(calls, path, leader, upkeep, following.signal);
     }
   } catch (error) {
     if (!core.closed.aborted) throw error;
   } finally {
+    upkeep.end();
     following.detach();
   }
 }
@@ -80,18 +99,21 @@ async function awaitOtherLeader(
   calls: Calls,
   path: string,
   known: Leader | undefined,
+  upkeep: Upkeep,
   signal: AbortSignal,
 ): Promise<Leader | undefined> {
   for (;;) {
     const round = new LinkedAbortController([signal]);
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
-      return await findLeader(calls, path, { signal: round.signal, timeoutMs: Infinity }, (leader) => {
+      return await findLeader(calls, path, { signal: round.signal }, (leader) => {
+        upkeep.confirm();
+        upkeep.expect(PATIENCE_MS);
         timer ??= setTimeout(() => round.abort(), QUIET_MAX_MS);
         return JSON.stringify(leader) !== JSON.stringify(known);
       });
     } catch (error) {
-      if (signal.aborted || !round.signal.aborted) throw error;
+      if (signal.aborted || !round.signal.aborted) await upkeep.recover(error, signal);
     } finally {
       clearTimeout(timer);
       round.detach();

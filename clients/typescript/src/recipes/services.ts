@@ -4,16 +4,16 @@
 
 import { LinkedAbortController, sleep } from "../abort.js";
 import type { ZnodeClient } from "../client.js";
-import { now } from "../clock.js";
 import { hasReason, QuorateError } from "../errors.js";
-import { Backoff, persist, waitBeforeRetryMs } from "../retry.js";
+import { type Health, passesSoon, type StartOptions, Upkeep } from "../health.js";
+import { Backoff, persist } from "../retry.js";
 import { openSession, type Session } from "../session.js";
 import type { Data, Stat, Znode } from "../znode.js";
 import type { Cache } from "./cache.js";
 import { join, parentOf } from "./paths.js";
 import { ensureContainer, untilGone, untilReplaced } from "./znodes.js";
 
-export interface RegisterOptions {
+export interface RegisterOptions extends StartOptions {
   /** Timeout of the instance's session. A failed instance is still listed for this time. Default: 10,000 ms. */
   sessionTimeoutMs?: number;
   /** Ends the registration. */
@@ -30,7 +30,7 @@ export class Services {
   ) {}
 
   /**
-   * Registers an instance, and keeps it registered until {@link Registration.close}: if its session is lost, another
+   * Registers an instance, and keeps it registered until {@link Registration.close}: if its session expires, another
    * session registers it again. Returns when the instance is listed.
    */
   register(service: string, instance: string, data: Data = null, options: RegisterOptions = {}): Promise<Registration> {
@@ -38,14 +38,15 @@ export class Services {
   }
 
   /** Follows the instances of a service. Returns when the first list is complete. */
-  async follow(service: string): Promise<Instances> {
-    return new Instances(await this.client.cache(join(this.path, service), { children: true }));
+  async follow(service: string, options: StartOptions = {}): Promise<Instances> {
+    return new Instances(await this.client.cache(join(this.path, service), { ...options, children: true }));
   }
 }
 
 /** An instance that is registered until it is closed. */
 export class Registration {
   readonly #closing: LinkedAbortController;
+  readonly #upkeep: Upkeep;
   /** Ends when the instance is removed. */
   #maintenance = Promise.resolve();
 
@@ -57,15 +58,21 @@ export class Registration {
     private readonly options: RegisterOptions,
   ) {
     this.#closing = new LinkedAbortController([client.calls.core.closed, options.signal]);
+    this.#upkeep = new Upkeep(`the registration of ${path}`, client.calls.core.logger);
+  }
+
+  /** Stale while the instance may not be listed. */
+  get health(): Health {
+    return this.#upkeep;
   }
 
   /** @internal Returns when the instance is listed for the first time. */
-  start(): Promise<this> {
-    return new Promise((resolve, reject) => {
-      this.#maintenance = this.#maintain(() => resolve(this))
-        .catch(reject)
-        .finally(() => this.#closing.detach());
+  async start(): Promise<this> {
+    const start = new Promise<void>((resolve, reject) => {
+      this.#maintenance = this.#maintain(resolve).catch(reject);
     });
+    await this.#upkeep.limitStart(start, this.options, this.#closing);
+    return this;
   }
 
   /** Removes the instance. */
@@ -79,45 +86,46 @@ export class Registration {
   }
 
   /**
-   * Registers the instance in one session after another. Throws when the registration is closed, and permanent errors
-   * before the first success.
+   * Keeps a lost session until a server says that it has ended: after an outage, it still has the znode. Throws when
+   * the registration is closed, and permanent errors before the first success.
    */
   async #maintain(onSuccess: () => void): Promise<void> {
     const { signal } = this.#closing;
     const { sessionTimeoutMs: timeoutMs = SESSION_TIMEOUT_MS } = this.options;
-    let hasSucceeded = false;
-    for (let failures = 1; !signal.aborted; failures++) {
-      let session: Session;
-      try {
-        session = await persist(() => openSession(this.client.calls, { timeoutMs, signal }), signal);
-      } catch (error) {
-        if (!hasSucceeded || signal.aborted) throw error;
-        this.client.calls.core.logger?.debug(`no new session for ${this.path}:`, error);
-        await sleep(waitBeforeRetryMs(failures, error, Backoff.refusal), signal);
-        continue;
-      }
-      const active = new LinkedAbortController([signal, session.lost]);
-      const openedAt = now();
-      try {
-        for (;;) {
-          await this.#create(session, active.signal);
-          hasSucceeded = true;
-          onSuccess();
-          await untilGone(session, this.path, active.signal);
+    let session: Session | undefined;
+    this.#upkeep.expect();
+    try {
+      for (;;) {
+        try {
+          if (!session || session.ended.aborted) session = await openSession(this.client.calls, { timeoutMs, signal });
+          // A call shows why the keep-alives fail, for example because the token has expired.
+          else if (session.lost.aborted) await session.ephemerals("", { signal });
+          await this.#hold(session, onSuccess);
+        } catch (error) {
+          await this.#upkeep.recover(error, signal, passesSoon(error));
         }
-      } catch (error) {
-        if (!hasSucceeded && !active.signal.aborted) throw error;
-        // If sessions end sooner, the waits grow: the ensemble may reject each watch of the znode.
-        if (now() - openedAt > session.timeoutMs) failures = 0;
-        this.client.calls.core.logger?.debug(`registering ${this.path} again:`, error);
-      } finally {
-        active.detach();
-        // Without a reply, the session expires.
-        await session.close().catch(() => undefined);
       }
-      await sleep(waitBeforeRetryMs(failures, undefined, Backoff.refusal), signal);
+    } finally {
+      this.#closing.detach();
+      this.#upkeep.end();
+      // Without a reply, the session expires.
+      await session?.close().catch(() => undefined);
     }
-    signal.throwIfAborted();
+  }
+
+  /** Creates the znode whenever it does not exist. Throws when the session is lost. */
+  async #hold(session: Session, onSuccess: () => void): Promise<never> {
+    const active = new LinkedAbortController([this.#closing.signal, session.lost]);
+    try {
+      for (;;) {
+        await this.#create(session, active.signal);
+        this.#upkeep.confirm();
+        onSuccess();
+        await untilGone(session, this.path, active.signal);
+      }
+    } finally {
+      active.detach();
+    }
   }
 
   async #create(session: Session, signal: AbortSignal): Promise<void> {
@@ -129,9 +137,13 @@ export class Registration {
         if (hasReason(error, "NO_PARENT")) {
           await ensureContainer(session, parentOf(this.path), signal);
         } else if (hasReason(error, "NODE_EXISTS")) {
+          // The session may have a znode that it may not read.
+          if (this.#upkeep.hasWorked && (await session.ephemerals("", { signal })).includes(this.path)) return;
           const stat = await this.#readExisting(session, signal);
           // An earlier attempt has created the znode, and its reply was lost.
           if (stat?.ephemeralOwner === session.id) return;
+          const advice = "wait until its session ends, or give each instance its own name";
+          this.#upkeep.interrupt(new QuorateError("NODE_EXISTS", `another owner has this znode: ${advice}`));
           // Often the znode belongs to an earlier session of this program. A delayed attempt can create the next one.
           if (stat) await untilReplaced(session, this.path, stat.czxid, signal);
         } else {
@@ -160,6 +172,11 @@ export class Instances {
 
   /** @internal */
   constructor(private readonly cache: Cache) {}
+
+  /** Whether the list is current. */
+  get health(): Health {
+    return this.cache.health;
+  }
 
   /** All instances. */
   get all(): Znode[] {

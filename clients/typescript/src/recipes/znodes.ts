@@ -3,7 +3,9 @@
 
 import type { ZnodeClient } from "../client.js";
 import { hasReason } from "../errors.js";
+import { Upkeep } from "../health.js";
 import { persist } from "../retry.js";
+import { Watch } from "../watch.js";
 import { parentOf } from "./paths.js";
 
 /** Creates a container if it does not exist. The ensemble deletes it some seconds after its last child was deleted. */
@@ -65,7 +67,9 @@ async function watchUntilGone(
   czxid?: bigint,
 ): Promise<boolean> {
   let wasSeen = false;
-  for await (const event of client.watch(watched, { initial: true, children: watched !== path, signal })) {
+  const options = { initial: true, children: watched !== path, signal };
+  // The state of the session tells the caller about an outage, so the watch logs nothing.
+  for await (const event of new Watch(client.calls.core, watched, options, new Upkeep())) {
     if (event.type === "reset") wasSeen = false;
     else if (event.type === "synced" && !wasSeen) break;
     else if (event.type === "created" && event.path === path) wasSeen = !czxid || event.stat.czxid === czxid;

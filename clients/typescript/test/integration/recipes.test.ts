@@ -135,3 +135,11 @@ test("no update is lost", needsServer, async () => {
   await Promise.all(Array.from({ length: 20 }, increment));
   assert.equal((await client.get("/counters/visits")).text, "20");
 });
+
+test("a start fails at its time limit with the reason of its wait", needsServer, async () => {
+  const services = client.services("/twins");
+  const first = await services.register("web", "a");
+  await assert.rejects(services.register("web", "a", null, { startTimeoutMs: 2_000 }), { reason: "NODE_EXISTS" });
+  await first.close();
+  assert.equal(first.health.stale?.error.reason, "CLOSED");
+});

@@ -6,27 +6,28 @@ use std::process::Stdio;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use quorate_client::Client;
 use quorate_client::recipes::{Cache, CacheState, CachedNode, CachedTree, CachedZnode};
-use quorate_client::{Client, Consistency};
 use tokio::io::AsyncWriteExt as _;
 
 use crate::document::znode_document;
 use crate::exit::Failure;
 use crate::guarded_command::{CANNOT_START, ChildProcess, NOT_FOUND, result_of};
+use crate::outage;
 use crate::report::print_message;
 use crate::signals::{self, Signals};
 
 type Znodes = Vec<Arc<CachedZnode>>;
 
 pub(super) async fn run(client: &Client, path: &str, recursive: bool, command: &[OsString]) -> Result<(), Failure> {
-    // A cache would wait for a wrong address for ever, and could begin with a state from before this program's start.
-    client.exists(path).consistency(Consistency::Linearizable).await?;
+    // A cache could begin with a state from before this program's start.
+    outage::wait_for_servers(client, path).await?;
     if recursive {
         let cache = CachedTree::start(client, path);
-        follow(&cache, || cache.all(), command).await
+        outage::reporting(path, cache.health(), follow(&cache, || cache.all(), command)).await
     } else {
         let cache = CachedNode::start(client, path);
-        follow(&cache, || cache.get().into_iter().collect(), command).await
+        outage::reporting(path, cache.health(), follow(&cache, || cache.get().into_iter().collect(), command)).await
     }
 }
 

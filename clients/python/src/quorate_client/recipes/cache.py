@@ -1,7 +1,7 @@
 """Caches: copies of znodes in memory, which a watch updates.
 
 A cache always shows the complete state at one zxid, never a part of a txn or of the initial state. It goes back in time
-only if the ensemble's data is replaced by older data. Reads are local and may be stale. Without a connection, the cache
+only if the ensemble's data is replaced by older data. Reads are local. While its `health` is stale, the cache
 shows its last state. In a forked process, where nothing updates it, reads fail with `CLOSED`.
 """
 
@@ -10,14 +10,17 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import AsyncIterator, Callable, ItemsView, Iterator, Mapping, ValuesView
+from functools import partial
 from typing import Generic, TypeVar
 
+from quorate_client.calls import Calls
 from quorate_client.errors import QuorateError
+from quorate_client.health import Health
 from quorate_client.model import Znode
 from quorate_client.resource import Resource
-from quorate_client.runtime import Runtime
+from quorate_client.runtime import Task
 from quorate_client.signals import Signal
-from quorate_client.watch import Watch
+from quorate_client.watch import recipe_watch
 from quorate_client.watch_state import Event
 
 T = TypeVar("T")
@@ -29,11 +32,15 @@ log = logging.getLogger("quorate_client")
 class Cache(Resource):
     """The common part of all caches."""
 
-    def __init__(self, runtime: Runtime, watch: Watch) -> None:
+    def __init__(self, calls: Calls, path: str, kind: str) -> None:
         self.zxid = 0
         """The cache shows all changes up to this txn."""
-        self._runtime = runtime
-        self._watch = watch
+        self._upkeep = calls.context.upkeep(f"the cache of {path}")
+        self.health: Health = self._upkeep
+        """Whether the cache is current."""
+        self._runtime = calls.context.runtime
+        self._new_watch = partial(recipe_watch, calls, self._upkeep, path, kind, data=True)
+        self._follower: Task[None] | None = None
         self._lock = threading.RLock()  # a signal handler can read while its thread holds the lock
         self._znodes: dict[str, Znode] = {}
         self._initial: dict[str, Znode] | None = {}  # the initial state until it is complete
@@ -42,11 +49,11 @@ class Cache(Resource):
         self._is_following = True
         self._changed = Signal()
 
-    async def start(self: Self) -> Self:
+    async def start(self: Self, timeout: float | None) -> Self:
         """Returns when the initial state is complete."""
-        self._runtime.spawn(self._follow())
+        self._follower = self._runtime.spawn(self._follow())
         try:
-            await self.wait_for(1)  # the zxid is 0 until then
+            await self._upkeep.wait_for_start(timeout, self._follower)
         except BaseException:
             await self.close()
             raise
@@ -74,37 +81,56 @@ class Cache(Resource):
     async def wait_for(self, zxid: int) -> None:
         """Waits until the cache shows this txn, for example a write of the caller: `wait_for(stat.mzxid)`.
 
-        If the txn changes nothing in the cache, this takes up to 10 s.
+        If the txn changes nothing in the cache, this takes up to 10 s. Fails while the servers refuse the cache.
         """
         self._runtime.ensure_same_process()
         while self.zxid < zxid:
             changed = self._changed.next()
-            if not self._is_following:
-                raise self._error or QuorateError("CLOSED", "the cache is closed")
+            if (error := self._error) is not None or not self._is_following:
+                raise error or QuorateError("CLOSED", "the cache is closed")
             if self.zxid < zxid:
                 await self._runtime.wait_any(changed)
 
     async def close(self) -> None:
         """Ends the updates. The cache keeps its last state."""
-        await self._watch.close()
+        self._upkeep.end()
+        if self._follower is not None:
+            self._follower.cancel()
 
     async def _follow(self) -> None:
         try:
-            while (batch := await self._watch.next_batch()) is not None:
+            while True:
+                try:
+                    await self._follow_watch()
+                except QuorateError as error:
+                    self._error = error
+                    self._changed.notify()
+                    await self._upkeep.recover(error)
+        except QuorateError as error:
+            self._error = error
+        finally:
+            self._upkeep.end()
+            self._is_following = False
+            self._changed.notify()
+
+    async def _follow_watch(self) -> None:
+        """Loads the present state, because a caller that was refused may have other rights now. Then follows it."""
+        watch, self._initial = self._new_watch(), {}
+        try:
+            while (batch := await watch.next_batch()) is not None:
                 was_complete = self._initial is None
                 self._process(batch.events)
                 if self._initial is None:
                     # If the ensemble's data was replaced, the new initial state can have a lower zxid.
                     self.zxid = max(self.zxid, batch.zxid) if was_complete else batch.zxid
                     self._version += bool(batch.events)
+                    if not was_complete:
+                        self._error = None
+                        self._upkeep.confirm()
                     self._changed.notify()
-        except QuorateError as error:
-            if error.reason != "CLOSED":
-                log.warning("cache not updated any more error=%s", error)
-            self._error = error
+            raise QuorateError("PROTOCOL", "the server has ended the watch without a reason")
         finally:
-            self._is_following = False
-            self._changed.notify()
+            await watch.close()
 
     def _process(self, events: list[Event]) -> None:
         with self._lock:
@@ -128,12 +154,12 @@ class Cache(Resource):
 class CachedValue(Cache, Generic[T]):
     """A value in a znode, for frequent reads: see `Client.cache`."""
 
-    def __init__(self, runtime: Runtime, watch: Watch, decode: Callable[[bytes], T]) -> None:
+    def __init__(self, calls: Calls, path: str, decode: Callable[[bytes], T]) -> None:
         self._value: T | None = None
         self.problem: Exception | None = None
         """Why `decode` rejects the present data. `value` is then the last valid one."""
         self._decode = decode
-        super().__init__(runtime, watch)
+        super().__init__(calls, path, "NODE")
 
     @property
     def value(self) -> T | None:
@@ -158,10 +184,9 @@ class CachedValue(Cache, Generic[T]):
 class CachedZnodes(Cache, Mapping[str, Znode]):
     """The children of a znode by name, or its tree by path: see `Client.cache_children` and `Client.cache_tree`."""
 
-    def __init__(self, runtime: Runtime, watch: Watch, parent: str | None = None) -> None:
-        """With a `parent`, the cache has only the children of that znode."""
-        self._prefix = "" if parent is None else f"{parent.rstrip('/')}/"
-        super().__init__(runtime, watch)
+    def __init__(self, calls: Calls, path: str, *, only_children: bool) -> None:
+        self._prefix = f"{path.rstrip('/')}/" if only_children else ""
+        super().__init__(calls, path, "RECURSIVE")  # a watch of children does not report changes of their data
 
     def __getitem__(self, key: str) -> Znode:
         self._runtime.ensure_same_process()

@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-import logging
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
+from contextlib import closing
 from dataclasses import dataclass
 
 from quorate_client.calls import Context
 from quorate_client.errors import QuorateError
+from quorate_client.health import Health, Upkeep
 from quorate_client.messages import OBSERVE, Message
 from quorate_client.model import data_of
 from quorate_client.recipes.lock_service import first_reply
-from quorate_client.retry import RETRY, Attempts
+from quorate_client.retry import Attempts
 from quorate_client.stream import Stream
 
 SILENCE_MAX = 10.0
 """Seconds without a message after which the client asks again. A server sends nothing while the leader stays, so only a
 new call shows whether the server still works."""
 
-log = logging.getLogger("quorate_client")
+PATIENCE = 13.0
+"""Seconds without a message after which the leader is stale, because the new call has no reply either."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,29 +52,47 @@ async def ask(context: Context, path: str, timeout: float | None) -> Leader | No
     return await context.repeat(attempts, deadline, attempt)
 
 
-async def follow(context: Context, path: str) -> AsyncIterator[Leader | None]:
-    """See `Client.follow_leader`. Each stream begins with a linearizable read, so no earlier leader comes back."""
-    last, has_started, failures, wait = None, False, 0, 0.0
-    while True:
-        try:
-            stream = await Stream.open(context, OBSERVE, wait + context.timeout, wait=wait)
+class Leaders:
+    """An iterator over the leaders of an election: see `Client.follow_leader`."""
+
+    def __init__(self, context: Context, path: str) -> None:
+        upkeep = context.upkeep(f"the leader of {path}")
+        self.health: Health = upkeep
+        """Whether the last item is current, while you wait for the next one."""
+        self._leaders = _follow(context, path, upkeep)
+
+    def __aiter__(self) -> Leaders:
+        return self
+
+    async def __anext__(self) -> Leader | None:
+        return await anext(self._leaders)
+
+    async def aclose(self) -> None:
+        await self._leaders.aclose()
+
+
+async def _follow(context: Context, path: str, upkeep: Upkeep) -> AsyncGenerator[Leader | None, None]:
+    """Each stream begins with a linearizable read, so no earlier leader comes back."""
+    last = None
+    upkeep.expect(PATIENCE)
+    try:
+        while True:
             try:
-                message = await first_reply(stream, _request(path), context.stall_timeout)
-                failures, wait = 0, 0
-                while message is not None:
-                    leader = _leader_in(message)
-                    if leader != last or not has_started:
-                        last, has_started = leader, True
-                        yield leader
-                    message = await stream.receive(SILENCE_MAX)
-            finally:
-                stream.close()
-        except QuorateError as error:
-            if not error.is_retryable or (error.reason == "UNREACHABLE" and context.fail_fast and not has_started):
-                raise
-            log.debug("stream of leaders ended path=%s error=%s", path, error)
-            failures += 1
-            wait = max(RETRY.random_wait(failures), error.retry_after or 0)
+                with closing(await Stream.open(context, OBSERVE, context.timeout)) as stream:
+                    message = await first_reply(stream, _request(path), context.stall_timeout)
+                    while message is not None:
+                        leader, is_first = _leader_in(message), not upkeep.has_worked
+                        upkeep.confirm()
+                        if leader != last or is_first:
+                            last = leader
+                            yield leader
+                        upkeep.expect(PATIENCE)
+                        message = await stream.receive(SILENCE_MAX)
+            except QuorateError as error:
+                fails_fast = context.fail_fast and error.reason == "UNREACHABLE"
+                await upkeep.recover(error, can_start=error.is_retryable and not fails_fast)
+    finally:
+        upkeep.end()
 
 
 def _request(path: str) -> Message:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 from quorate_client import retry
 from quorate_client.errors import NoAuth, QuorateError, Reason
 from quorate_client.runtime import Runtime
+from quorate_client.watch import recipe_watch
 
 if TYPE_CHECKING:
     from quorate_client.znodes import Znodes
@@ -62,7 +63,11 @@ async def _wait_for_deletion(
 
     async def follow() -> bool:
         exists = False
-        async with znodes.watch(watched, children=children, initial=True) as watch:
+        # The state of the session tells the caller about an outage, so the watch logs nothing.
+        calls = znodes._calls
+        async with recipe_watch(
+            calls, calls.context.upkeep(None), watched, "CHILDREN" if children else "NODE"
+        ) as watch:
             async for event in watch:
                 if event.type == "synced" and not exists:
                     return False

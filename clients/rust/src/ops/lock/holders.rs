@@ -1,5 +1,6 @@
 //! `Holders`: who holds a lock or leads an election, now and after each change.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,15 +8,22 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use quorate_proto::v1;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 use tonic::{Status, Streaming};
 
 use super::LockMode;
 use super::attempts::{Answered, Attempts, Effect};
 use crate::connection::ConnectionManager;
-use crate::core::backoff::Backoff;
+use crate::health::{Upkeep, WhenStale};
 use crate::transport::operation::raise_min_zxid;
-use crate::{CallOptions, Client, Consistency, Error, Timeline};
+use crate::{CallOptions, Client, Consistency, Error, Health, Timeline};
+
+/// Time without a message after which the client asks again. A server sends nothing while the holders stay, so only a
+/// new call shows whether the server still works.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// Time without a message after which the holders are stale, because the new call has no reply either.
+const PATIENCE: Duration = Duration::from_secs(13);
 
 impl Client {
     /// Asks who holds a lock, or leads an election. This needs no session, and the path need not exist.
@@ -32,7 +40,8 @@ impl Client {
     /// # }
     /// ```
     pub fn lock_holders(&self, path: impl Into<String>) -> ObserveLock {
-        ObserveLock { client: self.clone(), path: self.root.to_server(path.into()), options: CallOptions::default() }
+        let path = self.root.to_server(path.into());
+        ObserveLock { client: self.clone(), path, options: CallOptions::default(), fail_when_stale: false }
     }
 }
 
@@ -83,6 +92,7 @@ pub struct ObserveLock {
     client: Client,
     path: String,
     options: CallOptions,
+    fail_when_stale: bool,
 }
 
 /// A stream and its first message.
@@ -94,13 +104,30 @@ impl ObserveLock {
         ObserveLock { options, ..self }
     }
 
+    /// Ends the stream with an error when it becomes [stale](Health).
+    pub fn fail_when_stale(self) -> ObserveLock {
+        ObserveLock { fail_when_stale: true, ..self }
+    }
+
     /// Returns the present state, and then the state whenever the holders have changed. A brief holder may be skipped.
-    /// After the first item, the stream reconnects by itself without a time limit. An error ends it.
+    /// After the first item, the stream outlasts all failures.
     #[must_use]
     pub fn follow(self) -> BoxStream<'static, Result<Holders, Error>> {
-        let lease = self.client.core.watch_connections.lease();
+        self.follow_with_health().0
+    }
+
+    /// Does the same as [`ObserveLock::follow`]. Also tells whether the last item is current, while the stream is polled.
+    #[must_use]
+    pub fn follow_with_health(self) -> (BoxStream<'static, Result<Holders, Error>>, Health) {
+        let warn = || WhenStale::Warn(format!("the leader of {}", self.path));
+        let upkeep = Upkeep::new(if self.fail_when_stale { WhenStale::Fail } else { warn() });
+        let (lease, health) = (self.client.core.watch_connections.lease(), upkeep.health());
         let follower = Follower { call: self, lease, opened: None, last: None };
-        stream::try_unfold(follower, |mut follower| async move { Ok(Some((follower.next().await?, follower))) }).boxed()
+        let states = stream::try_unfold((follower, upkeep), |(mut follower, upkeep)| async move {
+            let holders = upkeep.supervise(pin!(follower.next(&upkeep))).await?;
+            Ok(Some((holders, (follower, upkeep))))
+        });
+        (states.boxed(), health)
     }
 
     async fn open(&self, lease: &ConnectionManager) -> Result<Opened, Error> {
@@ -141,7 +168,7 @@ impl IntoFuture for ObserveLock {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.follow().next().await.expect("only an error ends the stream") })
+        Box::pin(async move { self.fail_when_stale().follow().next().await.expect("only an error ends the stream") })
     }
 }
 
@@ -153,14 +180,18 @@ struct Follower {
 }
 
 impl Follower {
-    async fn next(&mut self) -> Result<Holders, Error> {
-        let mut failures = 0;
+    async fn next(&mut self, upkeep: &Upkeep) -> Result<Holders, Error> {
         loop {
-            let Some(response) = self.receive().await? else {
-                failures += 1;
-                sleep(Backoff::RETRY.random_wait(failures)).await;
-                continue;
+            upkeep.expect(PATIENCE);
+            let response = match self.receive().await {
+                Ok(Some(response)) => response,
+                Ok(None) => continue,
+                Err(error) => {
+                    upkeep.recover(error, false).await?;
+                    continue;
+                }
             };
+            upkeep.confirm();
             let now = self.call.holders(response);
             if self.last.as_ref().is_none_or(|it| (&it.holders, it.more_holders) != (&now.holders, now.more_holders)) {
                 self.last = Some(now.clone());
@@ -169,21 +200,20 @@ impl Follower {
         }
     }
 
-    /// Returns `None` after a failure that another stream can overcome.
+    /// Returns `None` if the next stream can follow at once.
     async fn receive(&mut self) -> Result<Option<v1::ObserveResponse>, Error> {
         let Some(Answered { content: (stream, _), connection, token, .. }) = &mut self.opened else {
-            return match self.call.open(&self.lease).await {
-                Ok(opened) => {
-                    // Later streams begin with a linearizable read, so that no server shows an earlier holder.
-                    self.call.options = CallOptions::default();
-                    Ok(Some(std::mem::take(&mut self.opened.insert(opened).content.1)))
-                }
-                Err(error) if error.is_retryable() && self.last.is_some() => Ok(None),
-                Err(error) => Err(error),
-            };
+            let opened = self.call.open(&self.lease).await?;
+            // Later streams begin with a linearizable read, so that no server shows an earlier holder.
+            self.call.options = CallOptions::default();
+            return Ok(Some(std::mem::take(&mut self.opened.insert(opened).content.1)));
         };
         let Client { core, root, .. } = &self.call.client;
-        let error = match next_message(stream).await {
+        let Ok(received) = timeout(SILENCE_MAX, next_message(stream)).await else {
+            self.opened = None;
+            return Ok(None);
+        };
+        let error = match received {
             Ok(response) => {
                 self.lease.record_header(connection, response.header.as_ref());
                 return Ok(Some(response));
@@ -191,9 +221,9 @@ impl Follower {
             Err(status) => root.remove_from_error(status.into()),
         };
         core.on_failure_of(&self.lease, connection, Instant::now(), &error).await;
-        let can_continue = error.is_retryable() || core.credentials.try_replace(token.as_ref(), &error).await;
+        let has_newer_token = core.credentials.try_replace(token.as_ref(), &error).await;
         self.opened = None;
-        if can_continue { Ok(None) } else { Err(error) }
+        if has_newer_token { Ok(None) } else { Err(error) }
     }
 }
 

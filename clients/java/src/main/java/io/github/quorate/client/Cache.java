@@ -1,9 +1,11 @@
 package io.github.quorate.client;
 
+import io.github.quorate.client.internal.Listeners;
 import io.github.quorate.client.internal.Transport;
 import io.github.quorate.client.internal.proto.WatchProto.WatchKind;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -14,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Reads are local and may be stale. The cache shows the state at one zxid, which decreases only
  * if the ensemble's data is replaced. It recovers from failed servers, and shows its last state
- * without a connection.
+ * while its {@link #health} is stale.
  */
 public final class Cache implements AutoCloseable {
   enum Scope {
@@ -96,6 +98,11 @@ public final class Cache implements AutoCloseable {
         || (znode.startsWith(prefix)
             && znode.length() > prefix.length()
             && znode.indexOf('/', prefix.length()) < 0);
+  }
+
+  /** Tells whether the copy is current. */
+  public Health health() {
+    return Objects.requireNonNull(watch).health();
   }
 
   /** Ends the updates. */

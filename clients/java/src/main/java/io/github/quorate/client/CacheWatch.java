@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Transport;
+import io.github.quorate.client.internal.Upkeep;
 import io.github.quorate.client.internal.WatchListener;
 import io.github.quorate.client.internal.WatchStream;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
@@ -10,25 +11,29 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** The watch that feeds an in-memory copy: with the present state, and then with all changes. */
 final class CacheWatch implements WatchListener, AutoCloseable {
-  private static final Logger log = LoggerFactory.getLogger(CacheWatch.class);
-
-  private final String path;
+  private final Transport transport;
+  private final WatchCreate request;
   private final Consumer<List<Event>> events;
+  private final Upkeep upkeep;
   private final CompletableFuture<Void> ready = new CompletableFuture<>();
-  private final WatchStream stream;
+  private volatile @Nullable WatchStream stream;
+  private volatile boolean isClosed;
 
   private CacheWatch(
       Transport transport, String path, WatchKind kind, Consumer<List<Event>> events) {
-    this.path = path;
+    this.transport = transport;
+    this.request =
+        WatchCreate.newBuilder()
+            .setPath(path)
+            .setKind(kind)
+            .setSendInitial(true)
+            .setWithData(true)
+            .build();
     this.events = events;
-    var request = WatchCreate.newBuilder().setPath(path).setKind(kind);
-    this.stream =
-        WatchStream.open(transport, request.setSendInitial(true).setWithData(true).build(), this);
+    this.upkeep = new Upkeep(transport, "the cache of " + path);
   }
 
   /**
@@ -44,12 +49,32 @@ final class CacheWatch implements WatchListener, AutoCloseable {
       Consumer<List<Event>> events) {
     var watch = new CacheWatch(transport, path, kind, events);
     try {
-      Blocking.await(watch.ready, timeout, watch.stream::lastFailure);
+      Blocking.await(watch.ready, timeout, watch.open()::lastFailure);
       return watch;
     } catch (QuorateException e) {
       watch.close();
       throw e;
     }
+  }
+
+  /** Loads the present state, because a caller that was refused may have other rights now. */
+  private synchronized WatchStream open() {
+    events.accept(List.of(new Event(Event.Type.RESET, request.getPath(), 0, 0, null, null, null)));
+    WatchStream opened = WatchStream.open(transport, request, this, upkeep);
+    stream = opened;
+    if (isClosed) {
+      opened.close();
+    }
+    return opened;
+  }
+
+  Health health() {
+    return upkeep;
+  }
+
+  @Override
+  public boolean keepsCopy() {
+    return true;
   }
 
   @Override
@@ -59,6 +84,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   public boolean onEvents(List<Event> next) {
     events.accept(next);
     if (next.stream().anyMatch(event -> event.type() == Event.Type.SYNCED)) {
+      upkeep.confirm();
       ready.complete(null);
     }
     return true;
@@ -68,12 +94,23 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   public void onEnd(@Nullable QuorateException failure) {
     if (failure != null) {
       ready.completeExceptionally(failure);
-      log.warn("cache stopped path={} error={}", path, failure.failure());
+      upkeep
+          .recover(failure.failure(), /* canStart= */ false)
+          .ifPresentOrElse(
+              pause -> pause.thenRunAsync(this::open, transport.executor()),
+              () -> upkeep.end(failure.failure()));
+    } else {
+      upkeep.end(null);
     }
   }
 
   @Override
   public void close() {
-    stream.close();
+    isClosed = true;
+    upkeep.end(null);
+    WatchStream last = stream;
+    if (last != null) {
+      last.close();
+    }
   }
 }

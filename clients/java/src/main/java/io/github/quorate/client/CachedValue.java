@@ -1,9 +1,11 @@
 package io.github.quorate.client;
 
+import io.github.quorate.client.internal.Listeners;
 import io.github.quorate.client.internal.Transport;
 import io.github.quorate.client.internal.proto.WatchProto.WatchKind;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -105,6 +107,11 @@ public final class CachedValue<T> implements AutoCloseable {
   private void change(Optional<T> next) {
     value = next;
     listeners.publish(next);
+  }
+
+  /** Tells whether the copy is current. */
+  public Health health() {
+    return Objects.requireNonNull(watch).health();
   }
 
   /** Ends the updates. */

@@ -26,6 +26,11 @@ public final class Instances implements AutoCloseable {
     return cache.all();
   }
 
+  /** Tells whether the list is current. */
+  public Health health() {
+    return cache.health();
+  }
+
   /** Ends the updates. */
   @Override
   public void close() {

@@ -4,6 +4,7 @@ import io.github.quorate.client.internal.Calls;
 import io.github.quorate.client.internal.LongPoll;
 import io.github.quorate.client.internal.Messages;
 import io.github.quorate.client.internal.Rpc;
+import io.github.quorate.client.internal.Upkeep;
 import io.github.quorate.client.internal.proto.CommonProto.Consistency;
 import io.github.quorate.client.internal.proto.LockProto.Holder;
 import io.github.quorate.client.internal.proto.LockProto.ObserveRequest;
@@ -20,7 +21,7 @@ import java.util.function.Predicate;
  * there is none. Iterating waits for the next change, until the watch is closed. One thread can
  * iterate, and any thread can close the watch.
  *
- * <p>The watch continues by itself when a connection or a server fails. It can skip a leader that
+ * <p>The watch outlasts all failures, which its {@link #health} shows. It can skip a leader that
  * leads only briefly, or while the program is busy with the previous element.
  */
 public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoCloseable {
@@ -30,6 +31,10 @@ public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoClosea
    */
   private static final Duration QUIET_MAX = Duration.ofSeconds(10);
 
+  /** Time without a message after which the leader is stale: the new call has no reply either. */
+  private static final Duration PATIENCE = QUIET_MAX.plusSeconds(3);
+
+  private final Upkeep upkeep;
   private final Calls calls;
   private final String path;
   private final CompletableFuture<Void> closed = new CompletableFuture<>();
@@ -43,8 +48,10 @@ public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoClosea
     var options = calls.options().toBuilder().setConsistency(Consistency.CONSISTENCY_LINEARIZABLE);
     this.calls = calls.withOptions(options.build());
     this.path = path;
+    this.upkeep = new Upkeep(calls.transport(), "the leader of " + path);
     try {
       this.latest = Blocking.await(observe(Duration.ZERO, holder -> true));
+      upkeep.confirm();
     } catch (QuorateException e) {
       throw LockAttempt.explainOldServer(e);
     }
@@ -79,12 +86,24 @@ public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoClosea
 
   private void awaitChange() {
     Optional<Holder> known = latest;
+    Predicate<Optional<Holder>> isNews =
+        next -> {
+          upkeep.confirm();
+          upkeep.expect(PATIENCE);
+          return !next.equals(known);
+        };
+    upkeep.expect(PATIENCE);
     try {
-      latest = Limits.until(closed).retry(() -> observe(QUIET_MAX, next -> !next.equals(known)));
+      latest =
+          Limits.until(closed).keep(upkeep, limits -> limits.await(observe(QUIET_MAX, isNews)));
       isTaken = latest.equals(known);
+      if (!isTaken) {
+        upkeep.confirm();
+      }
     } catch (QuorateException e) {
+      upkeep.interrupt(e.failure());
       if (!closed.isDone()) {
-        throw LockAttempt.explainOldServer(e);
+        throw e;
       }
     }
   }
@@ -102,9 +121,15 @@ public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoClosea
     return state.getHoldersList().stream().findFirst();
   }
 
+  /** Tells whether the last element is current, while you wait for the next one. */
+  public Health health() {
+    return upkeep;
+  }
+
   /** Ends the watch, and the loop over it. */
   @Override
   public void close() {
+    upkeep.end(null);
     closed.complete(null);
   }
 }

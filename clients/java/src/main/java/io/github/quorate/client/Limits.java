@@ -1,9 +1,11 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Calls;
+import io.github.quorate.client.internal.Upkeep;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -62,6 +64,20 @@ record Limits(CompletableFuture<Void> signal, long deadline) {
           throw e;
         }
         sleep(retries.waitAfter(e));
+      }
+    }
+  }
+
+  /** Repeats the attempt of a consumer, for as long as its upkeep allows. */
+  <T> T keep(Upkeep upkeep, Function<Limits, T> attempt) {
+    while (true) {
+      try {
+        return attempt.apply(this);
+      } catch (QuorateException e) {
+        if (isOver() || Thread.currentThread().isInterrupted()) {
+          throw e;
+        }
+        await(upkeep.recover(e.failure(), Upkeep.passesSoon(e.failure())).orElseThrow(() -> e));
       }
     }
   }

@@ -1,13 +1,14 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Backoff;
+import io.github.quorate.client.internal.Upkeep;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An ephemeral znode that is created again when it disappears: after the loss of its session, in a
+ * An ephemeral znode that is created again when it disappears: after the end of its session, in a
  * new session.
  */
 public final class Registration implements AutoCloseable {
@@ -19,16 +20,16 @@ public final class Registration implements AutoCloseable {
   private final CompletableFuture<Void> closing = new CompletableFuture<>();
   private CompletableFuture<Void> work = CompletableFuture.completedFuture(null);
 
-  /** Counts the failures since a session lasted longer than its timeout. */
-  private Retries retries = new Retries();
+  private final Upkeep upkeep;
 
-  /** Why there is no session; null while there is one. */
-  private volatile @Nullable Failure lastFailure;
+  /** Null until the first one is open. */
+  private @Nullable Session lastSession;
 
   private Registration(QuorateClient client, String path, byte[] data, Duration sessionTimeout) {
     this.client = client;
     this.path = path;
     this.data = data;
+    this.upkeep = new Upkeep(client.transport(), "the registration of " + path);
     this.sessionTimeout = sessionTimeout;
   }
 
@@ -41,7 +42,9 @@ public final class Registration implements AutoCloseable {
     Duration timeout = sessionTimeout.plus(client.transport().requestTimeout());
     try {
       Blocking.await(
-          registration.registered, timeout, () -> Optional.ofNullable(registration.lastFailure));
+          registration.registered,
+          timeout,
+          () -> registration.upkeep.stale().map(Health.Stale::failure));
       return registration;
     } catch (QuorateException e) {
       registration.closing.complete(null);
@@ -54,49 +57,61 @@ public final class Registration implements AutoCloseable {
     return path;
   }
 
+  /** Is stale while the instance may not be listed. */
+  public Health health() {
+    return upkeep;
+  }
+
   private void maintain() {
-    Limits limits = Limits.until(closing);
-    Duration wait = Duration.ZERO;
-    while (!closing.isDone()) {
-      try {
-        limits.sleep(wait);
-        try (Session session = client.openSession(sessionTimeout, limits)) {
-          lastFailure = null;
-          long openedAt = System.nanoTime();
-          try {
-            maintainIn(session);
-          } finally {
-            // If sessions end sooner, the waits grow: the ensemble may reject each watch of the
-            // znode.
-            if (System.nanoTime() - openedAt > session.timeout().toNanos()) {
-              retries = new Retries();
-            }
-          }
-        }
-      } catch (QuorateException e) {
-        lastFailure = e.failure();
-        if (!e.isRetryable() && e.reason() != Reason.SESSION_EXPIRED) {
-          // Has no effect once the znode was registered.
-          registered.completeExceptionally(e);
-        }
-        if (e.reason() == Reason.CLOSED) {
-          return;
-        }
-        wait = retries.waitAfter(e);
+    upkeep.expect(Upkeep.START_PATIENCE);
+    try {
+      Limits.until(closing).keep(upkeep, limits -> maintainIn(session(limits)));
+    } catch (QuorateException e) {
+      // Has no effect once the znode was registered.
+      registered.completeExceptionally(e);
+    } finally {
+      upkeep.end(null);
+      if (lastSession != null) {
+        lastSession.close();
       }
     }
   }
 
-  /** Keeps the znode until the registration is closed. Throws if the session is lost. */
-  private void maintainIn(Session session) {
+  /**
+   * Keeps a lost session until a server says that it has ended: after an outage, it still has the
+   * znode.
+   */
+  private Session session(Limits limits) {
+    if (lastSession != null && lastSession.end().isDone()) {
+      lastSession.close();
+      lastSession = null;
+    }
+    if (lastSession == null) {
+      lastSession = client.openSession(sessionTimeout, limits);
+    }
+    return lastSession;
+  }
+
+  /** Keeps the znode. Throws when the session is lost, or the registration is closed. */
+  private Void maintainIn(Session session) {
+    if (session.loss().isDone()) {
+      // A call shows why the keep-alives fail, for example because the token has expired.
+      Limits.until(closing).await(session.ephemeralsAsync());
+      throw QuorateException.of(Reason.SESSION_EXPIRED, "the session may have expired");
+    }
     Limits limits =
         Limits.until(CompletableFuture.anyOf(session.loss(), closing).thenAccept(x -> {}));
-    for (int repetitions = 0; !closing.isDone(); repetitions++) {
+    for (int repetitions = 0; ; repetitions++) {
       // If the caller may not read the znode, its watch ends at once. The wait slows the loop down.
-      limits.sleep(Backoff.RETRY.delay(repetitions));
+      limits.sleep(Backoff.REJECTION.delay(repetitions));
       if (create(session, limits)) {
+        upkeep.confirm();
         registered.complete(null);
+        long listedAt = System.nanoTime();
         limits.retry(() -> Deletion.of(session.transport(), path));
+        if (System.nanoTime() - listedAt > session.timeout().toNanos()) {
+          repetitions = 0;
+        }
       }
     }
   }
@@ -112,10 +127,17 @@ public final class Registration implements AutoCloseable {
       directory.createNamed(limits, name, data, CreateMode.EPHEMERAL);
       return true;
     } catch (NodeExistsException e) {
+      // The session may have a znode that it may not read.
+      if (registered.isDone() && limits.await(session.ephemeralsAsync()).contains(path)) {
+        return true;
+      }
       // An earlier attempt can have created the znode, or can create the next one.
       Stat stat = readExisting(session, limits).orElse(null);
       boolean isOwn = stat != null && stat.ephemeralOwner() == session.id();
       if (stat != null && !isOwn) {
+        String advice = "wait until its session ends, or give each instance its own name";
+        upkeep.interrupt(
+            new Failure(Reason.NODE_EXISTS, "another owner has this znode: " + advice));
         limits.retry(() -> Deletion.of(session.transport(), path, stat.czxid()));
       }
       return isOwn;

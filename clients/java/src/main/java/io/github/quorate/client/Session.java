@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Calls;
+import io.github.quorate.client.internal.Listeners;
 import io.github.quorate.client.internal.RequestIds;
 import io.github.quorate.client.internal.SessionClock;
 import io.github.quorate.client.internal.SessionKeeper;
@@ -96,7 +97,11 @@ public final class Session implements ZnodeOperations, AutoCloseable {
 
   /** Lists the paths of the session's ephemeral znodes. */
   public List<String> ephemerals() {
-    return Blocking.await(new ZnodeCalls(calls).ephemerals(""));
+    return Blocking.await(ephemeralsAsync());
+  }
+
+  CompletableFuture<List<String>> ephemeralsAsync() {
+    return new ZnodeCalls(calls).ephemerals("");
   }
 
   /** Present state of the connection. */

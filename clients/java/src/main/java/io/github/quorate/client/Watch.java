@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import io.github.quorate.client.internal.Transport;
+import io.github.quorate.client.internal.Upkeep;
 import io.github.quorate.client.internal.WatchListener;
 import io.github.quorate.client.internal.WatchStream;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
@@ -24,10 +25,12 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Watch implements Iterable<Event>, AutoCloseable {
   private final Buffer buffer = new Buffer();
+  private final Upkeep upkeep;
   private final WatchStream stream;
 
   private Watch(Transport transport, WatchCreate request) {
-    this.stream = WatchStream.open(transport, request, buffer);
+    this.upkeep = new Upkeep(transport, "the watch of " + request.getPath());
+    this.stream = WatchStream.open(transport, request, buffer, upkeep);
   }
 
   static Watch start(Transport transport, WatchCreate request, Duration timeout) {
@@ -106,6 +109,11 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
   /** Returns the zxid up to which all events have arrived. */
   long zxid() {
     return stream.zxid();
+  }
+
+  /** Tells whether the watch is current. */
+  public Health health() {
+    return upkeep;
   }
 
   /** Ends the watch. */

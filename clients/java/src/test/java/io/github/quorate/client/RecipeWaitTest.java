@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.quorate.client.internal.FakeServer;
 import io.github.quorate.client.internal.FakeSessions;
+import io.github.quorate.client.internal.Listeners;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
 import io.github.quorate.client.internal.proto.WatchProto.WatchRequest;
 import io.github.quorate.client.internal.proto.WatchProto.WatchResponse;

@@ -15,6 +15,9 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,7 +39,12 @@ public final class ContenderProgram {
   public static void main(String... arguments) throws IOException {
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     List<CompletableFuture<Void>> operations = new ArrayList<>();
-    try (var client = QuorateClient.connect(arguments[0].split(","))) {
+    var builder = QuorateClient.builder().addresses(arguments[0].split(","));
+    String tokenFile = System.getenv("TOKEN_FILE");
+    if (tokenFile != null) {
+      builder.token(() -> read(tokenFile));
+    }
+    try (var client = builder.build()) {
       var program = new ContenderProgram(client);
       for (String line = input.readLine(); line != null; line = input.readLine()) {
         JsonObject operation = new Gson().fromJson(line, JsonObject.class);
@@ -48,13 +56,25 @@ public final class ContenderProgram {
     }
   }
 
+  private static String read(String file) {
+    try {
+      return Files.readString(Path.of(file));
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
   private void run(JsonObject operation) {
-    int count = operation.get("count").getAsInt();
+    int count = operation.has("count") ? operation.get("count").getAsInt() : 0;
     switch (operation.get("op").getAsString()) {
       case "turns" ->
           takeTurns(
               operation.get("lock").getAsString(), operation.get("counter").getAsString(), count);
       case "follow" -> follow(operation.get("path").getAsString(), count);
+      case "ping" -> write(new JsonObject());
+      case "consume" ->
+          new Consumption(operation.get("path").getAsString(), this::write)
+              .run(client, operation.get("kind").getAsString());
       default -> throw new IllegalArgumentException("unknown operation " + operation);
     }
   }

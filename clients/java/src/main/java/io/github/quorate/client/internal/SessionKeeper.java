@@ -101,12 +101,16 @@ public final class SessionKeeper implements AutoCloseable {
   private void run() {
     try {
       while (!health.hasEnded()) {
+        Backoff backoff = Backoff.RETRY;
         try {
           keepAlive(connect());
         } catch (QuorateException e) {
           onFailure(e);
+          if (!e.isRetryable() && !health.hasEnded() && health.loss().isDone()) {
+            backoff = Backoff.REJECTION;
+          }
         }
-        TimeUnit.NANOSECONDS.sleep(Backoff.RETRY.delay(failures).toNanos());
+        TimeUnit.NANOSECONDS.sleep(backoff.delay(failures).toNanos());
         failures++;
       }
     } catch (InterruptedException e) {

@@ -17,6 +17,14 @@ public interface WatchListener {
    */
   boolean onEvents(List<Event> events);
 
+  /**
+   * Whether the listener outlasts the watch. It then confirms the {@link Upkeep} when it has
+   * applied an initial state, and ends it.
+   */
+  default boolean keepsCopy() {
+    return false;
+  }
+
   /** The watch has ended: because of a failure, or because it was closed. */
   void onEnd(@Nullable QuorateException failure);
 }

@@ -143,9 +143,15 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
                 Failure failure = new Failure(Reason.TIMEOUT, "the server sent nothing");
                 watch.onFailure(this, failure, /* hasNewToken= */ false);
               } else if (watch.isOn(this)) {
-                checkSilence(PROGRESS_INTERVAL);
+                checkSilence(timeToSilence());
               }
             });
+  }
+
+  private synchronized Duration timeToSilence() {
+    return isReading && !hasFailed
+        ? SILENCE_MAX.minusNanos(System.nanoTime() - readingSince)
+        : SILENCE_MAX;
   }
 
   private synchronized boolean isSilent() {

@@ -3,10 +3,12 @@ package io.github.quorate.client.internal;
 import io.github.quorate.client.Event;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
+import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCanceled;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
 import io.github.quorate.client.internal.proto.WatchProto.WatchItem;
 import io.github.quorate.client.internal.proto.WatchProto.WatchResponse;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -19,6 +21,13 @@ import org.slf4j.LoggerFactory;
 public final class WatchStream implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WatchStream.class);
 
+  /**
+   * Time without a message after which the watch is stale. A large event on a thin link may still
+   * arrive later.
+   */
+  private static final Duration PATIENCE = Duration.ofSeconds(22);
+
+  private final Upkeep upkeep;
   private final Transport transport;
   private final ConnectionManager connections;
   private final WatchState state;
@@ -39,16 +48,26 @@ public final class WatchStream implements AutoCloseable {
   private boolean hasStarted;
   private boolean hasEnded;
 
-  private WatchStream(Transport transport, WatchCreate request, WatchListener listener) {
+  private WatchStream(
+      Transport transport, WatchCreate request, WatchListener listener, Upkeep upkeep) {
+    this.upkeep = upkeep;
     this.transport = transport;
     this.connections = transport.connections().lease();
     this.state = new WatchState(request);
     this.listener = listener;
   }
 
-  /** Starts a watch. */
+  /** Starts a watch that logs no outages, because the state of a session tells about them. */
   public static WatchStream open(Transport transport, WatchCreate request, WatchListener listener) {
-    var watch = new WatchStream(transport, request.toBuilder().setWatchId(1).build(), listener);
+    return open(transport, request, listener, new Upkeep(transport, /* subject= */ null));
+  }
+
+  /** Starts a watch. */
+  public static WatchStream open(
+      Transport transport, WatchCreate request, WatchListener listener, Upkeep upkeep) {
+    var watch =
+        new WatchStream(transport, request.toBuilder().setWatchId(1).build(), listener, upkeep);
+    upkeep.expect(Upkeep.START_PATIENCE);
     watch.connect();
     return watch;
   }
@@ -97,6 +116,7 @@ public final class WatchStream implements AutoCloseable {
       log.trace("watch closed while it was connecting");
     } else if (failure.isRetryable() && (hasStarted || !transport.settings().failFast())) {
       lastFailure = failure.failure();
+      upkeep.interrupt(failure.failure());
       connect();
     } else {
       end(failure);
@@ -106,6 +126,7 @@ public final class WatchStream implements AutoCloseable {
   /** Allows the next events: the listener has handled all earlier ones. */
   public synchronized void readNext() {
     wantsNext = true;
+    upkeep.expect(PATIENCE);
     if (rpc != null) {
       rpc.read();
     }
@@ -139,6 +160,9 @@ public final class WatchStream implements AutoCloseable {
       leaveRpc();
     }
     transport.connections().release(connections);
+    if (!listener.keepsCopy()) {
+      upkeep.end(failure == null ? null : failure.failure());
+    }
     listener.onEnd(failure);
   }
 
@@ -169,6 +193,7 @@ public final class WatchStream implements AutoCloseable {
   private void process(WatchRpc sender, WatchResponse message) {
     connections.onReply(sender.connection(), message.getHeader());
     List<Event> events = new ArrayList<>();
+    boolean confirms = !listener.keepsCopy() || state.zxid() != 0;
     for (WatchItem item : message.getItemsList()) {
       if (item.hasCanceled()) {
         deliver(events);
@@ -180,6 +205,9 @@ public final class WatchStream implements AutoCloseable {
       }
       failures = 0;
       lastFailure = null;
+      if (confirms) {
+        upkeep.confirm();
+      }
       state.onHeader(message.getHeader());
       events.addAll(state.onItem(item));
       if (item.hasCreated() && !hasStarted) {
@@ -191,7 +219,7 @@ public final class WatchStream implements AutoCloseable {
     if (isOn(sender)) {
       sender.renewToken();
       if (wantsNext) {
-        sender.read();
+        readNext();
       }
     }
   }
@@ -214,7 +242,7 @@ public final class WatchStream implements AutoCloseable {
         if (events == null) {
           end(QuorateException.of(failure));
         } else {
-          reconnect(events);
+          reconnect(failure, events);
         }
       }
       default -> onFailure(sender, failure, /* hasNewToken= */ false);
@@ -245,11 +273,15 @@ public final class WatchStream implements AutoCloseable {
     if (mustLeaveServer) {
       connections.leave(sender.connection());
     }
-    reconnect(state.onBreak());
+    // A rejected token that has a successor is no refusal.
+    reconnect(
+        hasNewToken ? new Failure(Reason.CONNECTION_LOST, failure.message()) : failure,
+        state.onBreak());
   }
 
   /** Passes the events to the listener, and continues on another RPC. */
-  private void reconnect(List<Event> events) {
+  private void reconnect(Failure failure, List<Event> events) {
+    upkeep.interrupt(failure);
     failures++;
     leaveRpc();
     deliver(events);

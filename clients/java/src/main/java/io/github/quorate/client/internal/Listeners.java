@@ -1,4 +1,4 @@
-package io.github.quorate.client;
+package io.github.quorate.client.internal;
 
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -9,7 +9,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Passes values to listeners of the program, one after the other, without waiting for them. */
-final class Listeners<T> {
+public final class Listeners<T> {
   private static final Logger log = LoggerFactory.getLogger(Listeners.class);
 
   private final Executor executor;
@@ -18,15 +18,15 @@ final class Listeners<T> {
   /** Is complete when the listeners have handled all earlier values. */
   private CompletableFuture<Void> done = CompletableFuture.completedFuture(null);
 
-  Listeners(Executor executor) {
+  public Listeners(Executor executor) {
     this.executor = executor;
   }
 
-  void add(Consumer<? super T> listener) {
+  public void add(Consumer<? super T> listener) {
     listeners.add(listener);
   }
 
-  synchronized void publish(T value) {
+  public synchronized void publish(T value) {
     if (!listeners.isEmpty()) {
       done = done.thenRunAsync(() -> listeners.forEach(each -> pass(value, each)), executor);
     }

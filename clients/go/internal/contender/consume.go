@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	quorate "github.com/quorate/quorate/clients/go"
+)
+
+// consume starts a consumer, and writes what it shows and whether it is stale.
+func (c *contender) consume(ctx context.Context, kind, path string) error {
+	show := func(text string) { c.write(map[string]any{"path": path, "shows": text}) }
+	report := func(health *quorate.Health) {
+		for stale := range health.States(ctx) {
+			line := map[string]any{"path": path, "stale": nil}
+			if stale != nil {
+				line["stale"] = failureOf(0, stale.Err).Error
+			}
+			c.write(line)
+		}
+	}
+	names := strings.Split(path, "/")
+	services := c.client.Services("/" + names[1])
+	switch kind {
+	case "watch":
+		events, health := c.client.WatchWithHealth(ctx, path, quorate.Initial(), quorate.WithData())
+		go report(health)
+		for event, err := range events {
+			if err != nil {
+				return err
+			}
+			if event.Data != nil {
+				show(string(event.Data))
+			}
+		}
+	case "leader":
+		leaders, health := c.client.FollowLeaderWithHealth(ctx, path)
+		go report(health)
+		for leader, err := range leaders {
+			if err != nil {
+				return err
+			}
+			if leader != nil {
+				show(string(leader.Data))
+			}
+		}
+	case "cache":
+		cached, err := quorate.Cache(ctx, c.client, path, strconv.Atoi)
+		if err != nil {
+			return err
+		}
+		go report(cached.Health())
+		for {
+			changed := cached.Changed()
+			show(strconv.Itoa(cached.Value()))
+			<-changed
+		}
+	case "discovery":
+		instances, err := services.Follow(ctx, names[2])
+		if err != nil {
+			return err
+		}
+		go report(instances.Health())
+		for {
+			changed := instances.Changed()
+			show(strconv.Itoa(len(instances.All())))
+			<-changed
+		}
+	case "registration":
+		registration, err := services.Register(ctx, names[2], names[3], nil)
+		if err != nil {
+			return err
+		}
+		report(registration.Health())
+	}
+	return nil
+}

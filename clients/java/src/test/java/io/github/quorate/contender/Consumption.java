@@ -1,0 +1,79 @@
+package io.github.quorate.contender;
+
+import static io.github.quorate.client.Options.initial;
+import static io.github.quorate.client.Options.withData;
+
+import com.google.gson.JsonObject;
+import io.github.quorate.client.Event;
+import io.github.quorate.client.Health;
+import io.github.quorate.client.Leader;
+import io.github.quorate.client.QuorateClient;
+import io.github.quorate.client.QuorateException;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Starts a consumer, and writes what it shows and whether it is stale. */
+record Consumption(String path, Consumer<JsonObject> output) {
+  void run(QuorateClient client, String kind) {
+    String[] names = path.split("/", -1);
+    var services = client.services("/" + names[1]);
+    try {
+      switch (kind) {
+        case "watch" -> {
+          var watch = client.watch(path, initial(), withData());
+          report(watch.health());
+          for (Event event : watch) {
+            if (event.stat() != null) {
+              write("shows", event.text());
+            }
+          }
+        }
+        case "leader" -> {
+          var leaders = client.followLeader(path);
+          report(leaders.health());
+          leaders.forEach(leader -> write("shows", leader.map(Leader::text).orElse(null)));
+        }
+        case "cache" -> {
+          var cached = client.cache(path, text -> text);
+          report(cached.health());
+          poll(cached::value);
+        }
+        case "discovery" -> {
+          var instances = services.follow(names[2]);
+          report(instances.health());
+          poll(() -> String.valueOf(instances.all().size()));
+        }
+        case "registration" -> report(services.register(names[2], names[3], "").health());
+        default -> throw new IllegalArgumentException("unknown consumer " + kind);
+      }
+    } catch (QuorateException e) {
+      write("ended", e.reason().name());
+    }
+  }
+
+  private void report(Health health) {
+    health.onChange(
+        stale -> write("stale", stale.map(it -> it.failure().reason().name()).orElse(null)));
+  }
+
+  private void poll(Supplier<String> read) {
+    String shown = "";
+    while (true) {
+      String now = read.get();
+      if (!now.equals(shown)) {
+        write("shows", now);
+        shown = now;
+      }
+      LockSupport.parkNanos(50_000_000);
+    }
+  }
+
+  private void write(String name, @Nullable String value) {
+    var line = new JsonObject();
+    line.addProperty("path", path);
+    line.addProperty(name, value);
+    output.accept(line);
+  }
+}
