@@ -5,6 +5,7 @@
 //! The programs are `clients/NAME/contender`, which `docs/developing/client-libraries.md` describes. The Rust client runs in the process
 //! of the test.
 
+mod misfortunes;
 mod program;
 mod reports;
 mod rust_proxies;

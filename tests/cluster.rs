@@ -34,7 +34,7 @@ mod startup;
 mod streams;
 mod threads;
 mod tls;
-mod tokens;
+pub(crate) mod tokens;
 mod traces;
 mod zookeeper_import;
 mod zookeeper_scripts;

@@ -23,7 +23,7 @@ declare -A remedies=(
 )
 
 # The tests of real processes that need each tool, as a pattern for their names.
-languages='clients_of_all_languages|::libraries::'
+languages='clients_of_all_languages|::libraries::|::misfortunes::'
 # shellcheck disable=SC2034
 declare -A tests_that_need=(
     [shell]='^(clients|cluster|compat)::'

@@ -111,7 +111,7 @@ impl RestClient {
         if let Some(id) = last_event_id {
             request = request.header("last-event-id", id);
         }
-        let response = request.send().await?;
+        let response = request.send().await?.error_for_status()?;
         let content_type = response.headers().get("content-type").and_then(|value| value.to_str().ok());
         let is_event_stream = content_type.is_some_and(|value| value.starts_with("text/event-stream"));
         assert!(is_event_stream, "{target}: status {}, content type {content_type:?}", response.status());

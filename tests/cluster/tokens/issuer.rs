@@ -19,7 +19,7 @@ pub(super) const SCOPES: [&str; 4] = ["znode:read", "znode:write", "cluster:read
 /// The issuer of the tokens that name a tenant. Its key is also that of the issuer `test`.
 const TEAMS: &str = "teams";
 
-pub(super) struct Issuer {
+pub(crate) struct Issuer {
     key: KeyPair,
     /// Has the auth file and the public key.
     dir: TempDir,
@@ -45,7 +45,7 @@ pub(super) fn join(message: &str, signature: &[u8]) -> String {
 
 impl Issuer {
     /// Generates a key, and writes an auth file that gives these scopes to anonymous callers.
-    pub(super) fn new(anonymous: &[&str]) -> Issuer {
+    pub(crate) fn new(anonymous: &[&str]) -> Issuer {
         let key = KeyPair::generate_for(&PKCS_ED25519).unwrap();
         let issuer = Issuer { key, dir: tempfile::tempdir().unwrap(), created: now() };
         issuer.publish_key_of(&issuer);
@@ -62,11 +62,11 @@ impl Issuer {
     }
 
     /// Replaces the public key. Servers then accept only the tokens of `signer`.
-    pub(super) fn publish_key_of(&self, signer: &Issuer) {
+    pub(crate) fn publish_key_of(&self, signer: &Issuer) {
         fs::write(self.dir.path().join("test.pub"), signer.public_key_pem()).unwrap();
     }
 
-    pub(super) fn public_key_pem(&self) -> String {
+    pub(crate) fn public_key_pem(&self) -> String {
         self.key.public_key_pem()
     }
 
@@ -75,7 +75,7 @@ impl Issuer {
         self.key.public_key_raw()
     }
 
-    pub(super) fn auth_file(&self) -> PathBuf {
+    pub(crate) fn auth_file(&self) -> PathBuf {
         self.dir.path().join("auth.toml")
     }
 
@@ -109,12 +109,12 @@ impl Issuer {
     }
 
     /// Returns a token with these changes of its claims.
-    pub(super) fn token_with(&self, changes: &Value) -> String {
+    pub(crate) fn token_with(&self, changes: &Value) -> String {
         self.sign(&json!({"alg": "EdDSA", "typ": "JWT"}), &self.claims(changes))
     }
 
     /// Returns a valid token with these scopes.
-    pub(super) fn token(&self, scopes: &[&str]) -> String {
+    pub(crate) fn token(&self, scopes: &[&str]) -> String {
         self.token_with(&json!({"scope": scopes.join(" ")}))
     }
 

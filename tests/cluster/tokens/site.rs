@@ -29,7 +29,7 @@ pub(super) struct Site {
 
 /// Writes the auth file. `rules` are further settings of the issuer `test`, and grants. The line with `anonymous` may be
 /// among them. The issuer `root` has a key file of its own.
-pub(super) fn write_rules(issuer: &Issuer, rules: &str) {
+pub(crate) fn write_rules(issuer: &Issuer, rules: &str) {
     let (top, rest): (Vec<&str>, Vec<&str>) = rules.lines().partition(|line| line.starts_with("anonymous"));
     let root = "[issuer.root]\nkeys = 'root.pub'\nscopes = ['super']";
     let text = format!("{}\n{root}\n[issuer.test]\nkeys = 'test.pub'\n{}\n", top.join(""), rest.join("\n"));

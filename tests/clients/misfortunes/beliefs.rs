@@ -1,0 +1,95 @@
+//! `Beliefs`: what each consumer shows, and whether it has said that this may be wrong.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, timeout_at};
+
+use crate::clients::reports::Line;
+
+#[derive(Debug, Default)]
+pub(super) struct Belief {
+    pub(super) owner: &'static str,
+    /// The index in the lines of its owner.
+    pub(super) source: usize,
+    pub(super) kind: &'static str,
+    pub(super) path: String,
+    /// Empty for a registration.
+    pub(super) shows: String,
+    pub(super) is_current: bool,
+    pub(super) has_worked: bool,
+    pub(super) has_ended: bool,
+    /// Whether it was stale since it last showed the truth.
+    pub(super) was_alarmed: bool,
+    pub(super) reason: String,
+}
+
+impl Belief {
+    pub(super) fn has_reason(&self) -> bool {
+        !matches!(&*self.reason, "" | "TIMEOUT") && !self.reason.contains("no server has confirmed")
+    }
+
+    fn set_stale(&mut self, reason: Option<&str>) {
+        (self.is_current, self.reason) = (reason.is_none(), reason.unwrap_or_default().to_owned());
+        self.has_worked |= self.is_current;
+        self.was_alarmed |= !self.is_current;
+    }
+
+    fn on_line_of_library(&mut self, line: &Value) {
+        match line.as_str() {
+            Some(log) if log.contains(&self.path) && log.contains("not current") => {
+                (self.was_alarmed, self.reason) = (true, log.to_owned());
+            }
+            _ if line["path"] != self.path => {}
+            _ if line.get("shows").is_some() => self.shows = line["shows"].as_str().unwrap_or_default().to_owned(),
+            _ => {
+                self.has_ended |= line["ended"].is_string();
+                self.set_stale(line["ended"].as_str().or(line["stale"].as_str()));
+            }
+        }
+    }
+
+    fn on_line_of_command(&mut self, line: &Value) {
+        let says = |texts: &[&str]| line.as_str().is_some_and(|line| texts.iter().any(|text| line.contains(text)));
+        if let Some(data) = line["data"].as_str().or(line["holders"][0]["data"].as_str()) {
+            data.clone_into(&mut self.shows);
+            self.set_stale(None);
+        } else if says(&["not current", ": lost ", "cannot register"]) {
+            self.set_stale(line.as_str());
+        } else if says(&["current again", ": registered"]) {
+            self.set_stale(None);
+        }
+    }
+}
+
+pub(super) struct Beliefs {
+    pub(super) all: Vec<Belief>,
+    pub(super) lines: UnboundedReceiver<Line>,
+}
+
+impl Beliefs {
+    /// Waits until the condition holds for all consumers at once.
+    pub(super) async fn wait(&mut self, what: &str, limit: Duration, holds: impl Fn(&Belief) -> bool) {
+        let deadline = Instant::now() + limit;
+        while !self.lines.is_empty() || !self.all.iter().all(&holds) {
+            let Ok(Some((source, line))) = timeout_at(deadline, self.lines.recv()).await else {
+                let late: Vec<_> = self.all.iter().filter(|it| !holds(it)).map(|it| format!("{it:?}")).collect();
+                panic!("expected within {limit:?}: {what}\n{}", late.join("\n"));
+            };
+            println!("{source} {line}");
+            for belief in self.all.iter_mut().filter(|belief| belief.source == source) {
+                assert!(!line.is_null(), "the program has ended: {belief:?}");
+                if belief.owner == "command" {
+                    belief.on_line_of_command(&line)
+                } else {
+                    belief.on_line_of_library(&line)
+                }
+                assert!(
+                    !belief.has_ended || !belief.has_worked || belief.kind == "watch",
+                    "it has given up: {belief:?}"
+                );
+            }
+        }
+    }
+}

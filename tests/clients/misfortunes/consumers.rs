@@ -1,0 +1,132 @@
+//! `Reporter`: runs a consumer of the Rust client or of the gateway, and writes the lines of the operation `consume`.
+
+use std::future::pending;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::TryStreamExt as _;
+use quorate_client::recipes::{CachedNode, PersistentEphemeral, Services};
+use quorate_client::{Client, Error, Health, WatchEvent};
+use quorate_tests::harness::RestClient;
+use serde_json::{Value, json};
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::sleep;
+
+use crate::clients::reports::Line;
+use crate::clients::text;
+
+#[derive(Clone)]
+pub(super) struct Reporter {
+    pub(super) source: usize,
+    pub(super) kind: &'static str,
+    pub(super) path: String,
+    pub(super) lines: UnboundedSender<Line>,
+}
+
+impl Reporter {
+    fn write(&self, name: &str, value: impl Into<Value>) {
+        // Fails if the test has ended.
+        let _ = self.lines.send((self.source, json!({"path": self.path, name: value.into()})));
+    }
+
+    fn report(&self, health: &Health) {
+        let (this, mut states) = (self.clone(), health.states());
+        states.mark_changed();
+        tokio::spawn(async move {
+            while states.changed().await.is_ok() {
+                this.write("stale", states.borrow_and_update().as_ref().map(|stale| stale.error.reason_name()));
+            }
+        });
+    }
+
+    pub(super) async fn use_library(self, client: Client) {
+        let error = self.consume(&client).await.unwrap_err();
+        self.write("ended", error.reason_name());
+    }
+
+    async fn consume(&self, client: &Client) -> Result<(), Error> {
+        match self.kind {
+            "watch" => {
+                let mut watch = client.watch(&self.path).send_initial().with_data().start();
+                self.report(&watch.health());
+                while let Some(item) = watch.try_next().await? {
+                    if let WatchEvent::Events(mut events) = item {
+                        self.write("shows", text(events.pop().unwrap().data));
+                    }
+                }
+            }
+            "leader" => {
+                let (mut states, health) = client.lock_holders(&self.path).follow_with_health();
+                self.report(&health);
+                while let Some(state) = states.try_next().await? {
+                    self.write("shows", state.leader().map(|leader| text(leader.data.clone())));
+                }
+            }
+            "cache" => {
+                let cache = CachedNode::start(client, &self.path);
+                self.report(&cache.health());
+                let mut states = cache.states();
+                states.mark_changed();
+                while states.changed().await.is_ok() {
+                    self.write("shows", cache.get().map(|znode| text(znode.data.clone())));
+                }
+            }
+            "discovery" => {
+                let instances = Services::new(client, "/app").follow("discovery");
+                self.report(&instances.health());
+                let mut states = instances.states();
+                states.mark_changed();
+                while states.changed().await.is_ok() {
+                    self.write("shows", instances.all().len().to_string());
+                }
+            }
+            _ => {
+                let instance = PersistentEphemeral::start(client, &self.path, "", Duration::from_secs(10));
+                self.report(&instance.health());
+                pending::<()>().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// A subscriber knows that it is stale when its stream has ended, or its poll has failed. It then starts again.
+    pub(super) async fn use_gateway(self, rest: RestClient, token_file: PathBuf) {
+        loop {
+            let rest = rest.with_token(&std::fs::read_to_string(&token_file).unwrap());
+            if self.kind == "cache" {
+                self.poll(&rest).await
+            } else {
+                self.subscribe(&rest).await
+            };
+            self.write("stale", "the request has failed");
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    async fn subscribe(&self, rest: &RestClient) -> Option<()> {
+        let (target, pointer) = match self.kind {
+            "leader" => (format!("/v1/holders{}", self.path), "/holders/0/data"),
+            _ => (format!("/v1/watch?path={}&data=true&initial=true", self.path), "/data"),
+        };
+        let mut events = rest.events(&target, None).await.ok()?;
+        loop {
+            self.show(events.next().await.ok()??.json().pointer(pointer));
+        }
+    }
+
+    async fn poll(&self, rest: &RestClient) -> Option<()> {
+        let mut start = "initial=true".to_owned();
+        loop {
+            let reply = rest.get(&format!("/v1/watch?path={}&data=true&wait=1m&{start}", self.path)).await.ok()?.json();
+            reply["events"].as_array()?.iter().for_each(|event| self.show(event.get("data")));
+            start = format!("from={}", reply["next"].as_str().filter(|_| reply["code"].is_null())?);
+        }
+    }
+
+    fn show(&self, data: Option<&Value>) {
+        if let Some(data) = data {
+            self.write("shows", data.clone());
+            self.write("stale", Value::Null);
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! `Stage`: three servers with tokens, and all consumers. The truth is a number, which each kind of consumer finds
+//! below `/app/KIND`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use quorate_client::{Client, Consistency, Stat};
+use quorate_simulation::report;
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, quorate_command, remove_settings, server_binary};
+use serde_json::json;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::{Instant, sleep};
+
+use super::beliefs::{Belief, Beliefs};
+use super::consumers::Reporter;
+use super::front::{Front, Mode};
+use crate::clients::program::Program;
+use crate::clients::reports::Line;
+use crate::cluster::tokens::issuer::Issuer;
+use crate::cluster::tokens::site::write_rules;
+
+enum Source {
+    Library(Program),
+    Rust(Client),
+    Gateway(Gateway),
+    Command { _running: Program },
+}
+
+pub(super) struct Stage {
+    /// The present misfortune.
+    pub(super) title: String,
+    pub(super) beliefs: Beliefs,
+    sources: Vec<Source>,
+    lines: UnboundedSender<Line>,
+    pub(super) ensemble: Ensemble,
+    front: Front,
+    issuer: Issuer,
+    /// No misfortune of the consumers hits this client.
+    operator: Client,
+    truth: u64,
+    /// Number of registrations of each library, and of the command line.
+    instances: usize,
+}
+
+impl Stage {
+    /// The only server that the consumers can reach.
+    pub(super) const SERVER: u8 = 1;
+    pub(super) const SCOPES: [&str; 2] = ["znode:read", "znode:write"];
+
+    pub(super) async fn start(instances: usize) -> Stage {
+        let issuer = Issuer::new(&[]);
+        fs::write(issuer.auth_file().with_file_name("root.pub"), issuer.public_key_pem()).unwrap();
+        permit(&issuer, &Stage::SCOPES);
+        let arguments = vec![format!("--auth={}", issuer.auth_file().display())];
+        let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..Default::default() });
+        ensemble.leader().await;
+        let operator = ensemble.client(&ensemble.others(Stage::SERVER)).token(root_token(&issuer));
+        let operator = operator.allow_token_without_tls().build();
+        for name in ["", "/watch", "/cache", "/leader", "/leader/_c_a-lock-0000000000", "/discovery", "/instances"] {
+            let data = if name == "/leader" { "" } else { "0" };
+            operator.create(format!("/app{name}"), data).await.unwrap();
+        }
+        let ((lines, incoming), front) = (unbounded_channel(), Front::start().await);
+        let (title, beliefs) = ("Start".to_owned(), Beliefs { all: Vec::new(), lines: incoming });
+        let sources = Vec::new();
+        let stage = Stage { title, beliefs, sources, lines, ensemble, front, issuer, operator, truth: 0, instances };
+        stage.hand_out(&stage.issuer.token(&Stage::SCOPES));
+        stage
+    }
+
+    /// Returns when the programs of all libraries run.
+    pub(super) async fn start_consumers(&mut self) {
+        let address = self.front.address.clone();
+        for owner in ["python", "go", "typescript", "java"] {
+            let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(owner).join("contender");
+            let mut program = self.spawn(&program, &address);
+            program.send(&json!({"op": "ping"}));
+            assert_eq!(self.beliefs.lines.recv().await, Some((self.sources.len(), json!({}))));
+            self.add(owner, Source::Library(program), self.of_library(owner));
+        }
+        let client = Client::builder().addresses([&address]).token_file(self.file("token")).build();
+        self.add("rust", Source::Rust(client), self.of_library("rust"));
+        let consumers = ["watch", "cache", "leader"].map(|kind| (kind, format!("/app/{kind}")));
+        self.add("gateway", Source::Gateway(Gateway::start(&[&address], &["--tokens"])), consumers.into());
+        for (kind, path) in self.of_library("command") {
+            let arguments = match kind {
+                "cache" => format!("watch {path} --exec -- cat"),
+                "leader" => format!("elect {path} --observe --output json"),
+                "registration" => format!("register {path} --keep-trying"),
+                _ => continue,
+            };
+            let source = Source::Command { _running: self.spawn(server_binary(), &arguments) };
+            self.add("command", source, vec![(kind, path)]);
+        }
+        (0..self.beliefs.all.len()).for_each(|index| self.consume(index));
+    }
+
+    fn of_library(&self, owner: &str) -> Vec<(&'static str, String)> {
+        let instances = (0..self.instances).map(|number| ("registration", format!("/app/instances/{owner}-{number}")));
+        instances.chain(["watch", "cache", "leader", "discovery"].map(|kind| (kind, format!("/app/{kind}")))).collect()
+    }
+
+    fn add(&mut self, owner: &'static str, running: Source, consumers: Vec<(&'static str, String)>) {
+        let source = self.sources.len();
+        self.sources.push(running);
+        let belief = |(kind, path)| Belief { owner, source, kind, path, ..Belief::default() };
+        self.beliefs.all.extend(consumers.into_iter().map(belief));
+    }
+
+    fn spawn(&self, program: &Path, arguments: &str) -> Program {
+        let mut shell = Command::new("sh");
+        remove_settings(&mut shell);
+        shell.args(["-c", &format!(r#"exec "$0" {arguments} 2>&1"#)]).arg(program);
+        shell.envs(["TOKEN_FILE", "QUORATE_TOKEN_FILE"].map(|name| (name, self.file("token"))));
+        shell.env("QUORATE_SERVER", &self.front.address).env("LOG_LEVEL", "warn");
+        Program::spawn(self.sources.len(), shell, self.lines.clone())
+    }
+
+    fn consume(&mut self, index: usize) {
+        let (token_file, belief) = (self.file("token"), &mut self.beliefs.all[index]);
+        belief.has_ended = false;
+        let (source, kind, path) = (belief.source, belief.kind, belief.path.clone());
+        let reporter = Reporter { source, kind, path, lines: self.lines.clone() };
+        match &mut self.sources[source] {
+            Source::Library(program) => program.send(&json!({"op": "consume", "kind": kind, "path": belief.path})),
+            Source::Rust(client) => drop(tokio::spawn(reporter.use_library(client.clone()))),
+            Source::Gateway(gateway) => drop(tokio::spawn(reporter.use_gateway(gateway.rest(), token_file))),
+            Source::Command { .. } => {}
+        }
+    }
+
+    pub(super) async fn all_are_told(&mut self, limit: Duration) {
+        let start = Instant::now();
+        self.beliefs.wait(&format!("told of {}", self.title), limit, |belief| !belief.is_current).await;
+        report::note(&format!("misfortune {}: told after {:.1?}", self.title, start.elapsed()));
+    }
+
+    /// Changes the truth. Starts the consumers again that may end, and have done so.
+    pub(super) async fn all_are_current(&mut self, limit: Duration) {
+        let start = Instant::now();
+        self.change_truth().await;
+        let (what, truth) = (format!("{} after {}", self.truth, self.title), self.truth.to_string());
+        let is_done = |it: &Belief| it.has_ended || it.is_current && (it.kind == "registration" || it.shows == truth);
+        let registrations = self.beliefs.all.iter().filter(|belief| belief.kind == "registration").count();
+        loop {
+            self.beliefs.wait(&what, limit.saturating_sub(start.elapsed()), is_done).await;
+            let ended: Vec<_> = (0..self.beliefs.all.len()).filter(|at| self.beliefs.all[*at].has_ended).collect();
+            if ended.is_empty() && self.instances().await.num_children as usize == registrations {
+                break;
+            }
+            assert!(start.elapsed() < limit, "{what}: instances are missing, or the consumers {ended:?} do not start");
+            ended.into_iter().for_each(|index| self.consume(index));
+            sleep(Duration::from_millis(200)).await;
+        }
+        self.beliefs.all.iter_mut().for_each(|belief| belief.was_alarmed = false);
+        report::note(&format!("misfortune {}: current after {:.1?}", self.title, start.elapsed()));
+    }
+
+    async fn change_truth(&mut self) {
+        self.truth += 1;
+        let (client, text) = (&self.operator, self.truth.to_string());
+        let leader = |number: u64| format!("/app/leader/_c_a-lock-{number:010}");
+        let change = client
+            .multi()
+            .add(client.set("/app/watch", text.clone()))
+            .add(client.set("/app/cache", text.clone()))
+            .add(client.create(format!("/app/discovery/{text}"), ""))
+            .add(client.create(leader(self.truth), text))
+            .add(client.delete(leader(self.truth - 1)));
+        change.await.unwrap().into_result().unwrap();
+    }
+
+    /// Changes whenever an instance comes or goes.
+    pub(super) async fn instances(&self) -> Stat {
+        self.operator.get("/app/instances").consistency(Consistency::Linearizable).await.unwrap().stat
+    }
+
+    pub(super) fn open_front(&self) {
+        self.front.mode.send_replace(Mode::PassTo(self.ensemble.server(Stage::SERVER).address("grpc").to_owned()));
+    }
+
+    pub(super) async fn behind(&mut self, mode: Mode, told: Duration) {
+        self.front.mode.send_replace(mode);
+        self.change_truth().await;
+        self.all_are_told(told).await;
+        self.open_front();
+    }
+
+    pub(super) async fn restart(&mut self, id: u8) {
+        self.ensemble.stop(id);
+        self.ensemble.restart(id);
+        if id == Stage::SERVER {
+            self.open_front();
+        }
+        self.ensemble.wait_until_serving(&[id]).await;
+    }
+
+    /// Restores a backup that is older than what the consumers show.
+    pub(super) async fn go_back_in_time(&mut self) {
+        self.run(&["backup"]);
+        self.change_truth().await;
+        self.all_are_current(super::CURRENT).await;
+        self.run(&["restore", "--yes"]);
+        self.truth -= 2;
+    }
+
+    fn run(&self, arguments: &[&str]) {
+        let mut command = quorate_command();
+        command.args(arguments).arg(self.file("backup")).env("QUORATE_TOKEN", root_token(&self.issuer));
+        assert!(
+            command
+                .env("QUORATE_SERVER", self.ensemble.server(Stage::SERVER).address("grpc"))
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+
+    /// Makes the token of the consumers invalid. Returns the next one.
+    pub(super) fn replace_key(&self) -> String {
+        let next = Issuer::new(&[]);
+        self.issuer.publish_key_of(&next);
+        next.token(&Stage::SCOPES)
+    }
+
+    pub(super) fn hand_out(&self, token: &str) {
+        fs::write(self.file("next"), token).unwrap();
+        fs::rename(self.file("next"), self.file("token")).unwrap();
+    }
+
+    pub(super) fn permit(&self, scopes: &[&str]) {
+        permit(&self.issuer, scopes);
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.issuer.auth_file().with_file_name(name)
+    }
+}
+
+fn permit(issuer: &Issuer, scopes: &[&str]) {
+    write_rules(issuer, &format!("anonymous = ['cluster:read']\nscopes = {scopes:?}"));
+}
+
+fn root_token(issuer: &Issuer) -> String {
+    issuer.token_with(&json!({"iss": "root", "scope": "super"}))
+}
