@@ -83,7 +83,7 @@ install_packages() {
 # install_crate NAME VERSION: compiles a program, without optimization, because it runs for less time than that takes.
 install_crate() {
     type "$1" || CARGO_TARGET_DIR="$work/build" CARGO_PROFILE_DEV_DEBUG=false \
-        cargo install --quiet --locked --debug --root "$work" "$1@$2"
+        cargo install --quiet --locked --debug --config 'profile.dev.package."*".opt-level=0' --root "$work" "$1@$2"
 }
 
 install_rust_tools() {
