@@ -32,9 +32,12 @@ async fn unary_calls_continue_if_a_proxy_also_chooses_a_dead_server() {
     let client = Client::builder().addresses([proxy.address()]).build();
     let session = client.open_session(Duration::from_secs(30)).await.unwrap();
     let create = |_| session.create("/j-", "").mode(CreateMode::EphemeralSequential).into_future();
-    try_join_all((0..WRITES).map(create)).await.unwrap();
+    let created = try_join_all((0..WRITES).map(create)).await.unwrap();
+    let paths: Vec<String> = created.into_iter().map(|created| created.path).collect();
+    assert!(paths.is_sorted_by(|earlier, later| earlier < later), "{paths:?}");
     let read = try_join_all((0..WRITES).map(|_| client.get("/").into_future())).await.unwrap();
-    assert!(read.iter().all(|root| u64::from(root.stat.num_children) == WRITES + 1), "each write is applied once");
+    let counts: Vec<u64> = read.iter().map(|root| root.stat.num_children.into()).collect();
+    assert_eq!(counts, [WRITES + 1; WRITES as usize], "each write is applied once");
     assert_eq!(session.state(), SessionState::Connected);
 }
 

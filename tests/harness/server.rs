@@ -40,6 +40,8 @@ pub struct Server {
     home: WorkingDir,
     addresses: Value,
     faults: Option<Faults>,
+    /// The ports of killed processes, bound without listening.
+    dead_ports: Vec<tokio::net::TcpSocket>,
 }
 
 impl Server {
@@ -61,7 +63,7 @@ impl Server {
         let home = WorkingDir::new();
         let faults = options.allows_faults.then(|| Faults::new(home.path().join("faults")));
         let (child, addresses) = spawn(&options, &home, faults.as_ref());
-        Server { options, child, home, addresses, faults }
+        Server { options, child, home, addresses, faults, dead_ports: Vec::new() }
     }
 
     /// Kills the process with SIGKILL, and waits for its end.
@@ -71,6 +73,13 @@ impl Server {
     pub fn kill(&mut self) {
         self.child.kill().expect("the server can be killed");
         self.child.wait().expect("a killed process can be waited for");
+        // Otherwise the system could assign a port to the server of another test, which this test's clients would reach.
+        let keep = |api: &str| {
+            let socket = tokio::net::TcpSocket::new_v4().ok()?;
+            socket.set_reuseaddr(true).ok()?;
+            socket.bind(self.addresses[api].as_str()?.parse().ok()?).ok().map(|()| socket)
+        };
+        self.dead_ports = ["grpc", "http", "zookeeper"].into_iter().filter_map(keep).collect();
     }
 
     /// Pauses the process with SIGSTOP until [`Server::resume`].
