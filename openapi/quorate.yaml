@@ -296,6 +296,63 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
       security: []
+  /readyz/local:
+    get:
+      tags:
+      - operations
+      summary: Check whether local reads work.
+      description: Requests with `consistency=local` need no quorum, but a server that has data.
+      operationId: readyzLocal
+      parameters: []
+      responses:
+        '200':
+          description: Local reads work
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            text/plain:
+              schema:
+                type: string
+              example: |
+                ready
+        '503':
+          description: Local reads do not work
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+      security: []
   /v1/access-checks:
     post:
       tags:
@@ -4575,8 +4632,8 @@ paths:
       description: |-
         The stream has these events: `created`, `changed` and `deleted`; `children` for a child of a path that is watched
         with `children=true`; `bookmark`, which only advances the id, so that less is repeated after an interruption; and
-        `reset` if the servers' history no longer includes the next change. After a `reset`, discard your state: the present
-        state follows, and a `bookmark` marks its end.
+        `reset` if the servers' history no longer includes the next change, or you have gained or lost access to znodes. After a
+        `reset`, discard your state: the present state follows, and a `bookmark` marks its end.
 
         An event id has a position `<zxid>.<index>` for each path, separated by commas, then `-` and the id of the timeline,
         which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
@@ -4651,6 +4708,19 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: consistency
+        in: query
+        description: |-
+          With `local`, the watch also starts without a quorum, from a state that may be old. Bookmarks and long polls then
+          have `stale`.
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
       - name: Last-Event-ID
         in: header
         description: The id of the last received event
@@ -7043,6 +7113,9 @@ components:
           - 'null'
           description: The position for `from` in the next request. Null if the next request must start without a position.
           example: 0x100000007.0
+        stale:
+          type: string
+          description: 'Why the events may not be the truth. `UNAVAILABLE`: they may be old. `NO_AUTH`: you may not read a watched znode.'
     Excerpt:
       type: object
       description: The first occurrence of the text in the data, with up to 40 bytes before and after it.
@@ -7413,6 +7486,11 @@ components:
           type: string
           description: 'For a bookmark in JSON lines: the position after all delivered events, for `from`.'
           example: '0x100000007'
+        stale:
+          type: string
+          description: |-
+            For a bookmark: why what you have received may not be the truth. `UNAVAILABLE`: it may be old. `NO_AUTH`: you may
+            not read the watched znode.
         type:
           type: string
           description: '`bookmark` or `reset`. In JSON lines also `keep-alive`, which only keeps the connection open, and `end`, the last line. Missing in a server-sent event, which has the type as its name.'

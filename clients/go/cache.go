@@ -51,6 +51,7 @@ func (c *Client) cache(ctx context.Context, path string, copied *CachedZnodes,
 	// The copy outlives the context of this call, but has its values.
 	following, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	copied.stop, copied.health = stop, newHealth(c.log, "cache", path)
+	copied.health.rules = c.cacheStart
 	go func() {
 		err := copied.health.keep(following, noError, func() error { return copied.follow(following, c, request) })
 		copied.update(func() { copied.err = err })

@@ -43,6 +43,7 @@ func NewWithConfig(config Config) (*Client, error) {
 		timeout:      config.Timeout,
 		stallTimeout: config.stallTimeout(),
 		failFast:     config.FailFast,
+		cacheStart:   startRules{config.AllowStaleStart, config.RequireAccess},
 		closed:       closed,
 		cancel:       cancel,
 	}
@@ -68,6 +69,7 @@ type core struct {
 	// stallTimeout is the time without a reply after which the client leaves a server.
 	stallTimeout time.Duration
 	failFast     bool
+	cacheStart   startRules
 	// closed ends when the client is closed.
 	closed context.Context
 	cancel context.CancelFunc

@@ -40,6 +40,13 @@ type Config struct {
 	// FailFast makes calls fail when all addresses were tried without success, instead of at their deadline.
 	FailFast bool
 
+	// AllowStaleStart lets caches and lists of instances start without a quorum, from the state of one server, which may
+	// be old. Their [Health] is stale until there is a quorum.
+	AllowStaleStart bool
+
+	// RequireAccess lets their start fail if the caller may not read their znode. Otherwise they are stale until it may.
+	RequireAccess bool
+
 	// Logger gets warnings, and the reasons of retries at the level debug. Default: [slog.Default].
 	Logger *slog.Logger
 }

@@ -34,6 +34,10 @@ type Stale struct {
 // Health tells whether a watch, a cache, a followed leader or a registration is current.
 type Health struct {
 	log *slog.Logger
+	// rules and doubt belong to the goroutine of the consumer.
+	rules startRules
+	// doubt is why the present watch cannot confirm the consumer, although it delivers.
+	doubt *Error
 
 	mu    sync.Mutex
 	stale *Stale
@@ -134,6 +138,11 @@ func (h *Health) expect(patience time.Duration) {
 
 // confirm records that a server has shown that the consumer is current.
 func (h *Health) confirm() {
+	if h.doubt != nil {
+		h.hasWorked = true
+		h.interrupt(h.doubt)
+		return
+	}
 	h.mu.Lock()
 	if h.recoveredAt.IsZero() {
 		h.recoveredAt = time.Now()

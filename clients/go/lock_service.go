@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -30,7 +31,7 @@ func (c *core) callLockService(ctx context.Context, path string, failFast bool, 
 			return c.pool.calls.contextError(ctx, "the wait for "+path+" has ended")
 		case err.tokenRejection != nil && isTokenRejected:
 			return err.tokenRejection
-		case err.Reason == ErrUnimplemented:
+		case err.Reason == ErrUnimplemented && !strings.Contains(err.Message, "HTTP API"):
 			return newError(ErrUnimplemented,
 				"the server has no LockService: update it, or let the proxy before it pass quorate.v1.LockService on")
 		case !err.Retryable() || err.Reason == ErrUnreachable && failFast:

@@ -95,6 +95,7 @@ func (z *znodes) watchUntilGone(ctx context.Context, path string, czxid uint64, 
 	exists, isComplete := false, false
 	// The state of the session tells the caller about an outage, so the watch logs nothing.
 	health := newHealth(slog.New(slog.DiscardHandler), "watch", watched)
+	health.rules.requiresAccess = watched != path
 	for event, err := range z.watch(ctx, watchRequest(watched, append(options, Initial())), health) {
 		switch {
 		case err != nil:

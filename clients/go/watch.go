@@ -16,6 +16,14 @@ const (
 	missedIntervalsMax = 3
 )
 
+var (
+	errDenied   = newError(ErrNoAuth, "the ACL does not let you read the watched znode")
+	errMayBeOld = newError(ErrUnavailable, "it has started from a state that may be old")
+)
+
+// startRules say with what the next watch of a consumer may start.
+type startRules struct{ allowsStale, requiresAccess bool }
+
 // Watch returns the changes of a znode, each exactly once and in order. It starts with the loop:
 //
 //	for event, err := range client.Watch(ctx, "/config", quorate.Recursive()) {
@@ -122,6 +130,11 @@ func (w *watcher) awaitNextStream(ctx context.Context, err *Error) bool {
 	if ctx.Err() != nil || w.closed.Err() != nil || err.Reason == ErrUnreachable && w.failFast && !w.state.hasStarted {
 		return false
 	}
+	backoff := retryBackoff
+	if err.Reason == ErrUnimplemented && w.state.hasStarted {
+		backoff = refusedBackoff
+		err = newError(ErrConnectionLost, "a proxy has no route to the servers: %s", err.Message)
+	}
 	events, canContinue := w.state.interrupt(err)
 	if !canContinue {
 		return false
@@ -133,7 +146,7 @@ func (w *watcher) awaitNextStream(ctx context.Context, err *Error) bool {
 		// The caller has ended the loop, which is not an error. No stream follows.
 		return true
 	}
-	return sleep(ctx, retryBackoff.waitAfter(err, w.failures)) == nil
+	return sleep(ctx, backoff.waitAfter(err, w.failures)) == nil
 }
 
 // runStream runs the watch on one stream, until the stream ends or the caller wants no more events.
@@ -168,13 +181,19 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 		return stream.failure(err)
 	}
 	create := &quoratepb.WatchRequest_Create{Create: w.state.nextRequest(w.observed)}
+	create.Create.Access.Required = w.health.rules.requiresAccess
+	create.Create.Access.WasDenied = w.health.doubt == errDenied
+	isLocal := w.health.rules.allowsStale && !w.health.hasWorked && w.failures > 0
+	if isLocal {
+		create.Create.Options = &quoratepb.RequestOptions{Consistency: quoratepb.Consistency_CONSISTENCY_LOCAL}
+	}
 	// A failed Send is followed by a failed Recv, which has the reason.
 	_ = watch.Send(&quoratepb.WatchRequest{Action: create})
 	go stream.renewToken(func(token string) error {
 		return watch.Send(&quoratepb.WatchRequest{Action: &quoratepb.WatchRequest_Token{Token: token}})
 	})
 	silenceMax := w.stallTimeout
-	for {
+	for !isLocal || !w.health.hasWorked {
 		// A large event on a thin link may still arrive after this time, so the client stays for a little longer.
 		w.health.expect(max(w.silenceMax()*3/4, grace))
 		message, err := receive(stream, watch, silenceMax)
@@ -187,6 +206,9 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 			// If a server cancels the watch because it has another timeline, the position keeps its own.
 			if item.GetCanceled() == nil {
 				w.state.timelineID = message.Header.GetTimelineId()
+			}
+			if created := item.GetCreated(); created != nil {
+				w.onCreated(created, isLocal)
 			}
 			wasLive := w.state.phase == watchLive
 			events, err := w.state.process(item)
@@ -201,6 +223,19 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 				return nil
 			}
 		}
+	}
+	return errMayBeOld
+}
+
+func (w *watcher) onCreated(created *quoratepb.WatchCreated, isLocal bool) {
+	if w.health.doubt = nil; isLocal {
+		w.health.doubt = errMayBeOld
+	}
+	if created.Denied {
+		w.health.doubt = errDenied
+	} else if created.CallerId != 0 {
+		// From now on, an empty state must not replace what the consumer shows.
+		w.health.rules.requiresAccess = true
 	}
 }
 

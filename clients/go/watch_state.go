@@ -24,6 +24,8 @@ type watchState struct {
 	index uint32
 	// timelineID is that of the position; 0 if the server sent none.
 	timelineID uint64
+	// callerID stands for the names and roles with which the watch has started.
+	callerID uint64
 }
 
 type watchPhase int
@@ -41,6 +43,10 @@ func (s *watchState) nextRequest(observed *observedState) *quoratepb.WatchCreate
 	if request.Options == nil {
 		request.Options = &quoratepb.RequestOptions{}
 	}
+	// Only a watch that can start again does so for a token with other roles.
+	if request.Access = new(quoratepb.WatchAccess); request.SendInitial {
+		request.Access.CallerId = s.callerID
+	}
 	if s.phase == watchLive {
 		request.SendInitial = false
 		request.StartZxid, request.StartIndex = &s.zxid, startIndex(s.index)
@@ -57,6 +63,7 @@ func (s *watchState) nextRequest(observed *observedState) *quoratepb.WatchCreate
 func (s *watchState) process(item *quoratepb.WatchItem) ([]Event, *Error) {
 	switch item := item.Item.(type) {
 	case *quoratepb.WatchItem_Created:
+		s.callerID = item.Created.CallerId
 		return s.start(item.Created.Zxid), nil
 	case *quoratepb.WatchItem_Events:
 		return s.changes(item.Events.Events), nil

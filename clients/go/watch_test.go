@@ -95,6 +95,7 @@ func TestWatchResumesAfterTheLastEvent(t *testing.T) {
 		request := state.nextRequest(observed)
 		minZxid := &quoratepb.ZxidBound{ClusterId: 1, Zxid: max(5, test.zxid)}
 		want := &quoratepb.WatchCreate{Path: "/a", StartZxid: &test.zxid, StartIndex: test.index,
+			Access:  &quoratepb.WatchAccess{},
 			Options: &quoratepb.RequestOptions{MinZxid: minZxid, TimelineId: new(uint64(2))}}
 		if !proto.Equal(request, want) {
 			t.Errorf("%s: the watch continues with %v, want %v", name, request, want)

@@ -13,7 +13,7 @@ pub(crate) mod watch_position;
 use std::borrow::Cow;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use quorate_client::{Event, EventKind, WatchEvent, WatchKind};
+use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind};
 use quorate_json::{Encoding, Hex, StatDocument};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -75,6 +75,8 @@ pub(crate) struct TrackedWatch {
     pub(crate) position: Option<WatchPosition>,
     /// The next events belong to an initial state.
     pub(crate) is_in_initial_state: bool,
+    /// Why the watch may not show the truth.
+    pub(crate) doubt: Option<Reason>,
 }
 
 /// A change of a znode: the `data` of a server-sent event, a JSON line, or an entry of `events` in a long poll.
@@ -145,6 +147,11 @@ pub(crate) struct MarkDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = "LAGGED")]
     code: Option<&'static str>,
+    /// For a bookmark: why what you have received may not be the truth. `UNAVAILABLE`: it may be old. `NO_AUTH`: you may
+    /// not read the watched znode.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    stale: Option<&'static str>,
 }
 
 /// The types of events. Marks have other types, so clients can tell events and marks apart.
@@ -171,7 +178,7 @@ fn mark_types() -> Object {
 impl<'a> MarkDocument<'a> {
     fn new(kind: &'static str, format: EventFormat) -> MarkDocument<'a> {
         let kind = (format != EventFormat::EventStream).then_some(kind);
-        MarkDocument { kind, id: None, zxid: None, watch: None, code: None }
+        MarkDocument { kind, id: None, zxid: None, watch: None, code: None, stale: None }
     }
 }
 
@@ -188,6 +195,10 @@ pub(crate) struct EventsDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     code: Option<&'a str>,
+    /// Why the events may not be the truth. `UNAVAILABLE`: they may be old. `NO_AUTH`: you may not read a watched znode.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    stale: Option<&'a str>,
 }
 
 /// A change of a znode (`Event`), or another message (`Mark`).
@@ -251,6 +262,10 @@ impl EventEncoder {
         self.timeline = id;
     }
 
+    pub(crate) fn set_doubt(&mut self, index: usize, doubt: Option<Reason>) {
+        self.watches[index].doubt = doubt;
+    }
+
     /// Encodes an event of the watch at `index`.
     pub(crate) fn push(&mut self, index: usize, event: WatchEvent) {
         match event {
@@ -260,7 +275,7 @@ impl EventEncoder {
                     watch.position = Some(WatchPosition::after(zxid));
                 }
                 // An early bookmark lets a client resume a stream that ends before the first event.
-                if self.is_resumable() {
+                if watch.doubt.is_some() && !watch.is_in_initial_state || self.is_resumable() {
                     self.push_bookmark(index, zxid);
                 }
             }
@@ -310,7 +325,11 @@ impl EventEncoder {
                 let next = (!self.id.is_empty()).then_some(self.id.as_str());
                 // The head and the events are already encoded, so only the part after them is appended.
                 let mut whole = BytesMut::new();
-                write_json(&mut whole, &EventsDocument { events: Vec::new(), next, code: problem.map(Problem::code) });
+                let stale = self.watches.iter().find_map(|watch| watch.doubt).map(Reason::as_str);
+                write_json(
+                    &mut whole,
+                    &EventsDocument { events: Vec::new(), next, code: problem.map(Problem::code), stale },
+                );
                 self.buffer.put_slice(&whole[DOCUMENT_HEAD.len()..]);
             }
         }
@@ -374,7 +393,8 @@ impl EventEncoder {
         let mark = MarkDocument::new("bookmark", self.format);
         let id_in_document = id.filter(|_| self.format != EventFormat::EventStream);
         let watch = watch_name(&self.watches, index);
-        let document = MarkDocument { id: id_in_document, zxid: Some(Hex(zxid)), watch, ..mark };
+        let stale = self.watches[index].doubt.map(Reason::as_str);
+        let document = MarkDocument { id: id_in_document, zxid: Some(Hex(zxid)), watch, stale, ..mark };
         write_item(
             &mut self.buffer,
             self.format,
@@ -388,7 +408,10 @@ impl EventEncoder {
     fn write_id(&mut self) {
         self.id.clear();
         if self.is_resumable() {
-            let positions = self.watches.iter().filter_map(|watch| watch.position);
+            let positions = self.watches.iter().filter_map(|watch| {
+                let denied = (watch.doubt == Some(Reason::NoAuth)).then_some(WatchPosition::DENIED);
+                watch.position.map(|position| WatchPosition { index: position.index.or(denied), ..position })
+            });
             WatchPosition::write_list(positions, self.timeline, &mut self.id);
         }
     }

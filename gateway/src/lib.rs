@@ -135,6 +135,7 @@ fn api_without_metrics() -> OpenApiRouter<Gateway> {
         .routes(routes!(gateway_info::get))
         .routes(routes!(operations::livez))
         .routes(routes!(operations::readyz))
+        .routes(routes!(operations::readyz_local))
         .routes(routes!(operations::openapi))
         .routes(routes!(operations::docs))
 }

@@ -56,7 +56,7 @@ const FIELD_OVERHEAD_BYTES: usize = 32;
 
 /// Paths without limits on concurrency and memory: supervisors and monitoring need them most when the gateway is
 /// overloaded.
-const UNLIMITED_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+const UNLIMITED_PATHS: [&str; 4] = ["/livez", "/readyz", "/readyz/local", "/metrics"];
 
 /// Paths to which reads are sent with POST. Their routes reject changes themselves if the gateway is read-only.
 const POSTED_READS: [&str; 2] = ["/v1/access-checks", "/v1/multi"];

@@ -72,7 +72,7 @@ struct Document;
 const BEARER_AUTH: &str = "bearerAuth";
 
 /// Resources that need no token on any server.
-const OPEN_PATHS: [&str; 5] = ["/v1/gateway", "/livez", "/readyz", "/openapi.json", "/docs"];
+const OPEN_PATHS: [&str; 6] = ["/v1/gateway", "/livez", "/readyz", "/readyz/local", "/openapi.json", "/docs"];
 
 /// The document without routes.
 pub(crate) fn empty_document() -> OpenApi {

@@ -1,17 +1,22 @@
 //! Misfortunes against the consumers of all libraries, of the command line and of the gateway, side by side.
 //!
 //! The rule: a consumer shows the truth or has said that it may not, and it shows the truth again after the misfortune.
-//! Only a plain watch may end with an error instead.
+//! Only a plain watch, and a waiter or holder of a lock, may end with an error instead. So may a start that is refused.
 
 mod beliefs;
 mod consumers;
 mod front;
+mod locks;
+mod old_data;
 mod stage;
 
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_simulation::report;
 use quorate_storage::sim::Rng;
+use quorate_tests::harness::released_binary;
+use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::Misfortune::*;
@@ -26,10 +31,19 @@ const CURRENT: Duration = Duration::from_secs(10);
 /// Longer than the sessions of registrations, and than any patience with a broken connection.
 const AFTERMATH: Duration = Duration::from_secs(12);
 
-#[derive(Clone, Copy, Debug)]
+const CONSUMERS: &str = "jwt:test/me:cdrwa,jwt:test/leaked:cdrwa";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum Misfortune {
-    LateToken,
+    ReplacedKey,
+    ExpiredToken,
+    RevokedToken,
+    TokenOfAnother,
     WithdrawnScopes,
+    LockedOut,
+    RemovedAccess,
+    WrongPort,
+    WrongCertificate,
     ProxyWithoutRoute,
     ProxyDown,
     SilentProxy,
@@ -40,72 +54,172 @@ enum Misfortune {
     RestoredBackup,
 }
 
+const REFUSALS: [Misfortune; 7] =
+    [ReplacedKey, ExpiredToken, RevokedToken, WithdrawnScopes, TokenOfAnother, LockedOut, RemovedAccess];
+const DETOURS: [Misfortune; 5] = [WrongPort, WrongCertificate, ProxyWithoutRoute, ProxyDown, SilentProxy];
+const OUTAGES: [Misfortune; 3] = [CutOff, HangingServer, NoQuorum { seconds: 15 }];
+
 impl Misfortune {
-    async fn strike(self, stage: &mut Stage) {
+    /// Returns the time within which all consumers have to be told, if they have to.
+    async fn begin(self, stage: &mut Stage) -> Option<Duration> {
         stage.title = format!("{self:?}");
-        let server = Stage::SERVER;
         match self {
-            LateToken => {
-                let token = stage.replace_key();
-                stage.all_are_told(TOLD).await;
-                stage.hand_out(&token);
+            ReplacedKey => stage.replace_key(),
+            ExpiredToken => {
+                // Servers accept a token for 30 s after its end.
+                stage.force_token(json!({"exp": UNIX_EPOCH.elapsed().unwrap().as_secs() - 20}));
+                sleep(Duration::from_secs(10)).await;
             }
-            WithdrawnScopes => {
-                stage.permit(&["cluster:read"]);
-                stage.all_are_told(TOLD).await;
-                stage.permit(&Stage::SCOPES);
+            RevokedToken => {
+                stage.force_token(json!({"sub": "leaked"}));
+                sleep(Duration::from_secs(6)).await;
+                stage.run(&["token", "revoke", "--subject", "test/leaked"]);
             }
-            ProxyWithoutRoute => stage.behind(Mode::NoRoute, TOLD).await,
-            ProxyDown => stage.behind(Mode::Down, TOLD).await,
-            SilentProxy => stage.behind(Mode::Silent, TOLD_OF_SILENCE).await,
-            CutOff => {
-                stage.ensemble.network().isolate(server);
-                stage.all_are_told(TOLD).await;
-                stage.ensemble.network().heal();
+            TokenOfAnother => {
+                stage.run(&["protect", "/app", CONSUMERS]);
+                stage.force_token(json!({"sub": "another"}));
             }
-            HangingServer => {
-                stage.ensemble.server(server).pause();
-                stage.all_are_told(TOLD_OF_SILENCE).await;
-                stage.ensemble.server(server).resume();
+            WithdrawnScopes => stage.permit(&["cluster:read"]),
+            LockedOut => stage.run(&["protect", "/app", "jwt:test/another:cdrwa"]),
+            RemovedAccess => {
+                stage.run(&["protect", "/app", CONSUMERS]);
+                stage.run(&["access", "remove", "/app/discovery", "jwt:test/me"]);
+                stage.run(&["access", "remove", "/app", "jwt:test/me"]);
             }
-            NoQuorum { seconds } => {
-                let (listed, others) = (stage.instances().await, stage.ensemble.others(server));
-                others.iter().for_each(|id| stage.ensemble.kill(*id));
-                let end = Instant::now() + Duration::from_secs(seconds);
-                if seconds >= TOLD.as_secs() {
-                    stage.all_are_told(TOLD).await;
-                }
-                sleep_until(end).await;
-                others.iter().for_each(|id| stage.ensemble.restart(*id));
-                tokio::join!(stage.all_are_current(CURRENT), sleep(AFTERMATH));
-                assert_eq!(stage.instances().await, listed, "healthy instances have left the list");
-            }
+            WrongPort => stage.pass_to("http"),
+            WrongCertificate => stage.set_front(Mode::Untrusted),
+            ProxyWithoutRoute => stage.set_front(Mode::NoRoute(Arc::default())),
+            ProxyDown => stage.set_front(Mode::Down),
+            SilentProxy => stage.set_front(Mode::Silent),
+            CutOff => stage.ensemble.network().isolate(Stage::SERVER),
+            HangingServer => stage.ensemble.server(Stage::SERVER).pause(),
+            NoQuorum { .. } => Stage::OTHERS.into_iter().for_each(|id| stage.ensemble.kill(id)),
             RollingRestart => {
                 for id in 1..=3 {
                     stage.restart(id).await;
                 }
-                sleep(AFTERMATH).await;
-                stage.beliefs.wait("no alarm", Duration::ZERO, |belief| !belief.was_alarmed).await;
             }
             RestoredBackup => stage.go_back_in_time().await,
         }
-        stage.all_are_current(CURRENT).await;
+        match self {
+            SilentProxy | HangingServer => Some(TOLD_OF_SILENCE),
+            NoQuorum { seconds: ..15 } | RollingRestart | RestoredBackup => None,
+            _ => Some(TOLD),
+        }
+    }
+
+    fn end(self, stage: &mut Stage) {
+        match self {
+            ReplacedKey | ExpiredToken | RevokedToken => stage.hand_out(json!({})),
+            TokenOfAnother => stage.force_token(json!({})),
+            WithdrawnScopes => stage.permit(&Stage::SCOPES),
+            LockedOut => stage.run(&["protect", "/app", CONSUMERS]),
+            WrongPort | WrongCertificate | ProxyWithoutRoute | ProxyDown | SilentProxy => stage.pass_to("grpc"),
+            RemovedAccess => stage.run(&["access", "add", "/app", "jwt:test/me:cdrwa"]),
+            CutOff => stage.ensemble.network().heal(),
+            HangingServer => stage.ensemble.server(Stage::SERVER).resume(),
+            NoQuorum { .. } => Stage::OTHERS.into_iter().for_each(|id| stage.ensemble.restart(id)),
+            RollingRestart | RestoredBackup => {}
+        }
+    }
+
+    async fn strike(self, stage: &mut Stage) {
+        stage.queue_for_locks().await;
+        let (listed, began) = (stage.instances().await, Instant::now());
+        if let Some(limit) = self.begin(stage).await {
+            stage.all_are_told(limit).await;
+            let is_kept =
+                |it: &Belief| !matches!(it.kind, "cache" | "discovery") || it.shows == stage.truth.to_string();
+            stage.beliefs.wait("the last content", Duration::ZERO, is_kept).await;
+        }
+        match self {
+            NoQuorum { seconds } => sleep_until(began + Duration::from_secs(seconds)).await,
+            RollingRestart => {
+                sleep(AFTERMATH).await;
+                stage.beliefs.wait("no alarm", Duration::ZERO, |belief| !belief.was_alarmed).await;
+            }
+            // Others must get the locks meanwhile.
+            LockedOut => stage.hand_locks_over().await,
+            ProxyWithoutRoute => stage.beliefs.wait("no end", Duration::ZERO, |belief| !belief.has_ended).await,
+            _ => {}
+        }
+        if REFUSALS.contains(&self) || DETOURS.contains(&self) {
+            // No later event tells of this change.
+            stage.change_truth().await;
+            self.end(stage);
+            stage.all_show_the_truth().await;
+        } else {
+            self.end(stage);
+        }
+        stage.all_are_current().await;
+        if let NoQuorum { seconds } = self {
+            // In a long outage, contenders give up their sessions of 30 s, which expire only afterwards.
+            sleep(if seconds < 30 { AFTERMATH } else { Duration::from_secs(30) }).await;
+            assert_eq!(stage.instances().await, listed, "healthy instances have left the list");
+        }
+        stage.hand_locks_over().await;
     }
 }
 
-async fn check(instances: usize, misfortunes: impl IntoIterator<Item = Misfortune>) {
-    let mut stage = Stage::start(instances).await;
-    stage.open_front();
-    stage.start_consumers().await;
-    stage.all_are_current(CURRENT).await;
+async fn check(mut stage: Stage, misfortunes: impl IntoIterator<Item = Misfortune>) {
+    stage.start_programs().await;
+    stage.start_consumers();
+    stage.all_are_current().await;
     for misfortune in misfortunes {
         misfortune.strike(&mut stage).await;
     }
 }
 
+async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
+    for misfortune in misfortunes {
+        let mut stage = Stage::start(1, None).await;
+        let limit = misfortune.begin(&mut stage).await.unwrap();
+        stage.title += " at the start";
+        // Until then, the server may still accept the consumers.
+        tokio::join!(stage.start_programs(), sleep(Duration::from_secs(6)));
+        stage.start_consumers();
+        let is_told = |it: &Belief| !it.is_current && it.has_reason(limit == TOLD_OF_SILENCE);
+        stage.beliefs.wait(&format!("a reason for {}", stage.title), limit, is_told).await;
+        let goes_on = |it: &Belief| misfortune != LockedOut || it.kind != "discovery" || !it.has_ended;
+        stage.beliefs.wait("a stale start", Duration::ZERO, goes_on).await;
+        misfortune.end(&mut stage);
+        stage.all_are_current().await;
+    }
+}
+
+#[tokio::test]
+async fn subscriber_without_access_is_told_and_cannot_resume_once_it_has_access() {
+    let stage = Stage::start(0, None).await;
+    stage.run(&["protect", "/app", CONSUMERS]);
+    let poll = async |subject: &str, start: &str| {
+        stage.hand_out(json!({"sub": subject}));
+        let rest = stage
+            .ensemble
+            .server(Stage::SERVER)
+            .rest()
+            .with_token(&std::fs::read_to_string(stage.file("token")).unwrap());
+        rest.get(&format!("/v1/watch?path=/app/cache&wait=10ms&{start}")).await.unwrap().json()
+    };
+    let from = format!("from={}", poll("another", "initial=true").await["next"].as_str().unwrap());
+    assert_eq!(poll("another", &from).await["stale"], "NO_AUTH");
+    assert_eq!(poll("me", &from).await["code"], "COMPACTED");
+}
+
+#[tokio::test]
+async fn contender_of_lock_service_can_leave_when_it_is_locked_out() {
+    let stage = Stage::start(0, None).await;
+    let client =
+        stage.ensemble.client(&[Stage::SERVER]).token_file(stage.file("token")).allow_token_without_tls().build();
+    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let held = session.acquire_lock("/app/lock").await.unwrap();
+    stage.run(&["protect", "/app"]);
+    client.release_lock(&held.hold).await.unwrap();
+    assert!(session.ephemerals().await.unwrap().paths.is_empty());
+}
+
 #[tokio::test]
 async fn consumers_are_current_or_told() {
-    check(1, [LateToken, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
+    check(Stage::start(1, None).await, [LockedOut, ReplacedKey, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
 }
 
 #[tokio::test]
@@ -113,26 +227,63 @@ async fn consumers_are_current_or_told() {
 async fn consumers_outlast_all_misfortunes_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     report::note(&format!("misfortunes: QUORATE_SEED={seed}"));
-    let refusals = [LateToken, WithdrawnScopes, ProxyWithoutRoute];
-    let mut all =
-        [&refusals[..], &[ProxyDown, SilentProxy, CutOff, HangingServer, RollingRestart, RestoredBackup]].concat();
-    let mut rng = Rng::new(seed);
+    let (mut all, mut rng) =
+        ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat(), Rng::new(seed));
     all.sort_by_cached_key(|_| rng.next_u64());
-    check(1, all).await;
+    check(Stage::start(1, None).await, all).await;
+}
+
+/// These servers do not report changes of access.
+#[tokio::test]
+#[ignore = "needs a released program: tests/run --long misfortunes"]
+async fn consumers_of_released_servers_outlast_the_other_misfortunes() {
+    let all = [&REFUSALS[..4], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
+    check(Stage::start(1, Some(released_binary("1bb3f034"))).await, all).await;
 }
 
 #[tokio::test]
 #[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn ten_instances_of_each_library_stay_listed_through_outages() {
-    check(10, [4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
+    check(Stage::start(10, None).await, [4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
 }
 
 #[tokio::test]
 #[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn consumers_that_start_before_the_servers_say_so() {
-    let mut stage = Stage::start(1).await;
-    stage.start_consumers().await;
-    stage.beliefs.wait("a reason", TOLD, Belief::has_reason).await;
-    stage.open_front();
-    stage.all_are_current(CURRENT).await;
+async fn consumers_that_start_without_access_say_so() {
+    check_starts(REFUSALS).await;
+}
+
+#[tokio::test]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
+async fn consumers_that_start_behind_a_wrong_front_say_so() {
+    check_starts(DETOURS).await;
+}
+
+#[tokio::test]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
+async fn consumers_that_start_in_an_outage_say_so() {
+    check_starts(OUTAGES).await;
+}
+
+#[tokio::test]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
+async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
+    let (mut stage, calls) = (Stage::start(1, None).await, Arc::default());
+    stage.start_programs().await;
+    // This test would be the one that repeats their requests.
+    stage.beliefs.all.retain(|belief| belief.owner != "gateway");
+    stage.start_consumers();
+    stage.all_are_current().await;
+    stage.set_front(Mode::NoRoute(Arc::clone(&calls)));
+    sleep(Duration::from_secs(30)).await;
+    calls.lock().unwrap().clear();
+    sleep(Duration::from_secs(60)).await;
+    let calls = calls.lock().unwrap().clone();
+    report::note(&format!(
+        "misfortunes: calls of {} refused consumers in a minute: {calls:?}",
+        stage.beliefs.all.len()
+    ));
+    // A registration also has a session.
+    let callers: usize = stage.beliefs.all.iter().map(|belief| 1 + usize::from(belief.kind == "registration")).sum();
+    assert!(calls.values().sum::<usize>() <= callers * 60 / 2, "{calls:?}");
 }

@@ -211,6 +211,7 @@ pub(super) fn watch_create(arguments: &Arguments, id: u64, options: Option<v1::R
         with_previous_data: flag(arguments, "with_previous_data"),
         exclude: exclude.collect(),
         progress_interval_ms: number(arguments, "progress_interval_ms").unwrap_or(0) as u32,
+        access: None,
         options,
     }
 }

@@ -75,6 +75,24 @@ describe("outages", { concurrency: true }, () => {
     await Promise.all([showsValue(page, "new"), row(page, "b").waitFor(), live(page).waitFor()]);
   });
 
+  test("a page that is locked out drops the value, and shows the new one when it is let in again", async (t) => {
+    const server = await Server.start(t);
+    const client = new Client(server.http);
+    const permit = async (perms) => {
+      const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms }] });
+      const headers = { "content-type": "application/json" };
+      assert.ok((await fetch(`${server.http}/v1/acls/a`, { method: "PUT", headers, body })).ok);
+    };
+    await client.put({ "/a": "outdated" });
+    const page = await openConsole(t, server.http, "#/tree/a");
+    await Promise.all([showsValue(page, "outdated"), live(page).waitFor()]);
+    await permit("wa");
+    await isGone(page.getByText("outdated"));
+    await client.put({ "/a": "new" });
+    await permit("rwa");
+    await Promise.all([showsValue(page, "new"), live(page).waitFor()]);
+  });
+
   test("a save without an answer says so, and a large value may take longer than that", async (t) => {
     const server = await Server.start(t);
     const large = Buffer.from(crypto.getRandomValues(new Uint8Array(65_536))).toString("hex");

@@ -1,7 +1,7 @@
 //! `AclRewrite`: changes the ACLs of a subtree one by one, as a rule decides.
 //!
 //! Each change expects the version of the ACL that the rule has seen. Children come before their parents, so after an
-//! interruption the top is as it was, and the same command finds what is left.
+//! interruption the top is not newly protected, and the same command finds what is left.
 
 mod subtree;
 mod unchanged;
@@ -69,6 +69,28 @@ pub(crate) async fn rehearse(client: &Client, path: &str, acl: &Acl) -> Result<(
     }
 }
 
+/// Locks readers out of the top before they lose its descendants. Their copies then become stale, and not empty. Returns
+/// the top with the version of its ACL after that.
+async fn close_first(client: &Client, top: &Znode, acl: &Acl) -> Result<Znode, Error> {
+    let (mut top, mut acl) = (top.clone(), acl.clone());
+    let readers = |acl: &Acl| -> HashSet<(String, String)> {
+        let reading = acl.0.iter().filter(|entry| entry.perms.contains(Perms::READ));
+        reading.map(|entry| (entry.scheme.clone(), entry.id.clone())).collect()
+    };
+    // A new reader has to find the descendants when it gets the top.
+    let before = readers(&top.acl);
+    if before.iter().any(|(scheme, _)| scheme == "world") || readers(&acl).is_subset(&before) {
+        acl.0.retain(|entry| entry.scheme != "subtree" || top.acl.is_for_subtree());
+        let set = || client.set_acl(&top.path, only_for_top(acl.clone()));
+        // Fails as a whole if the caller could not finish its work with this ACL.
+        let change = client.multi().add(set().aversion(top.stat.aversion)).add(client.check(&top.path)).add(set());
+        if change.await?.into_result().is_ok() {
+            top.stat.aversion += 2;
+        }
+    }
+    Ok(top)
+}
+
 #[derive(Default)]
 pub(crate) struct AclRewrite {
     pub(crate) dry_run: bool,
@@ -117,6 +139,15 @@ impl AclRewrite {
     async fn pass(&mut self, client: &Client, subtree: &Subtree, changes: Vec<(&Znode, Acl)>) -> Result<bool, Error> {
         let is_top = |(znode, acl): &(&Znode, Acl)| acl.is_for_subtree() || znode.path == subtree.top().path;
         let (mut tops, others): (Vec<_>, Vec<_>) = changes.into_iter().partition(is_top);
+        let closed;
+        if self.hides_past
+            && !self.dry_run
+            && !others.is_empty()
+            && let Some((top, acl)) = tops.iter_mut().find(|(top, _)| top.path == subtree.top().path)
+        {
+            closed = close_first(client, top, acl).await?;
+            *top = &closed;
+        }
         let changed = self.set_all(client, &others).await?;
         if self.hides_past {
             let mut above: HashSet<&str> = changed.iter().flat_map(|path| lineage_of(path)).collect();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use quorate_client::{Builder, Client, Tls};
+use quorate_client::{Builder, Client, Consistency, Tls};
 
 use crate::duration;
 use crate::exit::Failure;
@@ -69,6 +69,10 @@ pub struct Global {
     #[arg(skip)]
     pub ignores_tenant_variable: bool,
 
+    /// Whether the command outlasts outages, so that it had better repeat a silent attempt to connect.
+    #[arg(skip)]
+    pub keeps_trying: bool,
+
     /// Root znode of this command: with /apps/red, the path /color is /apps/red/color
     #[arg(long, global = true, value_name = "PATH", value_parser = parse_chroot)]
     pub chroot: Option<String>,
@@ -77,9 +81,34 @@ pub struct Global {
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
 
+    /// How new the state has to be that `get`, `ls`, `stat`, `tree`, `export` and `watch` show
+    #[arg(long, global = true, value_enum, value_name = "LEVEL")]
+    pub consistency: Option<Freshness>,
+
     /// Output format
     #[arg(long, global = true, value_enum, default_value_t = OutputFormat::Text)]
     pub output: OutputFormat,
+}
+
+/// The values of `--consistency`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Freshness {
+    /// One server's state, which needs no quorum and may be old
+    Local,
+    /// At most 5 s old; the default
+    Session,
+    /// With every acknowledged write
+    Linearizable,
+}
+
+impl From<Freshness> for Consistency {
+    fn from(freshness: Freshness) -> Consistency {
+        match freshness {
+            Freshness::Local => Consistency::Local,
+            Freshness::Session => Consistency::Session,
+            Freshness::Linearizable => Consistency::Linearizable,
+        }
+    }
 }
 
 /// Output format.
@@ -115,9 +144,13 @@ impl Global {
     /// Creates a client with the user's token and tenant from `builder`, which is [`Global::builder`] with further
     /// settings.
     pub(crate) fn build_client(&self, builder: Builder) -> Result<Client, Failure> {
+        if self.consistency.is_some() {
+            return Err(Failure::Usage("--consistency is only for get, ls, stat, tree, export and watch".to_owned()));
+        }
         let builder = self.add_tenant(self.add_token(builder)?);
         // An equal share for each server leaves time for the other servers if one does not respond.
-        let connect_timeout = self.timeout / u32::try_from(self.server.len()).unwrap_or(u32::MAX).max(1);
+        let connect_timeout =
+            self.timeout / u32::try_from(self.server.len()).unwrap_or(u32::MAX).max(1 + u32::from(self.keeps_trying));
         let client = builder.connect_timeout(connect_timeout).fail_fast(true).build();
         let with_chroot = self.chroot.as_ref().map(|path| client.chroot(path).expect("clap has checked the path"));
         Ok(with_chroot.unwrap_or(client))

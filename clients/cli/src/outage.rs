@@ -17,16 +17,22 @@ pub(crate) const START_PAUSE: Duration = Duration::from_secs(2);
 /// Time after which a start that has not succeeded is reported.
 const START_PATIENCE: Duration = Duration::from_secs(5);
 
+/// Whether a call has failed without a refusal by Quorate.
+pub(crate) fn is_outage(error: &Error) -> bool {
+    error.is_retryable() || error.is_foreign()
+}
+
 /// Returns when the client has seen the present state, or a server refuses to show the znode.
 pub(crate) async fn wait_for_servers(client: &Client, path: &str) -> Result<(), Error> {
     let mut has_told = false;
     loop {
+        let pause = sleep(START_PAUSE);
         match client.exists(path).consistency(Consistency::Linearizable).await {
-            Err(error) if error.is_retryable() => {
+            Err(error) if is_outage(&error) => {
                 if !std::mem::replace(&mut has_told, true) {
                     print_message(format_args!("quorate: {path} is not current, trying again: {error}"));
                 }
-                sleep(START_PAUSE).await;
+                pause.await;
             }
             Err(error) => return Err(error),
             Ok(_) => break,

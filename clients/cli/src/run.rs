@@ -6,14 +6,26 @@ use quorate_client::Client;
 
 use crate::command::Command;
 use crate::exit::Failure;
-use crate::global::Global;
+use crate::global::{Freshness, Global};
 use crate::printer::Printer;
 use crate::report::{explain, report};
 use crate::shell;
 
 /// Runs a command, prints its results or its failure, and returns the exit code.
-pub async fn run(command: Command, global: Global) -> ExitCode {
+pub async fn run(command: Command, mut global: Global) -> ExitCode {
+    global.keeps_trying = match &command {
+        Command::Watch(watch) => watch.exec,
+        Command::Elect(elect) => elect.observe,
+        command => matches!(command, Command::Register(_)),
+    };
     match command {
+        Command::Watch(mut watch) => {
+            watch.may_be_old = global.consistency == Some(Freshness::Local);
+            read_with(global, async |client, printer| watch.run(client, printer).await).await
+        }
+        command @ (Command::Get(_) | Command::Ls(_) | Command::Stat(_) | Command::Tree(_)) => {
+            read_with(global, async |client, printer| command.run(client, printer).await).await
+        }
         Command::Shell(shell) => shell::run(shell, &global).await,
         Command::RunWithParent(command) => command.run().await,
         Command::Bench(bench) => {
@@ -25,10 +37,23 @@ pub async fn run(command: Command, global: Global) -> ExitCode {
             run_with(global, async |client, printer| members.run_at_any(&options, client, printer).await).await
         }
         Command::Export(export) => {
-            run_with(global, async |client, printer| export.run_until_interrupted(client, printer).await).await
+            read_with(global, async |client, printer| export.run_until_interrupted(client, printer).await).await
         }
         command => run_with(global, async |client, printer| command.run(client, printer).await).await,
     }
+}
+
+/// Runs a command that only shows znodes, with the consistency that the user has chosen.
+async fn read_with(
+    mut global: Global,
+    command: impl AsyncFnOnce(&Client, &mut Printer) -> Result<(), Failure>,
+) -> ExitCode {
+    let consistency = global.consistency.take();
+    run_with(global, async |client, printer| {
+        let chosen = consistency.map(|consistency| client.with_consistency(consistency.into()));
+        command(chosen.as_ref().unwrap_or(client), printer).await
+    })
+    .await
 }
 
 /// Does the same as [`run`], also for commands that are not in [`Command`]. `command` makes the calls and prints the

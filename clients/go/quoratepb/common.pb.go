@@ -99,7 +99,7 @@ const (
 	// The same as SESSION.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
 	// The server's present state, of any age. A server also answers while it has no leader, or has just started and not
-	// caught up yet.
+	// caught up yet. A server that has started without data treats this as SESSION until it has caught up.
 	Consistency_CONSISTENCY_LOCAL Consistency = 1
 	// A state that includes all earlier writes on the same Channel, the txn `min_zxid`, and every write that was
 	// acknowledged to any client more than 5 s ago. A server whose state may be older catches up with its leader first;

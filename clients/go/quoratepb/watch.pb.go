@@ -267,6 +267,8 @@ type WatchCreate struct {
 	// Maximum interval between messages: if there is nothing else to send, the server sends `Progress`. 100 to 600,000; 0
 	// for 10,000.
 	ProgressIntervalMs uint32 `protobuf:"varint,10,opt,name=progress_interval_ms,json=progressIntervalMs,proto3" json:"progress_interval_ms,omitempty"`
+	// Report changes of access. Absent: the watch silently leaves out what the caller may not read at the time.
+	Access *WatchAccess `protobuf:"bytes,11,opt,name=access,proto3,oneof" json:"access,omitempty"`
 	// Default: none. A session named here does not own the watch. The watch starts when the state includes `min_zxid`.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -373,11 +375,85 @@ func (x *WatchCreate) GetProgressIntervalMs() uint32 {
 	return 0
 }
 
+func (x *WatchCreate) GetAccess() *WatchAccess {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
 func (x *WatchCreate) GetOptions() *RequestOptions {
 	if x != nil {
 		return x.Options
 	}
 	return nil
+}
+
+// With this message, a watch ends before a txn that changes which of its znodes the caller may read, and it cannot
+// resume across such a txn. The error is NO_AUTH if the caller may not read the watched znode now. Otherwise it is
+// COMPACTED: start again with the present state. Older servers ignore the message.
+type WatchAccess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Refuse the watch with NO_AUTH, instead of starting it with `WatchCreated.denied`.
+	Required bool `protobuf:"varint,1,opt,name=required,proto3" json:"required,omitempty"`
+	// With `start_zxid`: the `caller_id` of the watch that this one resumes. If the caller has another id now, that counts
+	// as a change of access. 0 for no comparison.
+	CallerId uint64 `protobuf:"fixed64,2,opt,name=caller_id,json=callerId,proto3" json:"caller_id,omitempty"`
+	// With `start_zxid`: the watch that this one resumes was `denied`. If this one is not, that is a change of access.
+	WasDenied     bool `protobuf:"varint,3,opt,name=was_denied,json=wasDenied,proto3" json:"was_denied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchAccess) Reset() {
+	*x = WatchAccess{}
+	mi := &file_quorate_v1_watch_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchAccess) ProtoMessage() {}
+
+func (x *WatchAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_watch_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchAccess.ProtoReflect.Descriptor instead.
+func (*WatchAccess) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WatchAccess) GetRequired() bool {
+	if x != nil {
+		return x.Required
+	}
+	return false
+}
+
+func (x *WatchAccess) GetCallerId() uint64 {
+	if x != nil {
+		return x.CallerId
+	}
+	return 0
+}
+
+func (x *WatchAccess) GetWasDenied() bool {
+	if x != nil {
+		return x.WasDenied
+	}
+	return false
 }
 
 // Cancels a watch.
@@ -392,7 +468,7 @@ type WatchCancel struct {
 
 func (x *WatchCancel) Reset() {
 	*x = WatchCancel{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[2]
+	mi := &file_quorate_v1_watch_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +480,7 @@ func (x *WatchCancel) String() string {
 func (*WatchCancel) ProtoMessage() {}
 
 func (x *WatchCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[2]
+	mi := &file_quorate_v1_watch_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +493,7 @@ func (x *WatchCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCancel.ProtoReflect.Descriptor instead.
 func (*WatchCancel) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WatchCancel) GetWatchId() uint64 {
@@ -440,7 +516,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[3]
+	mi := &file_quorate_v1_watch_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +528,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[3]
+	mi := &file_quorate_v1_watch_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +541,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WatchResponse) GetHeader() *ReplyHeader {
@@ -493,7 +569,7 @@ type SubscribeRequest struct {
 
 func (x *SubscribeRequest) Reset() {
 	*x = SubscribeRequest{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[4]
+	mi := &file_quorate_v1_watch_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +581,7 @@ func (x *SubscribeRequest) String() string {
 func (*SubscribeRequest) ProtoMessage() {}
 
 func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[4]
+	mi := &file_quorate_v1_watch_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +594,7 @@ func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeRequest.ProtoReflect.Descriptor instead.
 func (*SubscribeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SubscribeRequest) GetWatches() []*WatchCreate {
@@ -541,7 +617,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[5]
+	mi := &file_quorate_v1_watch_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +629,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[5]
+	mi := &file_quorate_v1_watch_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +642,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SubscribeResponse) GetHeader() *ReplyHeader {
@@ -604,7 +680,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[6]
+	mi := &file_quorate_v1_watch_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -616,7 +692,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[6]
+	mi := &file_quorate_v1_watch_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -629,7 +705,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WatchItem) GetWatchIds() []uint64 {
@@ -734,14 +810,19 @@ func (*WatchItem_Canceled) isWatchItem_Item() {}
 type WatchCreated struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The watch delivers every matching change after this txn.
-	Zxid          uint64 `protobuf:"varint,1,opt,name=zxid,proto3" json:"zxid,omitempty"`
+	Zxid uint64 `protobuf:"varint,1,opt,name=zxid,proto3" json:"zxid,omitempty"`
+	// With `access`: the watched znode exists, but the caller may not read it. A recursive watch still delivers the
+	// descendants that the caller may read.
+	Denied bool `protobuf:"varint,2,opt,name=denied,proto3" json:"denied,omitempty"`
+	// With `access`: a hash of the caller's names and roles. 0 if the server does not report changes of access.
+	CallerId      uint64 `protobuf:"fixed64,3,opt,name=caller_id,json=callerId,proto3" json:"caller_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchCreated) Reset() {
 	*x = WatchCreated{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[7]
+	mi := &file_quorate_v1_watch_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +834,7 @@ func (x *WatchCreated) String() string {
 func (*WatchCreated) ProtoMessage() {}
 
 func (x *WatchCreated) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[7]
+	mi := &file_quorate_v1_watch_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,12 +847,26 @@ func (x *WatchCreated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCreated.ProtoReflect.Descriptor instead.
 func (*WatchCreated) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WatchCreated) GetZxid() uint64 {
 	if x != nil {
 		return x.Zxid
+	}
+	return 0
+}
+
+func (x *WatchCreated) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *WatchCreated) GetCallerId() uint64 {
+	if x != nil {
+		return x.CallerId
 	}
 	return 0
 }
@@ -787,7 +882,7 @@ type WatchEvents struct {
 
 func (x *WatchEvents) Reset() {
 	*x = WatchEvents{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[8]
+	mi := &file_quorate_v1_watch_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +894,7 @@ func (x *WatchEvents) String() string {
 func (*WatchEvents) ProtoMessage() {}
 
 func (x *WatchEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[8]
+	mi := &file_quorate_v1_watch_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +907,7 @@ func (x *WatchEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvents.ProtoReflect.Descriptor instead.
 func (*WatchEvents) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WatchEvents) GetEvents() []*Event {
@@ -833,7 +928,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[9]
+	mi := &file_quorate_v1_watch_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +940,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[9]
+	mi := &file_quorate_v1_watch_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +953,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchSynced) GetZxid() uint64 {
@@ -879,7 +974,7 @@ type WatchProgress struct {
 
 func (x *WatchProgress) Reset() {
 	*x = WatchProgress{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[10]
+	mi := &file_quorate_v1_watch_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +986,7 @@ func (x *WatchProgress) String() string {
 func (*WatchProgress) ProtoMessage() {}
 
 func (x *WatchProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[10]
+	mi := &file_quorate_v1_watch_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +999,7 @@ func (x *WatchProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProgress.ProtoReflect.Descriptor instead.
 func (*WatchProgress) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WatchProgress) GetZxid() uint64 {
@@ -931,7 +1026,7 @@ type WatchCanceled struct {
 
 func (x *WatchCanceled) Reset() {
 	*x = WatchCanceled{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[11]
+	mi := &file_quorate_v1_watch_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1038,7 @@ func (x *WatchCanceled) String() string {
 func (*WatchCanceled) ProtoMessage() {}
 
 func (x *WatchCanceled) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[11]
+	mi := &file_quorate_v1_watch_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1051,7 @@ func (x *WatchCanceled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCanceled.ProtoReflect.Descriptor instead.
 func (*WatchCanceled) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchCanceled) GetError() *Error {
@@ -1003,7 +1098,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_quorate_v1_watch_proto_msgTypes[12]
+	mi := &file_quorate_v1_watch_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1110,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_watch_proto_msgTypes[12]
+	mi := &file_quorate_v1_watch_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1123,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_watch_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Event) GetZxid() uint64 {
@@ -1090,7 +1185,7 @@ const file_quorate_v1_watch_proto_rawDesc = "" +
 	"\x06create\x18\x01 \x01(\v2\x17.quorate.v1.WatchCreateH\x00R\x06create\x121\n" +
 	"\x06cancel\x18\x02 \x01(\v2\x17.quorate.v1.WatchCancelH\x00R\x06cancel\x12\x16\n" +
 	"\x05token\x18\x03 \x01(\tH\x00R\x05tokenB\b\n" +
-	"\x06action\"\xe8\x03\n" +
+	"\x06action\"\xa9\x04\n" +
 	"\vWatchCreate\x12\x19\n" +
 	"\bwatch_id\x18\x01 \x01(\x04R\awatchId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12)\n" +
@@ -1104,12 +1199,19 @@ const file_quorate_v1_watch_proto_rawDesc = "" +
 	"\x12with_previous_data\x18\b \x01(\bR\x10withPreviousData\x12/\n" +
 	"\aexclude\x18\t \x03(\x0e2\x15.quorate.v1.EventTypeR\aexclude\x120\n" +
 	"\x14progress_interval_ms\x18\n" +
-	" \x01(\rR\x12progressIntervalMs\x129\n" +
-	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\r\n" +
+	" \x01(\rR\x12progressIntervalMs\x124\n" +
+	"\x06access\x18\v \x01(\v2\x17.quorate.v1.WatchAccessH\x02R\x06access\x88\x01\x01\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x03R\aoptions\x88\x01\x01B\r\n" +
 	"\v_start_zxidB\x0e\n" +
-	"\f_start_indexB\n" +
+	"\f_start_indexB\t\n" +
+	"\a_accessB\n" +
 	"\n" +
-	"\b_options\"(\n" +
+	"\b_options\"e\n" +
+	"\vWatchAccess\x12\x1a\n" +
+	"\brequired\x18\x01 \x01(\bR\brequired\x12\x1b\n" +
+	"\tcaller_id\x18\x02 \x01(\x06R\bcallerId\x12\x1d\n" +
+	"\n" +
+	"was_denied\x18\x03 \x01(\bR\twasDenied\"(\n" +
 	"\vWatchCancel\x12\x19\n" +
 	"\bwatch_id\x18\x01 \x01(\x04R\awatchId\"m\n" +
 	"\rWatchResponse\x12/\n" +
@@ -1127,9 +1229,11 @@ const file_quorate_v1_watch_proto_rawDesc = "" +
 	"\x06synced\x18\x04 \x01(\v2\x17.quorate.v1.WatchSyncedH\x00R\x06synced\x127\n" +
 	"\bprogress\x18\x05 \x01(\v2\x19.quorate.v1.WatchProgressH\x00R\bprogress\x127\n" +
 	"\bcanceled\x18\x06 \x01(\v2\x19.quorate.v1.WatchCanceledH\x00R\bcanceledB\x06\n" +
-	"\x04item\"\"\n" +
+	"\x04item\"W\n" +
 	"\fWatchCreated\x12\x12\n" +
-	"\x04zxid\x18\x01 \x01(\x04R\x04zxid\"8\n" +
+	"\x04zxid\x18\x01 \x01(\x04R\x04zxid\x12\x16\n" +
+	"\x06denied\x18\x02 \x01(\bR\x06denied\x12\x1b\n" +
+	"\tcaller_id\x18\x03 \x01(\x06R\bcallerId\"8\n" +
 	"\vWatchEvents\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.quorate.v1.EventR\x06events\"!\n" +
 	"\vWatchSynced\x12\x12\n" +
@@ -1180,57 +1284,59 @@ func file_quorate_v1_watch_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_watch_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_quorate_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_quorate_v1_watch_proto_goTypes = []any{
 	(WatchKind)(0),            // 0: quorate.v1.WatchKind
 	(EventType)(0),            // 1: quorate.v1.EventType
 	(*WatchRequest)(nil),      // 2: quorate.v1.WatchRequest
 	(*WatchCreate)(nil),       // 3: quorate.v1.WatchCreate
-	(*WatchCancel)(nil),       // 4: quorate.v1.WatchCancel
-	(*WatchResponse)(nil),     // 5: quorate.v1.WatchResponse
-	(*SubscribeRequest)(nil),  // 6: quorate.v1.SubscribeRequest
-	(*SubscribeResponse)(nil), // 7: quorate.v1.SubscribeResponse
-	(*WatchItem)(nil),         // 8: quorate.v1.WatchItem
-	(*WatchCreated)(nil),      // 9: quorate.v1.WatchCreated
-	(*WatchEvents)(nil),       // 10: quorate.v1.WatchEvents
-	(*WatchSynced)(nil),       // 11: quorate.v1.WatchSynced
-	(*WatchProgress)(nil),     // 12: quorate.v1.WatchProgress
-	(*WatchCanceled)(nil),     // 13: quorate.v1.WatchCanceled
-	(*Event)(nil),             // 14: quorate.v1.Event
-	(*RequestOptions)(nil),    // 15: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),       // 16: quorate.v1.ReplyHeader
-	(*Error)(nil),             // 17: quorate.v1.Error
-	(*Stat)(nil),              // 18: quorate.v1.Stat
+	(*WatchAccess)(nil),       // 4: quorate.v1.WatchAccess
+	(*WatchCancel)(nil),       // 5: quorate.v1.WatchCancel
+	(*WatchResponse)(nil),     // 6: quorate.v1.WatchResponse
+	(*SubscribeRequest)(nil),  // 7: quorate.v1.SubscribeRequest
+	(*SubscribeResponse)(nil), // 8: quorate.v1.SubscribeResponse
+	(*WatchItem)(nil),         // 9: quorate.v1.WatchItem
+	(*WatchCreated)(nil),      // 10: quorate.v1.WatchCreated
+	(*WatchEvents)(nil),       // 11: quorate.v1.WatchEvents
+	(*WatchSynced)(nil),       // 12: quorate.v1.WatchSynced
+	(*WatchProgress)(nil),     // 13: quorate.v1.WatchProgress
+	(*WatchCanceled)(nil),     // 14: quorate.v1.WatchCanceled
+	(*Event)(nil),             // 15: quorate.v1.Event
+	(*RequestOptions)(nil),    // 16: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),       // 17: quorate.v1.ReplyHeader
+	(*Error)(nil),             // 18: quorate.v1.Error
+	(*Stat)(nil),              // 19: quorate.v1.Stat
 }
 var file_quorate_v1_watch_proto_depIdxs = []int32{
 	3,  // 0: quorate.v1.WatchRequest.create:type_name -> quorate.v1.WatchCreate
-	4,  // 1: quorate.v1.WatchRequest.cancel:type_name -> quorate.v1.WatchCancel
+	5,  // 1: quorate.v1.WatchRequest.cancel:type_name -> quorate.v1.WatchCancel
 	0,  // 2: quorate.v1.WatchCreate.kind:type_name -> quorate.v1.WatchKind
 	1,  // 3: quorate.v1.WatchCreate.exclude:type_name -> quorate.v1.EventType
-	15, // 4: quorate.v1.WatchCreate.options:type_name -> quorate.v1.RequestOptions
-	16, // 5: quorate.v1.WatchResponse.header:type_name -> quorate.v1.ReplyHeader
-	8,  // 6: quorate.v1.WatchResponse.items:type_name -> quorate.v1.WatchItem
-	3,  // 7: quorate.v1.SubscribeRequest.watches:type_name -> quorate.v1.WatchCreate
-	16, // 8: quorate.v1.SubscribeResponse.header:type_name -> quorate.v1.ReplyHeader
-	8,  // 9: quorate.v1.SubscribeResponse.items:type_name -> quorate.v1.WatchItem
-	9,  // 10: quorate.v1.WatchItem.created:type_name -> quorate.v1.WatchCreated
-	10, // 11: quorate.v1.WatchItem.events:type_name -> quorate.v1.WatchEvents
-	11, // 12: quorate.v1.WatchItem.synced:type_name -> quorate.v1.WatchSynced
-	12, // 13: quorate.v1.WatchItem.progress:type_name -> quorate.v1.WatchProgress
-	13, // 14: quorate.v1.WatchItem.canceled:type_name -> quorate.v1.WatchCanceled
-	14, // 15: quorate.v1.WatchEvents.events:type_name -> quorate.v1.Event
-	17, // 16: quorate.v1.WatchCanceled.error:type_name -> quorate.v1.Error
-	1,  // 17: quorate.v1.Event.type:type_name -> quorate.v1.EventType
-	18, // 18: quorate.v1.Event.stat:type_name -> quorate.v1.Stat
-	2,  // 19: quorate.v1.WatchService.Watch:input_type -> quorate.v1.WatchRequest
-	6,  // 20: quorate.v1.WatchService.Subscribe:input_type -> quorate.v1.SubscribeRequest
-	5,  // 21: quorate.v1.WatchService.Watch:output_type -> quorate.v1.WatchResponse
-	7,  // 22: quorate.v1.WatchService.Subscribe:output_type -> quorate.v1.SubscribeResponse
-	21, // [21:23] is the sub-list for method output_type
-	19, // [19:21] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	4,  // 4: quorate.v1.WatchCreate.access:type_name -> quorate.v1.WatchAccess
+	16, // 5: quorate.v1.WatchCreate.options:type_name -> quorate.v1.RequestOptions
+	17, // 6: quorate.v1.WatchResponse.header:type_name -> quorate.v1.ReplyHeader
+	9,  // 7: quorate.v1.WatchResponse.items:type_name -> quorate.v1.WatchItem
+	3,  // 8: quorate.v1.SubscribeRequest.watches:type_name -> quorate.v1.WatchCreate
+	17, // 9: quorate.v1.SubscribeResponse.header:type_name -> quorate.v1.ReplyHeader
+	9,  // 10: quorate.v1.SubscribeResponse.items:type_name -> quorate.v1.WatchItem
+	10, // 11: quorate.v1.WatchItem.created:type_name -> quorate.v1.WatchCreated
+	11, // 12: quorate.v1.WatchItem.events:type_name -> quorate.v1.WatchEvents
+	12, // 13: quorate.v1.WatchItem.synced:type_name -> quorate.v1.WatchSynced
+	13, // 14: quorate.v1.WatchItem.progress:type_name -> quorate.v1.WatchProgress
+	14, // 15: quorate.v1.WatchItem.canceled:type_name -> quorate.v1.WatchCanceled
+	15, // 16: quorate.v1.WatchEvents.events:type_name -> quorate.v1.Event
+	18, // 17: quorate.v1.WatchCanceled.error:type_name -> quorate.v1.Error
+	1,  // 18: quorate.v1.Event.type:type_name -> quorate.v1.EventType
+	19, // 19: quorate.v1.Event.stat:type_name -> quorate.v1.Stat
+	2,  // 20: quorate.v1.WatchService.Watch:input_type -> quorate.v1.WatchRequest
+	7,  // 21: quorate.v1.WatchService.Subscribe:input_type -> quorate.v1.SubscribeRequest
+	6,  // 22: quorate.v1.WatchService.Watch:output_type -> quorate.v1.WatchResponse
+	8,  // 23: quorate.v1.WatchService.Subscribe:output_type -> quorate.v1.SubscribeResponse
+	22, // [22:24] is the sub-list for method output_type
+	20, // [20:22] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_watch_proto_init() }
@@ -1245,22 +1351,22 @@ func file_quorate_v1_watch_proto_init() {
 		(*WatchRequest_Token)(nil),
 	}
 	file_quorate_v1_watch_proto_msgTypes[1].OneofWrappers = []any{}
-	file_quorate_v1_watch_proto_msgTypes[6].OneofWrappers = []any{
+	file_quorate_v1_watch_proto_msgTypes[7].OneofWrappers = []any{
 		(*WatchItem_Created)(nil),
 		(*WatchItem_Events)(nil),
 		(*WatchItem_Synced)(nil),
 		(*WatchItem_Progress)(nil),
 		(*WatchItem_Canceled)(nil),
 	}
-	file_quorate_v1_watch_proto_msgTypes[11].OneofWrappers = []any{}
 	file_quorate_v1_watch_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorate_v1_watch_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_watch_proto_rawDesc), len(file_quorate_v1_watch_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -15,6 +15,7 @@ use crate::core::request_ids::RequestIds;
 use crate::core::{self, Core, backoff};
 use crate::credentials::Credentials;
 use crate::transport::CallTransport;
+use crate::watch::StartRules;
 use crate::{Client, Tls};
 
 /// Transport of a client's calls.
@@ -48,6 +49,7 @@ pub struct Builder {
     outstanding_max: usize,
     idempotent_writes: bool,
     fail_fast: bool,
+    cache_start: StartRules,
 }
 
 impl Default for Builder {
@@ -64,6 +66,7 @@ impl Default for Builder {
             outstanding_max: 1024,
             idempotent_writes: true,
             fail_fast: false,
+            cache_start: StartRules::default(),
         }
     }
 }
@@ -234,6 +237,22 @@ impl Builder {
         self
     }
 
+    /// Lets caches and lists of instances start without a quorum, from the state of one server, which may be old. They
+    /// are [stale](crate::Health) until there is a quorum. Default: they wait.
+    #[must_use]
+    pub fn allow_stale_start(mut self) -> Builder {
+        self.cache_start.allows_stale = true;
+        self
+    }
+
+    /// Lets the start of a cache or a list of instances fail if you may not read its znode. Default: it starts, and is
+    /// [stale](crate::Health) until you may.
+    #[must_use]
+    pub fn require_access(mut self) -> Builder {
+        self.cache_start.requires_access = true;
+        self
+    }
+
     /// Creates the client. It connects on first use.
     #[must_use]
     pub fn build(mut self) -> Client {
@@ -260,12 +279,13 @@ impl Builder {
             outstanding_max: self.outstanding_max,
             idempotent_writes: self.idempotent_writes,
             fail_fast: self.fail_fast,
+            cache_start: self.cache_start,
         });
         let transport = match self.access {
             Access::Unary => CallTransport::Unary,
             Access::Channel => CallTransport::Channels(Arc::default()),
         };
-        Client { core, transport, root: Chroot::default(), timeline_id: None, forwarded_for: None }
+        Client { core, transport, root: Chroot::default(), timeline_id: None, forwarded_for: None, consistency: None }
     }
 }
 

@@ -25,6 +25,8 @@ pub struct Client {
     pub(crate) timeline_id: Option<u64>,
     /// Set by [`Client::forwarded_for`].
     pub(crate) forwarded_for: Option<quorate_proto::v1::IpAddress>,
+    /// Set by [`Client::with_consistency`].
+    pub(crate) consistency: Option<crate::Consistency>,
 }
 
 impl Client {
@@ -76,9 +78,19 @@ impl Client {
         self
     }
 
+    /// Returns a client whose reads have this consistency unless they name one. With [`crate::Consistency::Local`], its
+    /// watches [may start stale](crate::WatchBuilder::allow_stale_start). Do not use such a client for locks.
+    #[must_use]
+    pub fn with_consistency(&self, consistency: crate::Consistency) -> Client {
+        Client { consistency: Some(consistency), ..self.clone() }
+    }
+
     /// Returns the options of a call for the server, with this client's own; `None` if all have their defaults.
     pub(crate) fn wire_options(&self, options: &crate::CallOptions) -> Option<quorate_proto::v1::RequestOptions> {
-        let mut wire = options.to_wire();
+        let mut wire = match self.consistency.filter(|_| options.consistency.is_none()) {
+            None => options.to_wire(),
+            consistency => crate::CallOptions { consistency, ..options.clone() }.to_wire(),
+        };
         if self.timeline_id.is_some() || self.forwarded_for.is_some() {
             let wire = wire.get_or_insert_default();
             (wire.timeline_id, wire.forwarded_for) = (self.timeline_id, self.forwarded_for);

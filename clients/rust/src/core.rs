@@ -21,6 +21,7 @@ use crate::credentials::Credentials;
 use crate::transport::ClientChannels;
 use crate::transport::channel::{Attachment, Channel, StallTimeout};
 use crate::transport::request::no_reply_error;
+use crate::watch::StartRules;
 use crate::{Error, Header, Reason, Timeline};
 
 /// Upper bound of all timeouts, so that `Instant` does not overflow.
@@ -55,6 +56,7 @@ pub(crate) struct Core {
     pub(crate) outstanding_max: usize,
     pub(crate) idempotent_writes: bool,
     pub(crate) fail_fast: bool,
+    pub(crate) cache_start: StartRules,
 }
 
 /// Returns the stall timeout: a fraction of the request timeout, so that time is left for the other servers.

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::core::backoff::Backoff;
+use crate::watch::StartRules;
 use crate::{Error, Reason};
 
 /// Time for which an interruption is not reported. An election, or a move to another server, takes less.
@@ -76,6 +77,9 @@ struct State {
     /// Time limit for the next confirmation.
     due: Option<Instant>,
     is_overdue: bool,
+    /// Why the present watch cannot confirm the consumer, although it delivers.
+    doubt: Option<Error>,
+    has_had_access: bool,
     has_worked: bool,
     /// Time of the first confirmation since the last attempt failed.
     recovered_at: Option<Instant>,
@@ -98,9 +102,35 @@ impl Upkeep {
         *due = Instant::now().checked_add(patience.max(GRACE)).into_iter().chain(*due).min();
     }
 
+    /// A server has started a watch. Until the next start, a doubt takes the place of each confirmation.
+    pub(crate) fn on_start(&self, doubt: Option<Error>, has_access: bool) {
+        let mut state = self.state.lock();
+        state.doubt = doubt;
+        state.has_had_access |= has_access;
+    }
+
+    /// The rules for a consumer's next watch. Neither an old nor an empty state may replace what it shows.
+    pub(crate) fn restrict(&self, rules: StartRules) -> StartRules {
+        let state = self.state.lock();
+        StartRules {
+            allows_stale: rules.allows_stale && !state.has_worked,
+            requires_access: rules.requires_access || state.has_had_access,
+        }
+    }
+
     /// A server has shown that the consumer is current.
     pub(crate) fn confirm(&self) {
         let mut state = self.state.lock();
+        if let Some(doubt) = state.doubt.clone() {
+            state.has_worked = true;
+            // A stream that is passed on tells its reader of the doubt, and ends only without its source.
+            if matches!(self.when_stale, WhenStale::Fail) {
+                (state.due, state.is_overdue) = (None, false);
+                return self.publish(doubt);
+            }
+            drop(state);
+            return self.interrupt(&doubt);
+        }
         (state.has_worked, state.error, state.due) = (true, None, None);
         state.recovered_at.get_or_insert_with(Instant::now);
         self.stale.send_if_modified(|stale| stale.take().is_some());

@@ -324,7 +324,13 @@ async fn keep_alive(
                 Err(error) => {
                     SessionState::from_error(error.reason()).into_iter().for_each(|state| transport.on_state(state));
                     failures += 1;
-                    next_at = clock::now() + Backoff::RETRY.random_wait(failures).min(interval);
+                    let is_urgent = error.is_retryable() || clock::now() < *alive_until.borrow();
+                    let wait = if is_urgent {
+                        Backoff::RETRY.random_wait(failures).min(interval)
+                    } else {
+                        Backoff::REFUSED.random_wait(failures)
+                    };
+                    next_at = clock::now() + wait;
                 }
             }
             // If the request took the whole interval, the next one follows at once. After a suspension of the machine,

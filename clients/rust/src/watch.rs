@@ -19,7 +19,7 @@ use self::state::WatchState;
 use self::watch_stream::{IndexedEvent, WatchStream};
 use crate::core::Core;
 use crate::health::{Upkeep, WhenStale};
-use crate::{CallOptions, Client, Error, Health, Timeline};
+use crate::{CallOptions, Client, Consistency, Error, Health, Reason, Timeline};
 
 pub use self::event::{Event, EventKind, WatchEvent, WatchKind};
 
@@ -43,6 +43,13 @@ impl Client {
     }
 }
 
+/// With what a watch may start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StartRules {
+    pub(crate) allows_stale: bool,
+    pub(crate) requires_access: bool,
+}
+
 /// Builder of a watch. See [`Client::watch`].
 #[must_use = "a watch starts when the stream from `start` is polled"]
 #[derive(Clone, Debug)]
@@ -53,13 +60,17 @@ pub struct WatchBuilder {
     restart_when_compacted: bool,
     stall_timeout: Option<Duration>,
     fail_when_stale: bool,
+    rules: StartRules,
     owner: Option<Arc<Upkeep>>,
 }
 
 impl WatchBuilder {
     fn new(client: &Client, path: String) -> WatchBuilder {
+        // A watch that stayed local would never notice that its server is cut off.
+        let allows_stale = client.consistency == Some(Consistency::Local);
         WatchBuilder {
-            client: client.clone(),
+            client: Client { consistency: client.consistency.filter(|_| !allows_stale), ..client.clone() },
+            rules: StartRules { allows_stale, requires_access: false },
             request: v1::WatchCreate { path, ..Default::default() },
             options: CallOptions::default(),
             restart_when_compacted: false,
@@ -80,6 +91,13 @@ impl WatchBuilder {
     pub fn from(mut self, zxid: u64, index: Option<u32>) -> Self {
         self.request.start_zxid = Some(zxid);
         self.request.start_index = index;
+        self
+    }
+
+    /// Says that the position in `from` is of a watch that [lacked access](Watches::doubt). If you have access now, that
+    /// counts as [`Reason::Compacted`], because you have missed changes.
+    pub fn after_denial(mut self) -> Self {
+        self.request.access.get_or_insert_default().was_denied = true;
         self
     }
 
@@ -135,8 +153,23 @@ impl WatchBuilder {
         self
     }
 
+    /// If the first attempt fails, the watch starts from the state of one server, which needs no quorum and may be old.
+    /// It is [stale](Health) until a server with a quorum continues it.
+    pub fn allow_stale_start(mut self) -> Self {
+        self.rules.allows_stale = true;
+        self
+    }
+
+    /// Adds to the rules for the start.
+    pub(crate) fn with_rules(mut self, rules: StartRules) -> Self {
+        self.rules.allows_stale |= rules.allows_stale;
+        self.rules.requires_access |= rules.requires_access;
+        self
+    }
+
     /// Reports to the upkeep of a recipe, which has to confirm it when it has applied an initial state.
     pub(crate) fn owned_by(mut self, upkeep: Arc<Upkeep>) -> Self {
+        self.rules = upkeep.restrict(self.rules);
         self.owner = Some(upkeep);
         self
     }
@@ -166,8 +199,10 @@ impl WatchBuilder {
         let options = self.client.wire_options(&self.options);
         let root = self.client.root;
         let path = root.to_server(self.request.path);
-        let request = v1::WatchCreate { path, options, ..self.request };
-        WatchState::new(request, root, self.restart_when_compacted)
+        let access =
+            Some(v1::WatchAccess { required: self.rules.requires_access, ..self.request.access.unwrap_or_default() });
+        let request = v1::WatchCreate { path, options, access, ..self.request };
+        WatchState::new(request, root, self.restart_when_compacted).allowing_stale_start(self.rules.allows_stale)
     }
 }
 
@@ -226,19 +261,27 @@ impl fmt::Debug for Watch {
 pub struct Watches {
     events: BoxStream<'static, IndexedEvent>,
     timeline: Option<Timeline>,
+    doubt: Option<Reason>,
     health: Health,
 }
 
 impl Watches {
     fn start(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> Watches {
         let (events, health) = event_stream(core, watches);
-        Watches { events, timeline: None, health }
+        Watches { events, timeline: None, doubt: None, health }
     }
 
     /// Whether the watches are current, while they are polled.
     #[must_use]
     pub fn health(&self) -> Health {
         self.health.clone()
+    }
+
+    /// Why the watch of the last item may not show the truth: [`Reason::Unavailable`] after a
+    /// [stale start](WatchBuilder::allow_stale_start), or [`Reason::NoAuth`] if you may not read the watched znode.
+    #[must_use]
+    pub fn doubt(&self) -> Option<Reason> {
+        self.doubt
     }
 
     /// Timeline of the zxids in the last item; `None` if the server sent none.
@@ -252,10 +295,10 @@ impl Stream for Watches {
     type Item = (usize, Result<WatchEvent, Error>);
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some(IndexedEvent { watch, event, timeline }) = ready!(self.events.poll_next_unpin(context)) else {
+        let Some(IndexedEvent { watch, event, timeline, doubt }) = ready!(self.events.poll_next_unpin(context)) else {
             return Poll::Ready(None);
         };
-        self.timeline = timeline;
+        (self.timeline, self.doubt) = (timeline, doubt);
         Poll::Ready(Some((watch, event)))
     }
 }

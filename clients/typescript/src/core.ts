@@ -27,6 +27,7 @@ export class Core {
   /** Time without a reply after which a request is sent to another server. */
   readonly stallTimeoutMs: number;
   readonly failFast: boolean;
+  readonly cacheStart: Pick<ClientOptions, "allowStaleStart" | "requireAccess">;
   readonly logger?: Logger;
   readonly freshness: Freshness;
   readonly credentials: Credentials;
@@ -48,6 +49,7 @@ export class Core {
     const sharedMs = timeoutMs === Infinity ? TIMEOUT_MS : timeoutMs;
     this.stallTimeoutMs = Math.max(sharedMs / parsed.length, STALL_TIMEOUT_MIN_MS);
     this.failFast = failFast;
+    this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess };
     this.logger = logger;
     this.freshness = new Freshness(logger);
     this.credentials = new Credentials(token, tenant, logger);

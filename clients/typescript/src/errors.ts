@@ -203,8 +203,9 @@ export function copyError(error: QuorateError, properties: ErrorProperties = {})
 
 /** @internal Returns the error of a call of LockService, with advice if the server lacks this service. */
 export function explainOldServer(error: unknown): unknown {
-  if (!hasReason(error, "UNIMPLEMENTED")) return error;
-  const message = "this server is too old to try or share a lock, or to tell who leads: update the servers";
+  if (!hasReason(error, "UNIMPLEMENTED") || String(error).includes("HTTP API")) return error;
+  const message =
+    "the server has no LockService: let the proxy before it pass quorate.v1.LockService on, or update the servers";
   return new QuorateError("UNIMPLEMENTED", message, { cause: error });
 }
 

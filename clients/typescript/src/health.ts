@@ -53,6 +53,10 @@ export class Upkeep implements Health {
   #recoveredAt = Infinity;
   #failures = 0;
   hasWorked = false;
+  /** Why the present watch cannot confirm the consumer, although it delivers. */
+  doubt?: QuorateError;
+  /** With what the next watch may start. */
+  rules: { allowStaleStart?: boolean; requireAccess?: boolean } = {};
   #hasWarned = false;
   #hasEnded = false;
 
@@ -87,10 +91,11 @@ export class Upkeep implements Health {
   /** A server has shown that the consumer is current. */
   confirm(): void {
     if (this.#hasEnded) return;
+    this.hasWorked = true;
+    if (this.doubt) return this.interrupt(this.doubt);
     clearTimeout(this.#timer);
     this.#due = Infinity;
     this.#error = undefined;
-    this.hasWorked = true;
     this.#recoveredAt = Math.min(this.#recoveredAt, performance.now());
     if (this.stale) this.#latest.set(undefined);
     if (this.#hasWarned) this.logger.warn(`${this.subject} is current again`);

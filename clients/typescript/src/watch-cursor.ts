@@ -7,7 +7,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { errorOfMessage, hasReason, QuorateError } from "./errors.js";
 import { dataJson, hex, type Json, statJson } from "./json.js";
-import type { ReplyHeader, ZxidBound } from "./proto/quorate/v1/common_pb.js";
+import { Consistency, type ReplyHeader, type ZxidBound } from "./proto/quorate/v1/common_pb.js";
 import {
   type Event,
   EventType,
@@ -84,6 +84,11 @@ export class WatchCursor {
   #isWithinInitialState = false;
   /** Timeline of the position. Servers of the first release send none. */
   #timelineId?: bigint;
+  /** What the server has said about the caller at the last start. */
+  access = { denied: false, callerId: 0n };
+  requiresAccess = false;
+  /** Whether the next request accepts a state of any age. */
+  isLocal = false;
 
   constructor(
     private readonly path: string,
@@ -112,7 +117,13 @@ export class WatchCursor {
       withPreviousData: previousData,
       exclude: exclude.map((type) => toWireEnum(EventType, type)),
       progressIntervalMs,
-      options: { minZxid, timelineId },
+      // Only a watch that can start again does so for a token with other roles.
+      access: {
+        required: this.requiresAccess,
+        callerId: initial ? this.access.callerId : 0n,
+        wasDenied: this.access.denied,
+      },
+      options: this.isLocal ? { consistency: Consistency.LOCAL } : { minZxid, timelineId },
     };
   }
 
@@ -126,6 +137,7 @@ export class WatchCursor {
       if (item.case !== "canceled") this.#timelineId = header?.timelineId === 0n ? undefined : header?.timelineId;
       switch (item.case) {
         case "created":
+          this.access = item.value;
           if (!this.options.initial) this.#position ??= { zxid: item.value.zxid, index: END_OF_TXN };
           yield this.#hasStarted ? [] : [{ type: "started", zxid: item.value.zxid }];
           this.#hasStarted = true;

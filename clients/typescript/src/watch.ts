@@ -5,7 +5,7 @@ import type { Core } from "./core.js";
 import { hasReason, QuorateError } from "./errors.js";
 import { type Health, Upkeep } from "./health.js";
 import { WatchService } from "./proto/quorate/v1/watch_pb.js";
-import { waitBeforeRetryMs } from "./retry.js";
+import { Backoff, waitBeforeRetryMs } from "./retry.js";
 import { openStream } from "./stream.js";
 import { WatchCursor, type WatchEvent, type WatchStart, type ZnodeEvent } from "./watch-cursor.js";
 
@@ -82,6 +82,11 @@ const PROGRESS_INTERVAL_MIN_MS = 100;
 /** After this number of intervals without a message, the client connects to another server. */
 const MISSED_INTERVALS_MAX = 3;
 
+const denied = () => new QuorateError("NO_AUTH", "the ACL does not let you read the watched znode");
+const mayBeOld = () => new QuorateError("UNAVAILABLE", "it has started from a state that may be old");
+const lacksRoute = ({ message }: QuorateError) =>
+  new QuorateError("CONNECTION_LOST", `a proxy has no route to the servers: ${message}`);
+
 /**
  * @internal Follows a znode until `closing` aborts. Yields the events of a transaction together. Each item except a
  * `reset` comes from a server, so the caller can confirm the `upkeep`.
@@ -105,15 +110,22 @@ export async function* followZnode(
     for (let failures = 0, waitMs = 0, hasStarted = false; ;) {
       try {
         await sleep(waitMs, controller.signal);
+        cursor.requiresAccess = upkeep.rules.requireAccess === true;
+        cursor.isLocal = upkeep.rules.allowStaleStart === true && !upkeep.hasWorked && failures > 0;
         for await (const events of core.openWatch(core, cursor, { signals, silenceMaxMs })) {
           if (events.length > 0) failures = 0;
           hasStarted = true;
+          upkeep.doubt = cursor.access.denied ? denied() : cursor.isLocal ? mayBeOld() : undefined;
+          // From now on, an empty state must not replace what the consumer shows.
+          if (!cursor.access.denied && cursor.access.callerId !== 0n) upkeep.rules.requireAccess = true;
           yield events;
+          if (cursor.isLocal && upkeep.hasWorked) throw mayBeOld();
           // A large event on a thin link may still arrive after this time, so the client stays for a little longer.
           upkeep.expect(silenceMaxMs * 0.75);
         }
         throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
-      } catch (error) {
+      } catch (cause) {
+        const error = hasStarted && hasReason(cause, "UNIMPLEMENTED") ? lacksRoute(cause) : cause;
         if (closing.aborted || core.closed.aborted) return;
         options.signal?.throwIfAborted();
         if (core.failFast && !hasStarted && hasReason(error, "UNREACHABLE")) throw error;
@@ -121,7 +133,7 @@ export async function* followZnode(
         if (marks.length > 0) yield marks;
         upkeep.interrupt(error as QuorateError);
         core.logger?.debug(`continuing the watch of ${path}:`, error);
-        waitMs = waitBeforeRetryMs(++failures, error);
+        waitMs = waitBeforeRetryMs(++failures, error, error === cause ? Backoff.call : Backoff.refusal);
       }
     }
   } finally {

@@ -42,14 +42,22 @@ export class Client extends ZnodeClient {
 /** Browsers connect by themselves, so the first call shows whether the server can be reached. */
 async function dialWeb(address: Address, signal: AbortSignal, needsTenants: boolean): Promise<Connection> {
   if (needsTenants) await withinDialLimit(signal, (signal) => checkTenants(address, signal));
-  const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url }));
+  const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url, fetch: fetchWithAdvice }));
   return { address, transport, isOpen: true, close() {} };
 }
+
+/** A browser does not tell a page why a request has failed. */
+const fetchWithAdvice: typeof fetch = (input, init) =>
+  fetch(input, init).catch((cause: unknown) => {
+    if (!(cause instanceof TypeError) || cause.cause) throw cause;
+    const advice = "check the address, the certificate, and that `cors_origins` of the server allows this page (CORS)";
+    throw new TypeError(`${cause.message}: ${advice}`, { cause });
+  });
 
 async function checkTenants({ url }: Address, signal: AbortSignal): Promise<void> {
   const headers = { "content-type": "application/grpc-web+proto", "x-grpc-web": "1" };
   const request = { method: "POST", headers, body: REFLECTION_REQUEST, signal };
-  const response = await fetch(url + REFLECTION_PATH, request);
+  const response = await fetchWithAdvice(url + REFLECTION_PATH, request);
   // The status is in the headers if the reply has no message, and else at the end of the body.
   const [, status] = /grpc-status: ?(\d+)/i.exec(await response.text()) ?? [];
   requireTenantSupport(response.headers.get("grpc-status") ?? status, response.status);

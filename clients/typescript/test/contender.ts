@@ -1,6 +1,7 @@
 // The program `contender ADDRESSES`: shares a lock and follows a znode in the test of all clients. The protocol is
 // described in `docs/developing/client-libraries.md`.
 
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,7 +19,7 @@ interface Turns {
 
 interface Consume {
   op: "consume";
-  kind: "watch" | "cache" | "leader" | "discovery" | "registration";
+  kind: "watch" | "cache" | "leader" | "discovery" | "registration" | "lock";
   path: string;
 }
 
@@ -32,8 +33,13 @@ const SESSION_TIMEOUT_MS = 5_000;
 
 const HOLD_TIME_MS = 50;
 
-const { TOKEN_FILE } = process.env;
-const client = new Client(process.argv[2], { token: TOKEN_FILE ? () => readFile(TOKEN_FILE, "utf8") : undefined });
+const { TOKEN_FILE, CA_FILE, START_OPTIONS } = process.env;
+const client = new Client(process.argv[2], {
+  token: TOKEN_FILE ? () => readFile(TOKEN_FILE, "utf8") : undefined,
+  tls: CA_FILE ? { ca: CA_FILE } : undefined,
+  allowStaleStart: Boolean(START_OPTIONS),
+  requireAccess: Boolean(START_OPTIONS),
+});
 
 async function takeTurns({ lock: path, counter, count }: Turns): Promise<void> {
   for (let turn = 1; turn <= count;) {
@@ -83,6 +89,15 @@ async function consume({ kind, path }: Consume): Promise<void> {
   const services = client.services(`/${directory}`);
   try {
     switch (kind) {
+      case "lock": {
+        const session = await client.openSession({ timeoutMs: 30_000 });
+        const holding = session.lock(path, ({ signal }) => {
+          show("held");
+          return once(signal, "abort");
+        });
+        await holding.finally(() => setTimeout(() => void session.close().catch(() => undefined), 15_000));
+        break;
+      }
       case "watch":
         for await (const event of reported(client.watch(path, { initial: true, data: true }))) {
           if ("zxid" in event) show(event.text);

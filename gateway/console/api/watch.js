@@ -20,6 +20,8 @@ const POLL_WAIT = "1200ms";
 /** The time between two polls without events, in which the connection is free for others. */
 const POLL_PAUSE_MS = 800;
 
+const DENIED = new Problem({ code: "NO_AUTH", detail: "you may not read the watched znode" });
+
 let pollingUntil = 0;
 
 /**
@@ -127,8 +129,12 @@ export class Watch {
   async #poll(signal) {
     const { query, take } = this.#resume(signal);
     /** @type {Api.Events} */
-    const { events, next } = await requestJson("v1/watch", { query: { ...query, wait: POLL_WAIT }, signal });
-    if (events.every(take) && next) take({ type: "bookmark", id: next });
+    const { events, next, code, stale } = await requestJson("v1/watch", {
+      query: { ...query, wait: POLL_WAIT },
+      signal,
+    });
+    if (events.every(take) && next) take({ type: "bookmark", id: next, stale });
+    if (code) return lost();
     if (events.length === 0) await sleep(POLL_PAUSE_MS, signal);
     return undefined;
   }
@@ -139,10 +145,13 @@ export class Watch {
     const positions = [...this.#positions.values()];
     let hasGap = positions.includes(undefined);
     const query = { ...this.#query, path: paths, from: hasGap ? undefined : positions.join(",") + this.#timeline };
+    let isDenied = false;
     /** Returns whether to go on. @param {Api.Told} line */
     const take = (line) => {
       if (signal.aborted || line.type === "end") return false;
-      this.#listener.onState?.(undefined);
+      // With several paths, the page reads each of them, and shows which ones are denied.
+      if (line.type === "bookmark") isDenied = line.stale === "NO_AUTH" && paths.length === 1;
+      this.#listener.onState?.(isDenied ? DENIED : undefined);
       if (line.id) this.#advance(paths, line.id);
       if (line.zxid) noteZxid(line.zxid);
       hasGap ||= line.type === "reset";

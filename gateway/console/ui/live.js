@@ -1,6 +1,6 @@
 // Tells whether what the page shows is up to date: for one view that follows changes, and for the whole page.
 
-import { connection, onCondition } from "../api/request.js";
+import { connection, isProblem, onCondition } from "../api/request.js";
 import { draw, h } from "./dom.js";
 import * as format from "./format.js";
 import { describe, manual, note } from "./parts.js";
@@ -26,7 +26,8 @@ export function liveBadge(signal) {
   let problem = null;
   function update() {
     const trouble = connectionTrouble();
-    if (problem) draw(element, signView({ tone: "warn", text: "Reconnecting", title: describe(problem) }));
+    const text = isProblem(problem, "NO_AUTH") ? "No access" : "Reconnecting";
+    if (problem) draw(element, signView({ tone: "warn", text, title: describe(problem) }));
     else if (trouble) draw(element, signView({ ...trouble, tone: "warn", text: "May be out of date" }));
     else if (problem === null) draw(element);
     else draw(element, signView({ tone: "good", text: "Live", title: "Changes appear as they happen" }));

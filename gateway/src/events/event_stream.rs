@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use http_body::{Body, Frame};
-use quorate_client::{Error, WatchEvent, Watches};
+use quorate_client::{Error, Reason, WatchEvent, Watches};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -37,13 +37,13 @@ pub(crate) struct EventStream {
 struct WithTimeline(Watches);
 
 impl Stream for WithTimeline {
-    /// The id of the timeline, the index of the watch, and the event.
-    type Item = (Option<u64>, usize, Result<WatchEvent, Error>);
+    /// The id of the timeline, the doubt and the index of the watch, and the event.
+    type Item = (Option<u64>, Option<Reason>, usize, Result<WatchEvent, Error>);
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let event = ready!(Pin::new(&mut self.0).poll_next(context));
         let timeline = self.0.timeline().map(|timeline| timeline.id);
-        Poll::Ready(event.map(|(index, event)| (timeline, index, event)))
+        Poll::Ready(event.map(|(index, event)| (timeline, self.0.doubt(), index, event)))
     }
 }
 
@@ -94,11 +94,12 @@ impl EventStream {
     fn fill(&mut self, context: &mut Context<'_>) {
         while !self.has_ended && !self.encoder.is_full() {
             match self.watches.poll_next(context) {
-                Poll::Ready(Some(Ok((timeline, index, Ok(event))))) => {
+                Poll::Ready(Some(Ok((timeline, doubt, index, Ok(event))))) => {
                     self.encoder.set_timeline(timeline);
+                    self.encoder.set_doubt(index, doubt);
                     self.encoder.push(index, event);
                 }
-                Poll::Ready(Some(Ok((_, _, Err(error))) | Err(error))) => {
+                Poll::Ready(Some(Ok((.., Err(error))) | Err(error))) => {
                     // An error of one watch ends the stream. The client reconnects and gets the error as a response.
                     self.end(Some(&Problem::from(error)));
                 }

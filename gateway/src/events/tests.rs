@@ -6,7 +6,14 @@ use serde_json::{Value, json};
 use super::*;
 
 fn watch(path: &str, kind: WatchKind) -> TrackedWatch {
-    TrackedWatch { path: path.to_owned(), kind, with_data: false, position: None, is_in_initial_state: false }
+    TrackedWatch {
+        path: path.to_owned(),
+        kind,
+        with_data: false,
+        position: None,
+        is_in_initial_state: false,
+        doubt: None,
+    }
 }
 
 fn event_stream_encoder(watches: Vec<TrackedWatch>) -> EventEncoder {

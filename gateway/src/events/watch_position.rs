@@ -19,6 +19,10 @@ pub(crate) struct WatchPosition {
 }
 
 impl WatchPosition {
+    /// In an id, the index after all changes of a txn for a watch that lacks access. Its client may resume with another
+    /// token. No txn has that many changes, so older gateways understand the position, too.
+    pub(crate) const DENIED: u32 = u32::MAX - 1;
+
     /// The position after all changes up to and including `zxid`.
     pub(crate) fn after(zxid: u64) -> WatchPosition {
         WatchPosition { zxid, index: None }

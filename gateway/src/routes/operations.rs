@@ -57,6 +57,25 @@ pub(crate) async fn readyz(State(gateway): State<Gateway>) -> Result<Response, P
     Ok(plain_text("ready\n"))
 }
 
+/// Check whether local reads work.
+///
+/// Requests with `consistency=local` need no quorum, but a server that has data.
+#[utoipa::path(
+    get, path = "/readyz/local", tag = "operations", operation_id = "readyzLocal",
+    responses(
+        (status = 200, description = "Local reads work", body = String, content_type = "text/plain", example = "ready\n"),
+        (status = 503, description = "Local reads do not work", body = ProblemDocument<'_>, content_type = "application/problem+json"),
+    ),
+)]
+pub(crate) async fn readyz_local(State(gateway): State<Gateway>) -> Result<Response, Problem> {
+    match time::timeout(gateway.config.ready_timeout, gateway.client.serves_local_reads()).await {
+        Ok(Ok(true)) => Ok(plain_text("ready\n")),
+        Ok(Ok(false)) => Err(Problem::new(Reason::Unavailable, "the server has no data yet, or has stalled")),
+        Ok(Err(error)) => Err(no_answer(error.message())),
+        Err(_elapsed) => Err(no_answer("the health check timed out")),
+    }
+}
+
 /// Returns an error with the reason if the server behind the gateway does not accept writes.
 pub(crate) async fn check_ready(gateway: &Gateway) -> Result<(), Problem> {
     let status = gateway.client.status().timeout(gateway.config.ready_timeout).send().await;

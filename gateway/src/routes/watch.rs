@@ -69,6 +69,10 @@ pub(crate) struct WatchParameters {
     /// Keep the session in `Quorate-Session` alive while a long poll waits. If that fails, the poll returns early.
     #[serde(default)]
     keep_session: bool,
+    /// With `local`, the watch also starts without a quorum, from a state that may be old. Bookmarks and long polls then
+    /// have `stale`.
+    #[param(inline)]
+    consistency: Option<options::Consistency>,
 }
 
 impl WatchParameters {
@@ -182,6 +186,7 @@ impl StartPoint {
     /// Configures the watch at `index`.
     fn apply(&self, index: usize, watch: WatchBuilder) -> WatchBuilder {
         let watch = match self.position(index) {
+            Some(WatchPosition { zxid, index: Some(WatchPosition::DENIED) }) => watch.from(zxid, None).after_denial(),
             Some(position) => watch.from(position.zxid, position.index),
             None => watch,
         };
@@ -197,8 +202,8 @@ impl StartPoint {
 ///
 /// The stream has these events: `created`, `changed` and `deleted`; `children` for a child of a path that is watched
 /// with `children=true`; `bookmark`, which only advances the id, so that less is repeated after an interruption; and
-/// `reset` if the servers' history no longer includes the next change. After a `reset`, discard your state: the present
-/// state follows, and a `bookmark` marks its end.
+/// `reset` if the servers' history no longer includes the next change, or you have gained or lost access to znodes. After a
+/// `reset`, discard your state: the present state follows, and a `bookmark` marks its end.
 ///
 /// An event id has a position `<zxid>.<index>` for each path, separated by commas, then `-` and the id of the timeline,
 /// which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
@@ -239,7 +244,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let kind = parameters.kind()?;
     let (format, wait) = parameters.format(&parts.headers)?;
     let start_point = StartPoint::parse(&parameters, &parts.headers)?;
-    let consistency = None;
+    let is_local = parameters.consistency == Some(options::Consistency::Local);
+    let consistency = parameters.consistency.filter(|_| !is_local);
     let options = options::parse_read(config, &parts.headers, consistency)?;
     let permit = gateway.acquire_stream_permit()?;
     let keeping = match (parameters.keep_session, &options.session, wait) {
@@ -253,6 +259,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let client = gateway.client_for_timeline(start_point.timeline());
     let builders = parameters.path.iter().enumerate().map(|(index, path)| {
         let watch = client.watch(path).kind(kind).options(options.clone()).fail_when_stale();
+        let watch = if is_local { watch.allow_stale_start() } else { watch };
         let watch =
             if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
         start_point.apply(index, if parameters.data { watch.with_data() } else { watch })
@@ -264,6 +271,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         with_data: parameters.data,
         position: start_point.position(index),
         is_in_initial_state: start_point == StartPoint::Initial,
+        doubt: None,
     });
     let mut encoder = EventEncoder::new(tracked.collect(), format, config.metrics.clone());
     let Ok(started) =
@@ -317,6 +325,7 @@ async fn await_start(
             unstarted -= 1;
         }
         encoder.set_timeline(watches.timeline().map(|timeline| timeline.id));
+        encoder.set_doubt(index, watches.doubt());
         encoder.push(index, event);
     }
     Ok(zxid)

@@ -138,7 +138,9 @@ async fn raw_data_short_responses_and_watches_are_not_compressed() {
     assert_eq!((raw.header("content-encoding"), raw.body.len()), ("", 5_000));
     let short = get_gzip(&gateway(&server_with_data(5)), "/v1/znodes/a", "application/vnd.quorate+json").await;
     assert_eq!(short.header("content-encoding"), "");
-    let fake = FakeServer::with_watch_items(|_| vec![v1::watch_item::Item::Created(v1::WatchCreated { zxid: 0x10 })]);
+    let fake = FakeServer::with_watch_items(|_| {
+        vec![v1::watch_item::Item::Created(v1::WatchCreated { zxid: 0x10, ..Default::default() })]
+    });
     let polled = get_gzip(&gateway(&fake), "/v1/watch?path=/a&wait=1ms", "*/*").await;
     assert_eq!((polled.status, polled.header("content-encoding")), (StatusCode::OK, ""));
     let off = router(server_with_data(5_000).client(), Config { compression: false, ..Config::default() });

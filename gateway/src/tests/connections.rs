@@ -323,7 +323,9 @@ async fn connections_of_one_address_are_limited() {
 
 #[tokio::test]
 async fn shutdown_drains_requests_and_ends_streams() {
-    let fake = FakeServer::with_watch_items(|_| vec![v1::watch_item::Item::Created(v1::WatchCreated { zxid: 0x10 })]);
+    let fake = FakeServer::with_watch_items(|_| {
+        vec![v1::watch_item::Item::Created(v1::WatchCreated { zxid: 0x10, ..Default::default() })]
+    });
     let gateway = TestGateway::start(&fake, Config::default()).await;
     let mut events = gateway.connect().await;
     events.write("GET /v1/watch?path=/a HTTP/1.1\r\nHost: localhost\r\n\r\n").await;

@@ -8,7 +8,7 @@ use v1::watch_item::Item;
 use super::*;
 
 fn created(zxid: u64) -> Item {
-    Item::Created(v1::WatchCreated { zxid })
+    Item::Created(v1::WatchCreated { zxid, ..Default::default() })
 }
 
 fn events(zxid: u64, changes: &[(u32, v1::EventType, &str)]) -> Item {

@@ -187,7 +187,7 @@ async fn event_stream_ends_when_its_token_expires() {
     let fake = FakeServer::with_watch_items(|_| {
         let (reason, name) = (v1::ErrorReason::AuthFailed.into(), Some("TOKEN_EXPIRED".to_owned()));
         let error = Some(v1::Error { reason, name, ..Default::default() });
-        let created = Item::Created(v1::WatchCreated { zxid: 0x10 });
+        let created = Item::Created(v1::WatchCreated { zxid: 0x10, ..Default::default() });
         vec![created, Item::Canceled(v1::WatchCanceled { error, ..Default::default() })]
     });
     let gateway = gateway_with_tokens(&fake.requiring_tokens());

@@ -18,9 +18,13 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use super::Config;
 use super::route::{IncomingBody, Router};
 
+/// The name under which a server is SERVING while it serves local reads, which need no quorum.
+const LOCAL: &str = "local";
+
 /// Known services; the empty name is the whole server.
 const SERVICES: &[&str] = &[
     "",
+    LOCAL,
     "quorate.v1.ZnodeService",
     "quorate.v1.SessionService",
     "quorate.v1.WatchService",
@@ -53,12 +57,13 @@ struct Health {
 }
 
 impl Health {
-    fn status(Handles { published, clock, .. }: &Handles) -> ServingStatus {
-        if published.is_serving() && !published.is_stalled(clock) && !published.has_failing_relays() {
-            ServingStatus::Serving
+    fn status(Handles { published, clock, .. }: &Handles, service: &str) -> ServingStatus {
+        let serves = if service == LOCAL {
+            published.has_data()
         } else {
-            ServingStatus::NotServing
-        }
+            published.is_serving() && !published.has_failing_relays()
+        };
+        if serves && !published.is_stalled(clock) { ServingStatus::Serving } else { ServingStatus::NotServing }
     }
 }
 
@@ -78,16 +83,16 @@ impl health_server::Health for Health {
         if !SERVICES.contains(&service.as_str()) {
             return Err(Status::not_found(format!("unknown service {service:?}")));
         }
-        Ok(tonic::Response::new(response(Health::status(&self.handles))))
+        Ok(tonic::Response::new(response(Health::status(&self.handles, service))))
     }
 
     async fn watch(&self, request: Request<HealthCheckRequest>) -> Result<tonic::Response<Self::WatchStream>, Status> {
-        let is_known = SERVICES.contains(&request.get_ref().service.as_str());
+        let known = SERVICES.iter().find(|name| **name == request.get_ref().service);
         let handles = Arc::clone(&self.handles);
         let mut last = None;
         let ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(self.interval));
         let changes = ticks.filter_map(move |_| {
-            let now = if is_known { Health::status(&handles) } else { ServingStatus::ServiceUnknown };
+            let now = known.map_or(ServingStatus::ServiceUnknown, |service| Health::status(&handles, service));
             (last.replace(now) != Some(now)).then(|| Ok(response(now)))
         });
         Ok(tonic::Response::new(Box::pin(changes)))
@@ -111,7 +116,7 @@ mod tests {
         let now_ms = driver.handles.clock.now().monotonic_ms;
         for (turn_ms, status) in [(now_ms - 1_001, ServingStatus::NotServing), (now_ms, ServingStatus::Serving)] {
             driver.begin_turn(turn_ms);
-            assert_eq!(Health::status(&driver.handles), status);
+            assert_eq!(Health::status(&driver.handles, ""), status);
         }
     }
 }

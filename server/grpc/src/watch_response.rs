@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn clients_decode_all_watch_ids() {
         let mut encoder = WatchIdEncoder::default();
-        let created = v1::watch_item::Item::Created(v1::WatchCreated { zxid: 7 });
+        let created = v1::watch_item::Item::Created(v1::WatchCreated { zxid: 7, ..Default::default() });
         let lists = [vec![1], vec![1], vec![u64::MAX, 0, 300], (1..=5_000).collect::<Vec<u64>>(), vec![1]];
         let items = lists.iter().map(|ids| {
             let ids: Vec<WatchId> = ids.iter().copied().map(WatchId).collect();

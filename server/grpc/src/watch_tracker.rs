@@ -82,7 +82,7 @@ impl WatchTracker {
     /// the error of the rejected watch to the item.
     pub(super) fn on_item(&mut self, watches: &[WatchId], item: &mut WatchItem) {
         match item {
-            WatchItem::Created(_) => self.active.extend(watches),
+            WatchItem::Created(..) => self.active.extend(watches),
             WatchItem::Canceled { error, .. } => {
                 // The replica rejects a second watch with the same id by this code, and ends the first.
                 let is_duplicate = error.as_ref().is_some_and(|error| error.code() == Code::BadArguments);
@@ -199,7 +199,7 @@ mod tests {
         /// Creates a watch that begins with the next change.
         fn start(&mut self, id: WatchId) {
             let tag = self.create(id);
-            self.watches.on_item(&[id], &mut WatchItem::Created(Zxid(1)));
+            self.watches.on_item(&[id], &mut WatchItem::Created(Zxid(1), None));
             self.succeed(tag);
         }
 
@@ -254,7 +254,7 @@ mod tests {
         let tag = fixture.create(ID);
         fixture.succeed(tag);
         assert!(!fixture.watches.is_empty());
-        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(1)));
+        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(1), None));
         fixture.end(ID, Some(Code::Lagged));
         assert!(fixture.watches.is_empty());
     }
@@ -304,7 +304,7 @@ mod tests {
         fixture.end(ID, None);
         fixture.succeed(cancel);
         assert!(!fixture.watches.is_empty());
-        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2)));
+        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2), None));
         fixture.succeed(second);
         assert!(!fixture.watches.is_empty());
         assert_eq!(fixture.watches.pending(), 0);
@@ -318,7 +318,7 @@ mod tests {
         fixture.end(ID, Some(Code::Lagged));
         fixture.succeed(second);
         assert!(!fixture.watches.is_empty(), "`Created` and the initial state follow");
-        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2)));
+        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2), None));
         fixture.end(ID, None);
         assert!(fixture.watches.is_empty());
     }
@@ -358,7 +358,7 @@ mod tests {
         assert_eq!(fixture.last_tag(), third, "the client's request already cancels the first watch");
         assert_eq!(fixture.end(ID, None), Some(behind));
         fixture.succeed(cancel);
-        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2)));
+        fixture.watches.on_item(&[ID], &mut WatchItem::Created(Zxid(2), None));
         fixture.succeed(third);
         assert!(!fixture.watches.is_empty());
     }

@@ -236,7 +236,7 @@ pub enum SessionEnd {
 #[derive(Clone, Debug, PartialEq)]
 pub enum WatchItem {
     /// The first item: every matching change after this txn follows.
-    Created(Zxid),
+    Created(Zxid, Option<quorate_types::FoundAccess>),
     /// The matching changes of one txn, or a part of the initial state. Shared by all receivers.
     Events(alloc::sync::Arc<[Event]>),
     /// The initial state, which is exact at this txn, is complete.

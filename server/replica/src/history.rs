@@ -12,11 +12,13 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{Change, Resume, Zxid};
 
+mod acl_log;
 mod changes;
 mod protections;
 mod segment;
 mod znode_changes;
 
+pub(crate) use acl_log::LoggedAcl;
 pub(crate) use changes::{ChangeRef, Changes};
 use protections::Protection;
 use segment::Segment;
@@ -48,6 +50,8 @@ pub struct ChangeHistory {
     bytes_max: usize,
     /// Oldest first.
     protections: VecDeque<Protection>,
+    /// Oldest first.
+    acl_log: Vec<LoggedAcl>,
 }
 
 /// A position in the history: before the change with index `from` in the txn with sequence number `txn`.
@@ -93,7 +97,16 @@ impl ChangeHistory {
     #[must_use]
     pub fn new(start: Zxid, bytes_max: usize) -> ChangeHistory {
         let (segments, protections) = (VecDeque::new(), VecDeque::new());
-        ChangeHistory { segments, next: 0, start, end: start, complete_bytes: 0, bytes_max, protections }
+        ChangeHistory {
+            segments,
+            next: 0,
+            start,
+            end: start,
+            complete_bytes: 0,
+            bytes_max,
+            protections,
+            acl_log: Vec::new(),
+        }
     }
 
     /// Appends the changes of a txn, and drops the oldest segments above the limit.

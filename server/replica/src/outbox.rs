@@ -245,7 +245,7 @@ impl Outbox {
 
     fn push_watch(&mut self, mut watches: WatchIds, item: WatchItem) {
         match &item {
-            WatchItem::Created(zxid) => {
+            WatchItem::Created(zxid, _) => {
                 for watch in watches.iter() {
                     self.start_zxids.insert(*watch, *zxid);
                 }
@@ -367,7 +367,7 @@ impl Outbox {
                     continue;
                 }
                 let resume = match item {
-                    WatchItem::Created(_) | WatchItem::Canceled { .. } => continue,
+                    WatchItem::Created(..) | WatchItem::Canceled { .. } => continue,
                     WatchItem::Synced(zxid) | WatchItem::Progress(zxid) => *zxid,
                     WatchItem::Events(events) => {
                         let zxid = events.first().map_or(Zxid::ZERO, |event| event.zxid);
@@ -430,7 +430,7 @@ fn cancels_two_watches(item: &WatchItem) -> bool {
 /// stays in the queue when the outbox cancels the watch.
 fn is_boundary(item: &WatchItem) -> bool {
     match item {
-        WatchItem::Created(_) | WatchItem::Canceled { .. } => true,
+        WatchItem::Created(..) | WatchItem::Canceled { .. } => true,
         WatchItem::Events(_) | WatchItem::Synced(_) | WatchItem::Progress(_) => false,
     }
 }
@@ -501,7 +501,7 @@ pub fn delivery_bytes(delivery: &Delivery) -> usize {
 fn item_bytes(watches: usize, item: &WatchItem) -> usize {
     let events = match item {
         WatchItem::Events(events) => events.iter().map(event_bytes).sum(),
-        WatchItem::Created(_) | WatchItem::Synced(_) | WatchItem::Progress(_) | WatchItem::Canceled { .. } => 0,
+        WatchItem::Created(..) | WatchItem::Synced(_) | WatchItem::Progress(_) | WatchItem::Canceled { .. } => 0,
     };
     DELIVERY_BYTES + watches * size_of::<WatchId>() + events
 }

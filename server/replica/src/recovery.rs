@@ -111,6 +111,7 @@ impl Recovery {
             FrameKind::Txn => {
                 let txn = decode(frame.zxid(), frame.payload())?;
                 self.watch_history.add_protections(frame.zxid(), &txn);
+                self.watch_history.add_unknown_acl_changes(frame.zxid(), &txn);
                 match txn.changes(frame.zxid()) {
                     Some(changes) => self.watch_history.push(frame.zxid(), changes),
                     // The record does not list its changes, so no watch can resume from before it.
@@ -130,6 +131,7 @@ impl Recovery {
             FrameKind::Txn => {
                 let txn = decode(zxid, frame.payload())?;
                 let changes = self.tree.apply(zxid, &txn);
+                self.watch_history.add_acl_changes(zxid, self.tree.acl_changes());
                 self.watch_history.add_protections(zxid, &txn);
                 match txn.replaces_state() {
                     true => self.watch_history.push_gap(zxid),

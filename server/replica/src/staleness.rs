@@ -28,6 +28,8 @@ pub(crate) struct Staleness {
     requested_ms: Option<u64>,
     /// Whether the state was current at the end of the last turn.
     was_current: bool,
+    /// Whether this server has begun without data, and has not been current yet. Any znode could be missing.
+    is_filling: bool,
     /// Since when the state may be too old, while clients still expect a current one.
     stale_since_ms: Option<u64>,
     /// When this server last lost its leader, or its leadership.
@@ -47,6 +49,7 @@ impl Staleness {
             expected,
             requested_ms,
             was_current: false,
+            is_filling: false,
             stale_since_ms,
             leader_lost_ms,
             flushed_ms,
@@ -67,7 +70,9 @@ impl Staleness {
             | LocalOp::Status
             | LocalOp::Inspect(_)
             | LocalOp::Snapshot => false,
-            _ => request.consistency != Consistency::Local && !self.is_current(cx.now_ms()),
+            _ if self.is_current(cx.now_ms()) => false,
+            LocalOp::Tenants(_) => request.consistency != Consistency::Local,
+            _ => request.consistency != Consistency::Local || self.is_filling || cx.tree.applied() == Zxid::ZERO,
         }
     }
 
@@ -128,6 +133,7 @@ impl Staleness {
     pub(crate) fn flush(&mut self, applied: Zxid, now_ms: u64) {
         self.on_applied(applied);
         self.was_current = self.is_current(now_ms);
+        self.is_filling = (self.is_filling || applied == Zxid::ZERO) && !self.was_current;
         if now_ms > core::mem::replace(&mut self.flushed_ms, now_ms) + STALL_MS {
             self.resumed_ms = now_ms;
         }

@@ -18,6 +18,7 @@
 //! | `job`, `initial`, `tree_stream`, `traversal` | the state of a subtree at one zxid |
 //! | `visibility`, `tenant_counts` | the boundary between tenants, and the number of watches of each tenant |
 //! | `work`, `slice`, `streams` | the work that is done in slices, as fast as the clients read |
+//! | `access` | ends the watches whose callers have gained or lost access |
 //! | `replaced` | ends all streams when the state is replaced |
 //! | `zookeeper`, `tables` | ZooKeeper watches |
 //! | `sample` | who watches what, for operators |
@@ -44,6 +45,7 @@ use quorate_types::{
 use crate::history::{ChangeHistory, Changes};
 use crate::{Effects, Map, limits};
 
+mod access;
 mod catchup;
 mod event_fanout;
 pub(crate) mod ids;
@@ -169,6 +171,8 @@ impl Watches {
     /// it, and before any reply that contains its changes.
     pub(crate) fn on_applied(&mut self, tree: &Tree, zxid: Zxid, changes: Vec<Change>, out: &mut Effects) {
         assert_eq!(tree.applied(), zxid, "events are emitted as soon as a txn is applied");
+        self.check_live_access(tree, &changes, out);
+        self.history.add_acl_changes(zxid, tree.acl_changes());
         if !changes.is_empty() {
             self.zookeeper.on_applied(tree.tenants(), &changes, out);
             let first = out.outbox.len();

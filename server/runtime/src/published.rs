@@ -42,6 +42,7 @@ pub struct Published {
     /// Read as a whole, so that no thread sees the zxid of one timeline with the id of another. Readers take no lock.
     header: AtomicCell<Header>,
     serving: AtomicBool,
+    has_data: AtomicBool,
     now_ms: AtomicU64,
     tenants: Registry,
     /// Whether `tenants` has any content. If not, calls need not lock it.
@@ -57,6 +58,7 @@ impl Published {
         Published {
             header: AtomicCell::new(Header { cluster, server, role: Role::Looking, ..Header::default() }),
             serving: AtomicBool::new(false),
+            has_data: AtomicBool::new(false),
             now_ms: AtomicU64::new(0),
             tenants: Registry::default(),
             has_tenants: AtomicBool::new(false),
@@ -75,6 +77,7 @@ impl Published {
         }
         if serving != self.is_serving() {
             self.serving.store(serving, Ordering::Release);
+            self.has_data.store(true, Ordering::Relaxed);
         }
     }
 
@@ -83,6 +86,7 @@ impl Published {
     pub fn set_recovered(&self, replica: &Replica) {
         let status = replica.status();
         self.set(status.role, status.epoch, status.applied, replica.tree().timeline(), false);
+        self.has_data.store(status.applied != Zxid::ZERO, Ordering::Relaxed);
         self.set_takeover(TakeoverView::of(replica, false));
         self.set_tenants(replica.tree().tenants());
     }
@@ -151,6 +155,11 @@ impl Published {
     /// Whether the driver has begun no turn for long. The status is then out of date, although API threads still answer.
     pub fn is_stalled(&self, clock: &Clock) -> bool {
         self.now_ms() != 0 && clock.monotonic_ms() > self.now_ms() + STALLED_MS
+    }
+
+    /// Whether the server serves local reads: it has started with data, or has caught up since.
+    pub fn has_data(&self) -> bool {
+        self.has_data.load(Ordering::Relaxed)
     }
 
     /// Whether the server serves writes.

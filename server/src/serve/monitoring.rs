@@ -36,7 +36,7 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Resources of the HTTP API that `health` serves.
-const HEALTH_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+const HEALTH_PATHS: [&str; 4] = ["/livez", "/readyz", "/readyz/local", "/metrics"];
 
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -371,7 +371,17 @@ pub fn digest_identity(credentials: &str) -> Identity {
 /// roles, which may change between two attempts of a request.
 #[must_use]
 pub fn caller_hash(caller: &Caller) -> u64 {
-    let identities = caller.identities.iter().filter(|identity| identity.scheme != "ip" && identity.scheme != ROLE);
+    hash_without(&["ip", ROLE], caller)
+}
+
+/// Hash of all that ACLs compare, except for the address, which differs between the proxies of one caller. Never 0.
+#[must_use]
+pub fn rights_hash(caller: &Caller) -> u64 {
+    hash_without(&["ip"], caller) << 2 | u64::from(passes_acls(caller)) << 1 | 1
+}
+
+fn hash_without(schemes: &[&str], caller: &Caller) -> u64 {
+    let identities = caller.identities.iter().filter(|identity| !schemes.contains(&identity.scheme.as_str()));
     let terms = identities.map(|Identity { scheme, id }| (scheme.as_str(), id.as_str()));
     let tenant = caller.tenant.iter().map(|tenant| ("tenant", tenant.as_str()));
     terms.chain(tenant).fold(0, |sum, (scheme, id)| {

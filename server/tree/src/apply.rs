@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::txn::RequestFingerprint;
 use quorate_types::{
-    Acl, Change, ChangeKind, NodeKind, SessionId, SessionSecret, TenantId, Txn, TxnBody, TxnOp, Zxid, path,
+    Acl, AclChange, Change, ChangeKind, NodeKind, SessionId, SessionSecret, TenantId, Txn, TxnBody, TxnOp, Zxid, path,
 };
 
 use crate::digest::Digest;
@@ -65,6 +65,12 @@ impl Tree {
             self.store_result(zxid, txn, fingerprint);
         }
         changes
+    }
+
+    /// The ACLs that the last txn has replaced, in order.
+    #[must_use]
+    pub fn acl_changes(&self) -> &[AclChange] {
+        &self.acl_changes
     }
 
     fn apply_op(&mut self, context: Context, op: &TxnOp) -> Option<Change> {
@@ -219,6 +225,7 @@ impl Tree {
         let id = self.lookup(path).unwrap_or_else(|| panic!("the txn sets the ACL of {path}, which does not exist"));
         let aversion = znode::next_version(self.slab[id].aversion);
         assert!(aversion == decided, "the new ACL version of {path} is {aversion}, but {decided} in the txn");
+        self.acl_changes.push(AclChange { path: path.into(), before: self.acl_of(id).clone(), after: acl.clone() });
         self.update_stat(id, path, |tree| {
             tree.replace_acl(id, path, acl);
             tree.slab[id].aversion = aversion;

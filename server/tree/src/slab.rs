@@ -89,6 +89,11 @@ impl<Id: Copy + From<u32> + Into<u32>, T> GradualSlab<Id, T> {
     }
 
     /// In the order of their ids.
+    pub fn values(&self) -> impl Iterator<Item = &T> {
+        self.chunks.iter().flatten().filter_map(|slot| if let Slot::Used(value) = slot { Some(value) } else { None })
+    }
+
+    /// In the order of their ids.
     pub fn into_values(self) -> impl Iterator<Item = T> {
         self.chunks.into_iter().flatten().filter_map(Slot::into_value)
     }

@@ -10,7 +10,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Acl, NodeKind, Path, SessionId, Stat, Takeover, Timeline, Zxid, path};
+use quorate_types::{Acl, AclChange, NodeKind, Path, SessionId, Stat, Takeover, Timeline, Zxid, path};
 use smallvec::SmallVec;
 
 use crate::acl_table::{AclId, AclTable};
@@ -58,6 +58,8 @@ pub struct Tree {
     pub(crate) digest: Digest,
     pub(crate) applied: Zxid,
     pub(crate) last_time_ms: i64,
+    /// Those of the last txn.
+    pub(crate) acl_changes: Vec<AclChange>,
     pub(crate) timeline: Option<Timeline>,
     pub(crate) takeover: Option<Takeover>,
     /// The digest of the znodes as ZooKeeper computes it, in its lower half. Only while the state follows ZooKeeper's.
@@ -136,6 +138,7 @@ impl Tree {
             digest: Digest::default(),
             applied: Zxid::ZERO,
             last_time_ms: 0,
+            acl_changes: Vec::new(),
             timeline: None,
             takeover: None,
             zookeeper_digest: None,
@@ -177,6 +180,7 @@ impl Tree {
     /// If `zxid` is not after [`Tree::applied`].
     pub fn advance(&mut self, zxid: Zxid) {
         assert!(zxid > self.applied, "{zxid:?} is not after the last applied zxid {:?}", self.applied);
+        self.acl_changes = Vec::new();
         if zxid.epoch() != self.applied.epoch() {
             // A restore ends with its epoch, see `restore`.
             self.end_restore();

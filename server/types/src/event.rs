@@ -50,3 +50,11 @@ pub struct Event {
     /// Data before the change, if known and requested.
     pub previous_data: Option<Bytes>,
 }
+
+/// The replacement of a znode's ACL. Watches have no event for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclChange {
+    pub path: String,
+    pub before: Acl,
+    pub after: Acl,
+}

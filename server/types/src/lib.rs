@@ -49,7 +49,7 @@ pub mod zxid;
 pub use acl::{Acl, AclEntry, Caller, Identity, Perms, SubtreeEntry};
 pub use code::{Code, Error};
 pub use ensemble::{Ensemble, MemberState, MemberStatus};
-pub use event::{Change, ChangeKind, Event};
+pub use event::{AclChange, Change, ChangeKind, Event};
 pub use explanation::{ExplanationQuery, Permit, Verdict};
 pub use features::Features;
 pub use frame::{Frame, FrameKind};
@@ -62,9 +62,9 @@ pub use names::Names;
 pub use path::Path;
 pub use reply::{Child, HistoryPage, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary};
 pub use request::{
-    ChangeFilter, Consistency, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition,
-    PreviousWatches, Proposal, ReadOp, Reconfigure, Request, RequestId, Resume, StreamTree, StreamWatch, Update,
-    WatchClass, WatchOp, WatchScope, WriteOp,
+    ChangeFilter, Consistency, FoundAccess, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin,
+    Precondition, PreviousWatches, Proposal, ReadOp, Reconfigure, Request, RequestId, Resume, StreamTree, StreamWatch,
+    Update, WatchAccess, WatchClass, WatchOp, WatchScope, WriteOp,
 };
 pub use restore::{Restore, RestoreTarget, TenantRestore};
 pub use scopes::Scopes;

@@ -566,6 +566,28 @@ pub struct StreamWatch {
     /// Maximum interval between messages: without events, the server sends progress markers. 0 for the server's
     /// default.
     pub progress_ms: u32,
+    /// If set, the watch ends when the caller gains or loses access to its znodes.
+    pub access: Option<WatchAccess>,
+}
+
+/// What a watch that reports changes of access expects at its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WatchAccess {
+    /// The caller may read the watched znode, if that exists.
+    pub is_required: bool,
+    /// The [`FoundAccess::caller_id`] of the watch that this one resumes.
+    pub caller_id: Option<u64>,
+    /// The [`FoundAccess::is_denied`] of that watch, if known.
+    pub was_denied: bool,
+}
+
+/// What such a watch has found at its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FoundAccess {
+    /// The watched znode exists, but the caller may not read it.
+    pub is_denied: bool,
+    /// Stands for the caller's names and roles.
+    pub caller_id: u64,
 }
 
 /// A request for a stream of a znode and its descendants.

@@ -295,7 +295,8 @@ impl Handshake {
     /// Whether the client gets a read-only connection if there is no quorum. As in ZooKeeper, a session that was opened
     /// with a quorum cannot be resumed on a read-only connection.
     fn allows_read_only(&self, request: &ConnectRequest<'_>) -> bool {
-        request.session_id == 0 && request.read_only == Some(true) && self.api.config.serves_read_only
+        let can_serve = self.api.config.serves_read_only && self.api.handles.published.has_data();
+        request.session_id == 0 && request.read_only == Some(true) && can_serve
     }
 }
 

@@ -26,8 +26,13 @@ pub(super) struct Belief {
 }
 
 impl Belief {
-    pub(super) fn has_reason(&self) -> bool {
-        !matches!(&*self.reason, "" | "TIMEOUT") && !self.reason.contains("no server has confirmed")
+    pub(super) fn has_reason(&self, is_silence: bool) -> bool {
+        let has_warned = !matches!(&*self.reason, "" | "TIMEOUT") || self.has_ended;
+        has_warned && (is_silence || !self.reason.contains("no server has confirmed"))
+    }
+
+    pub(super) fn is_lock(&self) -> bool {
+        self.kind == "lock"
     }
 
     fn set_stale(&mut self, reason: Option<&str>) {
@@ -55,6 +60,8 @@ impl Belief {
         if let Some(data) = line["data"].as_str().or(line["holders"][0]["data"].as_str()) {
             data.clone_into(&mut self.shows);
             self.set_stale(None);
+        } else if line.is_null() {
+            self.has_ended = true;
         } else if says(&["not current", ": lost ", "cannot register"]) {
             self.set_stale(line.as_str());
         } else if says(&["current again", ": registered"]) {
@@ -79,14 +86,14 @@ impl Beliefs {
             };
             println!("{source} {line}");
             for belief in self.all.iter_mut().filter(|belief| belief.source == source) {
-                assert!(!line.is_null(), "the program has ended: {belief:?}");
+                assert!(!line.is_null() || belief.owner == "command", "the program has ended: {belief:?}");
                 if belief.owner == "command" {
                     belief.on_line_of_command(&line)
                 } else {
                     belief.on_line_of_library(&line)
                 }
                 assert!(
-                    !belief.has_ended || !belief.has_worked || belief.kind == "watch",
+                    !belief.has_ended || !belief.has_worked || matches!(belief.kind, "watch" | "lock"),
                     "it has given up: {belief:?}"
                 );
             }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use quorate_client::recipes::{CachedNode, PersistentEphemeral, Services};
+use quorate_client::recipes::{CachedNode, Lock, PersistentEphemeral, Services};
 use quorate_client::{Client, Error, Health, WatchEvent};
 use quorate_tests::harness::RestClient;
 use serde_json::{Value, json};
@@ -40,8 +40,9 @@ impl Reporter {
     }
 
     pub(super) async fn use_library(self, client: Client) {
-        let error = self.consume(&client).await.unwrap_err();
-        self.write("ended", error.reason_name());
+        if let Err(error) = self.consume(&client).await {
+            self.write("ended", error.reason_name());
+        }
     }
 
     async fn consume(&self, client: &Client) -> Result<(), Error> {
@@ -65,6 +66,7 @@ impl Reporter {
             "cache" => {
                 let cache = CachedNode::start(client, &self.path);
                 self.report(&cache.health());
+                cache.ready().await?;
                 let mut states = cache.states();
                 states.mark_changed();
                 while states.changed().await.is_ok() {
@@ -74,15 +76,30 @@ impl Reporter {
             "discovery" => {
                 let instances = Services::new(client, "/app").follow("discovery");
                 self.report(&instances.health());
+                instances.ready().await?;
                 let mut states = instances.states();
                 states.mark_changed();
                 while states.changed().await.is_ok() {
                     self.write("shows", instances.all().len().to_string());
                 }
             }
+            "lock" => {
+                let session = client.open_session(Duration::from_secs(30)).await?;
+                let lock = Lock::new(&session, &self.path);
+                let error = match lock.acquire().await {
+                    Ok(guard) => {
+                        self.write("shows", "held");
+                        guard.lost().await
+                    }
+                    Err(error) => error,
+                };
+                self.write("ended", error.reason_name());
+                sleep(Duration::from_secs(15)).await;
+            }
             _ => {
                 let instance = PersistentEphemeral::start(client, &self.path, "", Duration::from_secs(10));
                 self.report(&instance.health());
+                instance.present().await?;
                 pending::<()>().await;
             }
         }
@@ -91,8 +108,8 @@ impl Reporter {
 
     /// A subscriber knows that it is stale when its stream has ended, or its poll has failed. It then starts again.
     pub(super) async fn use_gateway(self, rest: RestClient, token_file: PathBuf) {
-        loop {
-            let rest = rest.with_token(&std::fs::read_to_string(&token_file).unwrap());
+        while let Ok(token) = std::fs::read_to_string(&token_file) {
+            let rest = rest.with_token(&token);
             if self.kind == "cache" {
                 self.poll(&rest).await
             } else {
@@ -110,7 +127,9 @@ impl Reporter {
         };
         let mut events = rest.events(&target, None).await.ok()?;
         loop {
-            self.show(events.next().await.ok()??.json().pointer(pointer));
+            let event = events.next().await.ok()??.json();
+            self.show(event.pointer(pointer));
+            event.get("stale").inspect(|reason| self.write("stale", reason.as_str()));
         }
     }
 
@@ -119,6 +138,7 @@ impl Reporter {
         loop {
             let reply = rest.get(&format!("/v1/watch?path={}&data=true&wait=1m&{start}", self.path)).await.ok()?.json();
             reply["events"].as_array()?.iter().for_each(|event| self.show(event.get("data")));
+            reply.get("stale").inspect(|reason| self.write("stale", reason.as_str()));
             start = format!("from={}", reply["next"].as_str().filter(|_| reply["code"].is_null())?);
         }
     }

@@ -1,18 +1,26 @@
 //! `Front`: the proxy through which all consumers reach a server.
 
+use std::collections::BTreeMap;
 use std::future::pending;
+use std::sync::{Arc, Mutex};
 
+use quorate_tests::harness::CertificateAuthority;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::{Accept, TlsAcceptor};
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(super) enum Mode {
     PassTo(String),
     /// Closes each connection.
     Down,
-    /// Answers each call with `UNIMPLEMENTED`, as Envoy does.
-    NoRoute,
+    /// Shows a certificate of another authority.
+    Untrusted,
+    /// Answers each call with `UNIMPLEMENTED`, as Envoy does, and counts the calls of each method.
+    NoRoute(Arc<Mutex<BTreeMap<String, usize>>>),
     /// Connections stay open, and never pass anything on again.
     Silent,
 }
@@ -20,42 +28,59 @@ pub(super) enum Mode {
 pub(super) struct Front {
     pub(super) address: String,
     pub(super) mode: watch::Sender<Mode>,
+    pub(super) authority: CertificateAuthority,
 }
 
 impl Front {
     pub(super) async fn start() -> Front {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, (mode, modes)) = (listener.local_addr().unwrap().to_string(), watch::channel(Mode::Down));
+        let authority = CertificateAuthority::new();
+        let (trusted, untrusted) = (acceptor(&authority), acceptor(&CertificateAuthority::new()));
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                tokio::spawn(serve(client, modes.clone()));
+                let acceptor = if matches!(*modes.borrow(), Mode::Untrusted) { &untrusted } else { &trusted };
+                client.set_nodelay(true).unwrap();
+                tokio::spawn(serve(client, acceptor.clone(), modes.clone()));
             }
         });
-        Front { address, mode }
+        Front { address, mode, authority }
     }
 }
 
-async fn serve(mut client: TcpStream, mut modes: watch::Receiver<Mode>) {
+fn acceptor(authority: &CertificateAuthority) -> TlsAcceptor {
+    let files = authority.issue("127.0.0.1");
+    let (cert, key) = (PemObject::from_pem_file(files.cert).unwrap(), PemObject::from_pem_file(files.key).unwrap());
+    let mut config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    TlsAcceptor::from(Arc::new(config))
+}
+
+async fn serve(mut client: TcpStream, acceptor: TlsAcceptor, mut modes: watch::Receiver<Mode>) {
     let mode = modes.borrow_and_update().clone();
     tokio::select! {
-        _ = serve_in(&mode, &mut client) => {}
+        _ = serve_in(&mode, acceptor.accept(&mut client)) => {}
         _ = modes.changed() => {}
     }
-    if mode == Mode::Silent || *modes.borrow() == Mode::Silent {
+    if matches!(mode, Mode::Silent) || matches!(*modes.borrow(), Mode::Silent) {
         pending::<()>().await;
     }
 }
 
-async fn serve_in(mode: &Mode, client: &mut TcpStream) -> Option<()> {
+async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>) -> Option<()> {
     match mode {
         Mode::PassTo(server) => {
-            copy_bidirectional(client, &mut TcpStream::connect(server).await.ok()?).await.ok().map(drop)
+            let mut server = TcpStream::connect(server).await.ok()?;
+            server.set_nodelay(true).ok()?;
+            copy_bidirectional(&mut client.await.ok()?, &mut server).await.ok().map(drop)
         }
+        Mode::Untrusted => client.await.ok().map(drop),
         Mode::Down | Mode::Silent => None,
-        Mode::NoRoute => {
-            let mut connection = h2::server::handshake(client).await.ok()?;
+        Mode::NoRoute(calls) => {
+            let mut connection = h2::server::handshake(client.await.ok()?).await.ok()?;
             loop {
-                let (_, mut reply) = connection.accept().await?.ok()?;
+                let (call, mut reply) = connection.accept().await?.ok()?;
+                *calls.lock().unwrap().entry(call.uri().path().to_owned()).or_default() += 1;
                 let response = http::Response::builder().header("content-type", "application/grpc");
                 let response = response.header("server", "proxy").header("grpc-status", "12");
                 // Fails if the client has cancelled the call.

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use quorate_client::{Client, Consistency, Stat};
+use quorate_client::{Client, Consistency, Stat, Tls};
 use quorate_simulation::report;
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, quorate_command, remove_settings, server_binary};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep};
 
@@ -25,7 +25,7 @@ enum Source {
     Library(Program),
     Rust(Client),
     Gateway(Gateway),
-    Command { _running: Program },
+    Command { arguments: String, _running: Option<Program> },
 }
 
 pub(super) struct Stage {
@@ -37,9 +37,13 @@ pub(super) struct Stage {
     pub(super) ensemble: Ensemble,
     front: Front,
     issuer: Issuer,
+    /// Has the key for the tokens of the consumers.
+    signer: Issuer,
     /// No misfortune of the consumers hits this client.
-    operator: Client,
-    truth: u64,
+    pub(super) operator: Client,
+    pub(super) truth: u64,
+    /// Whether the libraries accept old data at the start, and require access.
+    pub(super) has_start_options: bool,
     /// Number of registrations of each library, and of the command line.
     instances: usize,
 }
@@ -47,16 +51,18 @@ pub(super) struct Stage {
 impl Stage {
     /// The only server that the consumers can reach.
     pub(super) const SERVER: u8 = 1;
+    pub(super) const OTHERS: [u8; 2] = [2, 3];
     pub(super) const SCOPES: [&str; 2] = ["znode:read", "znode:write"];
 
-    pub(super) async fn start(instances: usize) -> Stage {
-        let issuer = Issuer::new(&[]);
+    pub(super) async fn start(instances: usize, program: Option<PathBuf>) -> Stage {
+        let (issuer, signer) = (Issuer::new(&[]), Issuer::new(&[]));
+        issuer.publish_key_of(&signer);
         fs::write(issuer.auth_file().with_file_name("root.pub"), issuer.public_key_pem()).unwrap();
         permit(&issuer, &Stage::SCOPES);
         let arguments = vec![format!("--auth={}", issuer.auth_file().display())];
-        let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..Default::default() });
+        let ensemble = Ensemble::start_with(EnsembleOptions { arguments, program, ..Default::default() });
         ensemble.leader().await;
-        let operator = ensemble.client(&ensemble.others(Stage::SERVER)).token(root_token(&issuer));
+        let operator = ensemble.client(&Stage::OTHERS).token(root_token(&issuer));
         let operator = operator.allow_token_without_tls().build();
         for name in ["", "/watch", "/cache", "/leader", "/leader/_c_a-lock-0000000000", "/discovery", "/instances"] {
             let data = if name == "/leader" { "" } else { "0" };
@@ -65,25 +71,47 @@ impl Stage {
         let ((lines, incoming), front) = (unbounded_channel(), Front::start().await);
         let (title, beliefs) = ("Start".to_owned(), Beliefs { all: Vec::new(), lines: incoming });
         let sources = Vec::new();
-        let stage = Stage { title, beliefs, sources, lines, ensemble, front, issuer, operator, truth: 0, instances };
-        stage.hand_out(&stage.issuer.token(&Stage::SCOPES));
+        let stage = Stage {
+            title,
+            beliefs,
+            sources,
+            lines,
+            ensemble,
+            front,
+            issuer,
+            signer,
+            operator,
+            truth: 0,
+            has_start_options: false,
+            instances,
+        };
+        stage.hand_out(json!({}));
+        stage.pass_to("grpc");
         stage
     }
 
     /// Returns when the programs of all libraries run.
-    pub(super) async fn start_consumers(&mut self) {
+    pub(super) async fn start_programs(&mut self) {
         let address = self.front.address.clone();
-        for owner in ["python", "go", "typescript", "java"] {
-            let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(owner).join("contender");
-            let mut program = self.spawn(&program, &address);
+        for owner in ["python", "asyncio", "go", "typescript", "java"] {
+            let (library, option) = if owner == "asyncio" { ("python", "--asyncio") } else { (owner, "") };
+            let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(library).join("contender");
+            let mut program = self.spawn(self.sources.len(), &program, &format!("{option} {address}"));
             program.send(&json!({"op": "ping"}));
             assert_eq!(self.beliefs.lines.recv().await, Some((self.sources.len(), json!({}))));
             self.add(owner, Source::Library(program), self.of_library(owner));
         }
-        let client = Client::builder().addresses([&address]).token_file(self.file("token")).build();
+        let ca = self.front.authority.ca();
+        let client =
+            Client::builder().addresses([&address]).token_file(self.file("token")).tls(Tls::new().ca_file(&ca));
+        let client = if self.has_start_options { client.allow_stale_start().require_access() } else { client }.build();
         self.add("rust", Source::Rust(client), self.of_library("rust"));
         let consumers = ["watch", "cache", "leader"].map(|kind| (kind, format!("/app/{kind}")));
-        self.add("gateway", Source::Gateway(Gateway::start(&[&address], &["--tokens"])), consumers.into());
+        self.add(
+            "gateway",
+            Source::Gateway(Gateway::start(&[&address], &["--tokens", "--ca", ca.to_str().unwrap()])),
+            consumers.into(),
+        );
         for (kind, path) in self.of_library("command") {
             let arguments = match kind {
                 "cache" => format!("watch {path} --exec -- cat"),
@@ -91,10 +119,18 @@ impl Stage {
                 "registration" => format!("register {path} --keep-trying"),
                 _ => continue,
             };
-            let source = Source::Command { _running: self.spawn(server_binary(), &arguments) };
-            self.add("command", source, vec![(kind, path)]);
+            self.add("command", Source::Command { arguments, _running: None }, vec![(kind, path)]);
         }
+    }
+
+    pub(super) fn start_consumers(&mut self) {
         (0..self.beliefs.all.len()).for_each(|index| self.consume(index));
+    }
+
+    /// Starts a command that keeps a copy of `/app/cache`.
+    pub(super) fn start_command(&mut self, arguments: String) {
+        self.add("command", Source::Command { arguments, _running: None }, vec![("cache", "/app/cache".to_owned())]);
+        self.consume(self.beliefs.all.len() - 1);
     }
 
     fn of_library(&self, owner: &str) -> Vec<(&'static str, String)> {
@@ -109,16 +145,18 @@ impl Stage {
         self.beliefs.all.extend(consumers.into_iter().map(belief));
     }
 
-    fn spawn(&self, program: &Path, arguments: &str) -> Program {
+    fn spawn(&self, source: usize, program: &Path, arguments: &str) -> Program {
         let mut shell = Command::new("sh");
         remove_settings(&mut shell);
         shell.args(["-c", &format!(r#"exec "$0" {arguments} 2>&1"#)]).arg(program);
         shell.envs(["TOKEN_FILE", "QUORATE_TOKEN_FILE"].map(|name| (name, self.file("token"))));
         shell.env("QUORATE_SERVER", &self.front.address).env("LOG_LEVEL", "warn");
-        Program::spawn(self.sources.len(), shell, self.lines.clone())
+        shell.envs(["CA_FILE", "QUORATE_CA"].map(|name| (name, self.front.authority.ca())));
+        shell.envs(self.has_start_options.then_some(("START_OPTIONS", "1")));
+        Program::spawn(source, shell, self.lines.clone())
     }
 
-    fn consume(&mut self, index: usize) {
+    pub(super) fn consume(&mut self, index: usize) {
         let (token_file, belief) = (self.file("token"), &mut self.beliefs.all[index]);
         belief.has_ended = false;
         let (source, kind, path) = (belief.source, belief.kind, belief.path.clone());
@@ -127,7 +165,11 @@ impl Stage {
             Source::Library(program) => program.send(&json!({"op": "consume", "kind": kind, "path": belief.path})),
             Source::Rust(client) => drop(tokio::spawn(reporter.use_library(client.clone()))),
             Source::Gateway(gateway) => drop(tokio::spawn(reporter.use_gateway(gateway.rest(), token_file))),
-            Source::Command { .. } => {}
+            Source::Command { arguments, .. } => {
+                let arguments = std::mem::take(arguments);
+                let _running = Some(self.spawn(source, server_binary(), &arguments));
+                self.sources[source] = Source::Command { arguments, _running };
+            }
         }
     }
 
@@ -137,16 +179,24 @@ impl Stage {
         report::note(&format!("misfortune {}: told after {:.1?}", self.title, start.elapsed()));
     }
 
-    /// Changes the truth. Starts the consumers again that may end, and have done so.
-    pub(super) async fn all_are_current(&mut self, limit: Duration) {
-        let start = Instant::now();
+    pub(super) async fn all_are_current(&mut self) {
         self.change_truth().await;
+        self.all_show_the_truth().await;
+    }
+
+    /// Starts the consumers again that may end, and have done so.
+    pub(super) async fn all_show_the_truth(&mut self) {
+        let (start, limit) = (Instant::now(), super::CURRENT);
         let (what, truth) = (format!("{} after {}", self.truth, self.title), self.truth.to_string());
-        let is_done = |it: &Belief| it.has_ended || it.is_current && (it.kind == "registration" || it.shows == truth);
+        let is_done = |it: &Belief| {
+            it.is_lock() || it.has_ended || it.is_current && (it.kind == "registration" || it.shows == truth)
+        };
         let registrations = self.beliefs.all.iter().filter(|belief| belief.kind == "registration").count();
         loop {
             self.beliefs.wait(&what, limit.saturating_sub(start.elapsed()), is_done).await;
-            let ended: Vec<_> = (0..self.beliefs.all.len()).filter(|at| self.beliefs.all[*at].has_ended).collect();
+            let ended: Vec<_> = (0..self.beliefs.all.len())
+                .filter(|at| self.beliefs.all[*at].has_ended && !self.beliefs.all[*at].is_lock())
+                .collect();
             if ended.is_empty() && self.instances().await.num_children as usize == registrations {
                 break;
             }
@@ -158,7 +208,7 @@ impl Stage {
         report::note(&format!("misfortune {}: current after {:.1?}", self.title, start.elapsed()));
     }
 
-    async fn change_truth(&mut self) {
+    pub(super) async fn change_truth(&mut self) {
         self.truth += 1;
         let (client, text) = (&self.operator, self.truth.to_string());
         let leader = |number: u64| format!("/app/leader/_c_a-lock-{number:010}");
@@ -177,56 +227,57 @@ impl Stage {
         self.operator.get("/app/instances").consistency(Consistency::Linearizable).await.unwrap().stat
     }
 
-    pub(super) fn open_front(&self) {
-        self.front.mode.send_replace(Mode::PassTo(self.ensemble.server(Stage::SERVER).address("grpc").to_owned()));
+    pub(super) fn set_front(&self, mode: Mode) {
+        self.front.mode.send_replace(mode);
     }
 
-    pub(super) async fn behind(&mut self, mode: Mode, told: Duration) {
-        self.front.mode.send_replace(mode);
-        self.change_truth().await;
-        self.all_are_told(told).await;
-        self.open_front();
+    pub(super) fn pass_to(&self, api: &str) {
+        self.set_front(Mode::PassTo(self.ensemble.server(Stage::SERVER).address(api).to_owned()));
     }
 
     pub(super) async fn restart(&mut self, id: u8) {
         self.ensemble.stop(id);
         self.ensemble.restart(id);
         if id == Stage::SERVER {
-            self.open_front();
+            self.pass_to("grpc");
         }
         self.ensemble.wait_until_serving(&[id]).await;
     }
 
     /// Restores a backup that is older than what the consumers show.
     pub(super) async fn go_back_in_time(&mut self) {
-        self.run(&["backup"]);
+        let file = self.file("backup").display().to_string();
+        self.run(&["backup", &file]);
         self.change_truth().await;
-        self.all_are_current(super::CURRENT).await;
-        self.run(&["restore", "--yes"]);
+        self.all_are_current().await;
+        self.run(&["restore", "--yes", &file]);
         self.truth -= 2;
     }
 
-    fn run(&self, arguments: &[&str]) {
+    /// Runs a command as the operator.
+    pub(super) fn run(&self, arguments: &[&str]) {
         let mut command = quorate_command();
-        command.args(arguments).arg(self.file("backup")).env("QUORATE_TOKEN", root_token(&self.issuer));
-        assert!(
-            command
-                .env("QUORATE_SERVER", self.ensemble.server(Stage::SERVER).address("grpc"))
-                .status()
-                .unwrap()
-                .success()
-        );
+        command.args(arguments).env("QUORATE_TOKEN", root_token(&self.issuer));
+        let output =
+            command.env("QUORATE_SERVER", self.ensemble.server(Stage::SERVER).address("grpc")).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
 
-    /// Makes the token of the consumers invalid. Returns the next one.
-    pub(super) fn replace_key(&self) -> String {
-        let next = Issuer::new(&[]);
-        self.issuer.publish_key_of(&next);
-        next.token(&Stage::SCOPES)
+    /// Makes the token of the consumers invalid.
+    pub(super) fn replace_key(&mut self) {
+        self.signer = Issuer::new(&[]);
+        self.issuer.publish_key_of(&self.signer);
     }
 
-    pub(super) fn hand_out(&self, token: &str) {
-        fs::write(self.file("next"), token).unwrap();
+    /// Makes the consumers use a token with these claims.
+    pub(super) fn force_token(&mut self, claims: Value) {
+        self.replace_key();
+        self.hand_out(claims);
+    }
+
+    pub(super) fn hand_out(&self, mut claims: Value) {
+        claims["scope"] = Stage::SCOPES.join(" ").into();
+        fs::write(self.file("next"), self.signer.token_with(&claims)).unwrap();
         fs::rename(self.file("next"), self.file("token")).unwrap();
     }
 
@@ -234,7 +285,7 @@ impl Stage {
         permit(&self.issuer, scopes);
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    pub(super) fn file(&self, name: &str) -> PathBuf {
         self.issuer.auth_file().with_file_name(name)
     }
 }

@@ -17,6 +17,7 @@ use crate::cluster::curl::{expect, hold_of};
 const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /livez", Access::Open, "/livez", ""),
     ("GET /readyz", Access::Open, "/readyz", ""),
+    ("GET /readyz/local", Access::Open, "/readyz/local", ""),
     ("GET /docs", Access::Open, "/docs", ""),
     ("GET /openapi.json", Access::Open, "/openapi.json", ""),
     ("GET /v1/gateway", Access::Open, "/v1/gateway", ""),

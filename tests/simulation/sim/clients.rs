@@ -335,6 +335,7 @@ impl Client {
                     None,
                 )
             }
+            74..77 if context.swarm.has_protection => (RequestKind::Other, self.change_secret(), None),
             74..78 => (RequestKind::Other, Op::Local(LocalOp::Touch), None),
             78..80 => match self.session.filter(|_| self.origin.is_some()) {
                 Some((id, _)) => (RequestKind::CloseSession, Op::EndSession(id), None),
@@ -468,6 +469,17 @@ impl Client {
             1 => WriteOp::SetData { path, data, precondition, create: None },
             _ => WriteOp::Create { path, data, acl, mode, parents: true },
         }))
+    }
+
+    /// Changes a znode that only watches read, or whether they may read it.
+    fn change_secret(&mut self) -> Op {
+        let (path, precondition) = (Path::new(format!("{}/secret", self.root())).unwrap(), Precondition::None);
+        let perms = if self.rng.coin() { Perms::ALL } else { Perms::WRITE.union(Perms::ADMIN) };
+        let acl = vec![AclEntry { perms, scheme: "world".into(), id: "anyone".into() }];
+        match self.rng.coin() {
+            true => WriteOp::SetAcl { path, acl, precondition }.into(),
+            false => WriteOp::SetData { path, data: None, precondition, create: Some(acl) }.into(),
+        }
     }
 
     /// Gives all sequential znodes another ACL in one txn. All clients keep their permissions.

@@ -13,7 +13,7 @@
 //! | SessionFence | the clients themselves, when their session moves |
 //! | ClientZxid, SyncFresh, RealTime | the clients themselves, at every reply |
 //! | LifetimeTruth, TxnTimes | `lifetimes`; `quiescence` checks that znodes are deleted after their lifetime |
-//! | WatchOrder | `watching` |
+//! | WatchOrder, WatchAccess | `watching` |
 //! | ErrorTruth | the clients themselves and `shared_znodes`, at every reply |
 //! | AckedWrites | `writes`, at the end |
 //! | Linearizable | `shared_znodes`, by a checker that ignores zxids; it also checks errors |

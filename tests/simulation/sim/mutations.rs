@@ -18,6 +18,10 @@ use crate::tenants;
 /// Maximum number of seeds until an error is found.
 const SEEDS_MAX: u64 = 20_000;
 
+/// Seeds that find the errors which few seeds find. They are tried first, which saves a quarter of an hour. A change of the
+/// simulator can make them useless: then put the high seeds of the next report here.
+const LUCKY_SEEDS: [u64; 5] = [221, 499, 730, 1_179, 2_712];
+
 /// Name and description of each error.
 const MUTATIONS: &[(&str, &str)] = &[
     ("answer-before-barrier", "a follower sends a reply before it has applied the state that the reply shows"),
@@ -56,6 +60,7 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("streams-outlive-leader", "a connection stays open although a request on it was lost with the old leader"),
     ("touches-not-reported", "a follower does not report session touches to its leader"),
     ("truncation-not-synced", "a log is truncated without a sync"),
+    ("watch-resumes-across-access", "a resumed watch continues although its caller has gained or lost access"),
     ("watch-resumes-across-restore", "a resumed watch continues although a restore has replaced the state"),
     ("watch-skips", "a resumed watch skips the events that it missed"),
 ];
@@ -128,7 +133,8 @@ fn each_is_found() {
     let rare: &[_] = if wanted.is_empty() { &[] } else { RARE };
     let find = |mutations: &[(&str, &str)], failure: fn(u64) -> Option<String>| {
         let mutations = mutations.iter().filter(|(name, _)| name.contains(&wanted));
-        run_mutations(mutations, || first_failure(failure), failure, |line| println!("{line}"))
+        let lucky = || LUCKY_SEEDS.into_iter().find_map(|seed| Some((seed, failure(seed)?)));
+        run_mutations(mutations, || lucky().or_else(|| first_failure(failure)), failure, |line| println!("{line}"))
     };
     let wrong = [
         find(MUTATIONS, failure),

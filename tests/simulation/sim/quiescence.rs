@@ -379,7 +379,7 @@ impl World {
         let Some(leader) = self.leader() else { panic!("Liveness: no leader") };
         let last = self.checker.history.last();
         let replayed = self.checker.history.replay(&self.checker.restores);
-        let changes = self.checker.history.changes();
+        let (changes, flips) = (self.checker.history.changes(), self.checker.history.access_flips());
         let restored = self.checker.restores.last(last);
         for server in &self.servers {
             let Some(process) = &server.process else { continue };
@@ -398,6 +398,7 @@ impl World {
         for client in &self.clients {
             assert!(client.watch.is_running, "Liveness: a watch does not run at the end");
             client.watch.check(&changes, restored);
+            client.watch.check_access(&flips);
         }
         let process = self.servers[leader.0].process.as_ref().expect("a leader runs");
         let tree = process.replica.tree();

@@ -208,6 +208,7 @@ impl Client {
             with_previous_data: rng.coin(),
             exclude: ChangeFilter::default(),
             progress_ms: 0,
+            access: None,
         }
     }
 }

@@ -98,7 +98,7 @@ pub(super) fn describe(delivery: &Delivery) -> Vec<(Position, String)> {
             let lines: Vec<String> = match item {
                 WatchItem::Events(events) => events.iter().map(|event| format!("{event:?}")).collect(),
                 WatchItem::Progress(_) => Vec::new(),
-                WatchItem::Created(_) => vec!["created".to_owned()],
+                WatchItem::Created(..) => vec!["created".to_owned()],
                 WatchItem::Synced(_) => vec!["synced".to_owned()],
                 WatchItem::Canceled { error, compacted, resume: _ } => {
                     vec![format!("canceled: {error:?}, compacted: {}", compacted.is_some())]

@@ -8,6 +8,7 @@ use quorate_client::{Acl, Client, Error, Perms, Reason, Stat, TreeNode};
 use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exposure::parent_of;
 
+#[derive(Clone)]
 pub(crate) struct Znode {
     pub(crate) path: String,
     pub(crate) acl: Acl,

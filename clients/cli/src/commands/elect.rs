@@ -50,7 +50,7 @@ pub struct Elect {
 
     /// Do not take part: print the leader's token and data, now and after each change; an empty line for no leader
     #[arg(long, conflicts_with_all = ONLY_FOR_CANDIDATES)]
-    observe: bool,
+    pub(crate) observe: bool,
 
     /// With --observe: number of lines after which to exit
     #[arg(short = 'n', long, value_name = "LINES", requires = "observe", conflicts_with_all = ONLY_FOR_CANDIDATES)]

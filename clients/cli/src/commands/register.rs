@@ -15,7 +15,7 @@ use crate::duration;
 use crate::exit::Failure;
 use crate::exposure::warn_if_open;
 use crate::guarded_command::{ChildProcess, result_of};
-use crate::outage::{START_PAUSE, stale_for};
+use crate::outage::{START_PAUSE, is_outage, stale_for};
 use crate::report::print_message;
 use crate::signals::Signals;
 
@@ -119,7 +119,7 @@ impl Register {
                 let advice = "give the instance a path of its own, such as /services/SERVICE/INSTANCE";
                 return Err(Failure::Usage(format!("{path} exists, and is not ephemeral: {advice}")));
             }
-            Err(error) if error.is_retryable() || self.keep_trying => {
+            Err(error) if is_outage(&error) || self.keep_trying => {
                 print_message(format_args!("quorate: cannot register {path} yet: {}", Failure::from(error)));
             }
             Err(error) => return Err(error.into()),
@@ -161,7 +161,7 @@ impl Register {
     async fn wait_for_refusal(&self, instance: &PersistentEphemeral) -> Error {
         let is_final = |error: &Error| {
             let passes = [Reason::SessionExpired, Reason::DiskFull, Reason::NoNode, Reason::NodeExists];
-            !(self.keep_trying || error.is_retryable() || error.is_foreign() || passes.contains(&error.reason()))
+            !(self.keep_trying || is_outage(error) || passes.contains(&error.reason()))
         };
         stale_for(&instance.health(), is_final).await
     }

@@ -1,8 +1,10 @@
 //! The command `watch`.
 
 mod on_change;
+mod state_file;
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use clap::Args;
 use futures_util::StreamExt as _;
@@ -70,6 +72,13 @@ pub struct Watch {
     #[arg(long, requires = "command", conflicts_with_all = ONLY_FOR_EVENTS)]
     pub(crate) exec: bool,
 
+    /// Keep the last state in this file, and start the command with it if no server answers
+    #[arg(long, value_name = "FILE", requires = "exec")]
+    state_file: Option<PathBuf>,
+
+    #[arg(skip)]
+    pub(crate) may_be_old: bool,
+
     /// Command and its arguments
     #[arg(last = true, value_name = "COMMAND", requires = "exec", conflicts_with_all = ONLY_FOR_EVENTS)]
     command: Vec<OsString>,
@@ -100,7 +109,7 @@ impl Watch {
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         if self.exec {
-            return on_change::run(client, &self.path, self.recursive, &self.command).await;
+            return on_change::run(client, &self).await;
         }
         let kind = match (self.recursive, self.children) {
             (true, _) => WatchKind::Recursive,
@@ -112,7 +121,7 @@ impl Watch {
             watch = watch.from(zxid, index);
         }
         if self.initial {
-            watch = watch.send_initial();
+            watch = watch.send_initial().restart_when_compacted();
         }
         if self.data {
             watch = watch.with_data();

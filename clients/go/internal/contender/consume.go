@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	quorate "github.com/quorate/quorate/clients/go"
 )
@@ -23,6 +24,19 @@ func (c *contender) consume(ctx context.Context, kind, path string) error {
 	names := strings.Split(path, "/")
 	services := c.client.Services("/" + names[1])
 	switch kind {
+	case "lock":
+		session, err := c.client.OpenSession(ctx, 30*time.Second)
+		if err != nil {
+			return err
+		}
+		defer time.AfterFunc(15*time.Second, func() { session.Close() })
+		lock, err := session.Lock(ctx, path)
+		if err != nil {
+			return err
+		}
+		show("held")
+		<-lock.Context().Done()
+		return context.Cause(lock.Context())
 	case "watch":
 		events, health := c.client.WatchWithHealth(ctx, path, quorate.Initial(), quorate.WithData())
 		go report(health)

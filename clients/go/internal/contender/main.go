@@ -39,6 +39,11 @@ func main() {
 			return string(token), err
 		}
 	}
+	if file := os.Getenv("CA_FILE"); file != "" {
+		config.TLS = &quorate.TLS{CA: file}
+	}
+	_, config.AllowStaleStart = os.LookupEnv("START_OPTIONS")
+	config.RequireAccess = config.AllowStaleStart
 	client, err := quorate.NewWithConfig(config)
 	if err != nil {
 		log.Fatal(err)

@@ -73,6 +73,8 @@ class Context:
     observed: ObservedState
     timeout: float
     fail_fast: bool
+    allow_stale_start: bool = False
+    require_access: bool = False
     sessions: set[Session] = field(default_factory=set)
     """The sessions that have not ended."""
 

@@ -41,6 +41,9 @@ class Client(Znodes):
     - `server_name`: the name in the servers' certificates, if it differs from the host in the address.
     - `timeout`: time limit of calls in seconds.
     - `fail_fast`: calls fail as soon as no server can be reached, instead of after their timeout.
+    - `allow_stale_start`: caches and lists of instances start without a quorum, from the state of one server, which may
+      be old. Their `health` is stale until there is a quorum.
+    - `require_access`: their start fails if you may not read their znode. Otherwise they are stale until you may.
     """
 
     _runtime_type: ClassVar[type[Runtime]] = EventLoop
@@ -57,6 +60,8 @@ class Client(Znodes):
         server_name: str | None = None,
         timeout: float = DEFAULT_TIMEOUT,
         fail_fast: bool = False,
+        allow_stale_start: bool = False,
+        require_access: bool = False,
     ) -> None:
         texts = addresses.split(",") if isinstance(addresses, str) else addresses
         has_certificates = ca is not None or cert is not None
@@ -70,7 +75,8 @@ class Client(Znodes):
         tls = Tls(ca, cert, key, server_name)
         connections = Connections(runtime, parsed, tls, observed, has_tenant=tenant is not None)
         credentials = Credentials(runtime, token, tenant)
-        super().__init__(Calls(Context(runtime, connections, credentials, observed, timeout, fail_fast)))
+        settings = timeout, fail_fast, allow_stale_start, require_access
+        super().__init__(Calls(Context(runtime, connections, credentials, observed, *settings)))
 
     def session(self, timeout: float = 10) -> Opening[Session]:
         """Opens a session. The end of `with` closes it, deletes its ephemeral znodes and releases its locks.

@@ -81,6 +81,10 @@ class Upkeep(Health):
         """`subject` names the consumer in the log. Without one, nothing is logged."""
         super().__init__(runtime)
         self.has_worked = False
+        self.doubt: QuorateError | None = None
+        """Why the present watch cannot confirm the consumer, although it delivers."""
+        self.allows_stale_start = False
+        self.requires_access = False
         self._subject = subject
         self._lock = threading.RLock()
         self._error: QuorateError | None = None  # the latest one since the last confirmation
@@ -94,6 +98,11 @@ class Upkeep(Health):
         """A confirmation is due within this time."""
         self._due = min(self._due, time.monotonic() + patience)
 
+    @property
+    def wants_local_state(self) -> bool:
+        """Whether the next watch is to start from one server's state, of any age."""
+        return self.allows_stale_start and not self.has_worked and self._error is not None
+
     def stop_waiting(self) -> None:
         """Nobody reads the next message, so its absence means nothing."""
         if self._error is None:
@@ -103,6 +112,11 @@ class Upkeep(Health):
         """A server has shown that the consumer is current."""
         with self._lock:
             if self._has_ended:
+                return
+            if self.doubt is not None:
+                self.interrupt(self.doubt)
+                self.has_worked = True
+                self._changed.notify()
                 return
             self.has_worked, self._error, self._due = True, None, math.inf
             self._recovered_at = min(self._recovered_at, time.monotonic())

@@ -44,6 +44,7 @@ class Watch(Resource):
         """Whether the watch is current."""
         self._state = WatchState(request)
         self._stream: Stream | None = None
+        self._is_local = False  # whether the stream accepts a state of any age
         self._failures = 0  # streams that broke since the last message
         self._next_start = 0.0  # time of the next stream
         self._batches: deque[Batch] = deque()
@@ -125,6 +126,8 @@ class Watch(Resource):
             if stream is None:
                 await self._open(closed)
                 return
+            if self._is_local and self._upkeep.has_worked:
+                raise await stream.fail(_may_be_old())
             token = stream.newer_token()
             if token is not None:
                 stream.send(WATCH.request(token=token))
@@ -143,7 +146,14 @@ class Watch(Resource):
     async def _open(self, closed: Future[None]) -> None:
         context, wait = self._calls.context, max(self._next_start - time.monotonic(), 0)
         stream = await Stream.open(context, WATCH, wait + context.timeout, wait=wait, interrupts=(closed,))
-        stream.send(WATCH.request(create=self._state.next_request(self._calls.watch_options())))
+        request = self._state.next_request(self._calls.watch_options())
+        request.access.required = self._upkeep.requires_access
+        request.access.was_denied = self._upkeep.doubt is not None and self._upkeep.doubt.reason == "NO_AUTH"
+        self._is_local = self._upkeep.wants_local_state
+        if self._is_local:
+            request.options.consistency = "CONSISTENCY_LOCAL"
+            request.options.ClearField("min_zxid")
+        stream.send(WATCH.request(create=request))
         self._stream = stream
         if closed.is_done:  # `close` found no stream
             self._close_stream()
@@ -155,9 +165,19 @@ class Watch(Resource):
                 await self._on_canceled(item.canceled)
                 return
             self._failures = 0
+            if item.HasField("created"):
+                self._on_created(item.created)
             if was_live or not self._has_owner:
                 self._upkeep.confirm()
             self._add(self._state.on_item(item, message.header.timeline_id))
+
+    def _on_created(self, created: Message) -> None:
+        self._upkeep.doubt = _may_be_old() if self._is_local else None
+        if created.denied:
+            self._upkeep.doubt = QuorateError("NO_AUTH", "the ACL does not let you read the watched znode")
+        elif created.caller_id:
+            # From now on, an empty state must not replace what the consumer shows.
+            self._upkeep.requires_access = True
 
     async def _on_canceled(self, canceled: Message) -> None:
         """Prepares another stream. Raises the error if the watch has failed."""
@@ -174,6 +194,9 @@ class Watch(Resource):
     def _on_error(self, error: QuorateError) -> None:
         """Prepares another stream, or ends the watch."""
         self._close_stream()
+        backoff = retry.RETRY if error.is_retryable else retry.REJECTED
+        if error.reason == "UNIMPLEMENTED" and self._state.started_zxid is not None:
+            error = QuorateError("CONNECTION_LOST", f"a proxy has no route to the servers: {error}")
         fails_fast = self._calls.context.fail_fast and self._state.started_zxid is None
         if not error.is_retryable or (fails_fast and error.reason == "UNREACHABLE"):
             self._is_closed, self._error = True, error
@@ -181,17 +204,21 @@ class Watch(Resource):
                 self._upkeep.end(error)
             return
         log.debug("watch stream ended error=%s", error)
-        self._delay_next_start(error)
+        self._delay_next_start(error, backoff)
         self._add(self._state.on_break())
 
-    def _delay_next_start(self, error: QuorateError) -> None:
+    def _delay_next_start(self, error: QuorateError, backoff: retry.Backoff = retry.RETRY) -> None:
         self._upkeep.interrupt(error)
         self._failures += 1
-        self._next_start = time.monotonic() + retry.RETRY.random_wait(self._failures)
+        self._next_start = time.monotonic() + backoff.random_wait(self._failures)
 
     def _add(self, batch: Batch | None) -> None:
         if batch is not None:
             self._batches.append(batch)
+
+
+def _may_be_old() -> QuorateError:
+    return QuorateError("UNAVAILABLE", "it has started from a state that may be old")
 
 
 def recipe_watch(calls: Calls, owner: Upkeep, path: str, kind: str, *, data: bool = False) -> Watch:

@@ -57,6 +57,7 @@ class WatchState:
         """`request`: the `WatchCreate` with the settings of the watch."""
         self._request = request
         self._timeline_id = 0
+        self._caller_id = 0
         self._has_initial_events = False
         self.started_zxid: int | None = None
         """All changes after this txn are returned; `None` until a server has started the watch."""
@@ -68,6 +69,8 @@ class WatchState:
         request = type(self._request)()
         request.CopyFrom(self._request)
         request.options.MergeFrom(options)
+        # Only a watch that can start again does so for a token with other roles.
+        request.access.caller_id = self._caller_id if request.send_initial else 0
         if self.position is not None:
             request.send_initial = False
             request.start_zxid, request.start_index = self.position
@@ -82,6 +85,7 @@ class WatchState:
         self._timeline_id = timeline_id
         match item.WhichOneof("item"):
             case "created":
+                self._caller_id = item.created.caller_id
                 self._on_created(item.created.zxid)
             case "events":
                 return self._on_events(item.events.events)

@@ -17,6 +17,9 @@ const HEALTH_PATH: &str = "/grpc.health.v1.Health/Check";
 /// An encoded `HealthCheckRequest` that is about the whole server: no field is set.
 const HEALTH_REQUEST: &[u8] = &[];
 
+/// The same with the `service` that stands for local reads.
+const LOCAL_HEALTH_REQUEST: &[u8] = b"\x0a\x05local";
+
 /// An encoded `HealthCheckResponse` whose field `status` is `SERVING`.
 const SERVING: [u8; 2] = [1 << 3, 1];
 
@@ -31,6 +34,17 @@ impl Client {
         let connection = self.core.connection(deadline).await?;
         let reply = check_health(connection.unauthorized_channel());
         self.core.await_reply(deadline, &connection, reply).await
+    }
+
+    /// Whether the connected server answers reads with [`crate::Consistency::Local`]. This needs no permission.
+    ///
+    /// # Errors
+    /// See [`Error`]. Older servers do not know this check.
+    pub async fn serves_local_reads(&self) -> Result<bool, Error> {
+        let deadline = self.core.deadline(None);
+        let connection = self.core.connection(deadline).await?;
+        let reply = call(connection.unauthorized_channel(), HEALTH_PATH, LOCAL_HEALTH_REQUEST);
+        Ok(**self.core.await_reply(deadline, &connection, reply).await?.get_ref() == SERVING)
     }
 }
 

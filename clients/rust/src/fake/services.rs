@@ -270,7 +270,7 @@ impl WatchTask {
             return self.send(id, WatchContent::Canceled(canceled)).await;
         }
         self.watches.push(Watch { id, path: create.path.clone(), kind: create.kind(), passed });
-        self.send_or_fail(id, WatchContent::Created(v1::WatchCreated { zxid })).await?;
+        self.send_or_fail(id, WatchContent::Created(v1::WatchCreated { zxid, ..Default::default() })).await?;
         if create.send_initial {
             for (path, data, stat) in initial {
                 let r#type = v1::EventType::Created as i32;

@@ -124,6 +124,7 @@ impl Cache {
 /// Updates a cache. After a refusal it loads the present state, because the caller may have other rights now.
 async fn follow(client: Client, path: String, kind: WatchKind, filter: fn(&str, &str) -> bool, shared: Arc<Shared>) {
     let watch = client.watch(&path).kind(kind).send_initial().with_data().restart_when_compacted();
+    let watch = watch.with_rules(client.core.cache_start);
     loop {
         let mut watch = watch.clone().owned_by(Arc::clone(&shared.upkeep)).start();
         // The initial state, shown when it is complete.

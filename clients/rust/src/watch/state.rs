@@ -51,6 +51,12 @@ pub(super) struct WatchState {
     phase: Phase,
     /// Timeline of the position in `phase`, if the server sent one.
     timeline: Option<Timeline>,
+    /// Until the watch has had a position.
+    allows_stale_start: bool,
+    /// Whether the present attempt accepts a server's state of any age.
+    is_local: bool,
+    /// Why the items since the last start may not be the truth.
+    doubt: Option<Error>,
 }
 
 /// What the stream has to do after an item.
@@ -67,7 +73,29 @@ pub(super) enum Action {
 
 impl WatchState {
     pub(super) fn new(request: v1::WatchCreate, root: Chroot, restart_when_compacted: bool) -> WatchState {
-        WatchState { request, root, restart_when_compacted, has_started: false, phase: Phase::New, timeline: None }
+        WatchState {
+            request,
+            root,
+            restart_when_compacted,
+            has_started: false,
+            phase: Phase::New,
+            timeline: None,
+            allows_stale_start: false,
+            is_local: false,
+            doubt: None,
+        }
+    }
+
+    pub(super) fn allowing_stale_start(self, allows_stale_start: bool) -> WatchState {
+        WatchState { allows_stale_start, ..self }
+    }
+
+    pub(super) fn doubt(&self) -> Option<&Error> {
+        self.doubt.as_ref()
+    }
+
+    pub(super) fn is_local(&self) -> bool {
+        self.is_local
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -94,7 +122,10 @@ impl WatchState {
         min_zxid: Option<v1::ZxidBound>,
     ) -> v1::WatchCreate {
         let mut request = v1::WatchCreate { watch_id, ..self.request.clone() };
-        let mut bound = min_zxid;
+        let mut bound = min_zxid.filter(|_| !self.is_local);
+        if self.is_local {
+            request.options.get_or_insert_default().set_consistency(v1::Consistency::Local);
+        }
         if let Phase::Live(position) = self.phase {
             request.start_zxid = Some(position.zxid);
             request.start_index = (position.index != u32::MAX).then_some(position.index);
@@ -119,6 +150,11 @@ impl WatchState {
 
     /// Handles a broken stream. Returns the event to emit, if any.
     pub(super) fn on_break(&mut self) -> Option<WatchEvent> {
+        self.is_local = self.allows_stale_start;
+        self.leave_initial_state()
+    }
+
+    fn leave_initial_state(&mut self) -> Option<WatchEvent> {
         let Phase::Initial { has_returned_part } = self.phase else { return None };
         self.phase = Phase::New;
         has_returned_part.then_some(WatchEvent::Reset)
@@ -130,8 +166,8 @@ impl WatchState {
     }
 
     pub(super) fn on_item(&mut self, item: Item) -> Action {
-        match item {
-            Item::Created(created) => self.on_created(created.zxid),
+        let action = match item {
+            Item::Created(created) => self.on_created(created),
             Item::Events(events) => self.on_events(events.events),
             Item::Synced(synced) => match self.phase {
                 Phase::Initial { .. } => {
@@ -148,10 +184,23 @@ impl WatchState {
                 Phase::New | Phase::Initial { .. } | Phase::Live(_) | Phase::Ended => Action::Ignore,
             },
             Item::Canceled(canceled) => self.on_canceled(canceled),
-        }
+        };
+        self.allows_stale_start &= !self.is_live();
+        action
     }
 
-    fn on_created(&mut self, zxid: u64) -> Action {
+    fn on_created(&mut self, v1::WatchCreated { zxid, denied, caller_id }: v1::WatchCreated) -> Action {
+        let had_doubt = self.doubt.is_some();
+        self.doubt = match (denied, self.is_local) {
+            (true, _) => Some(Error::new(Reason::NoAuth, "the ACL does not let you read the watched znode")),
+            (_, true) => Some(Error::new(Reason::Unavailable, "it has started from a state that may be old")),
+            (false, false) => None,
+        };
+        let access = self.request.access.get_or_insert_default();
+        access.was_denied = denied;
+        access.required |= !denied && caller_id != 0;
+        // Another watch would have to end because of a token with other roles, even if they make no difference.
+        access.caller_id = if self.restart_when_compacted { caller_id } else { 0 };
         if self.phase == Phase::New {
             self.phase = match (self.request.send_initial, self.request.start_zxid) {
                 (true, _) => Phase::Initial { has_returned_part: false },
@@ -162,7 +211,8 @@ impl WatchState {
             };
         }
         if std::mem::replace(&mut self.has_started, true) {
-            return Action::Ignore;
+            let ends_doubt = had_doubt && self.phase == Phase::Live(WatchPosition::after_txn(zxid));
+            return if ends_doubt { Action::Emit(WatchEvent::Progress { zxid }) } else { Action::Ignore };
         }
         Action::Emit(WatchEvent::Created { zxid })
     }
@@ -216,7 +266,7 @@ impl WatchState {
                 if let Phase::Live(position) = &mut self.phase {
                     *position = (*position).max(WatchPosition::after_txn(canceled.resume_zxid));
                 }
-                Action::Restart(self.on_break())
+                Action::Restart(self.leave_initial_state())
             }
             reason if reason.is_retryable() => Action::ChangeServer(error),
             _ => {

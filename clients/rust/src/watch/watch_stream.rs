@@ -34,6 +34,7 @@ pub(super) struct IndexedEvent {
     pub(super) event: Result<WatchEvent, Error>,
     /// Timeline of the zxids in the event.
     pub(super) timeline: Option<Timeline>,
+    pub(super) doubt: Option<Reason>,
 }
 
 #[derive(Debug)]
@@ -128,6 +129,12 @@ impl WatchStream {
 
     async fn advance(&mut self) {
         let Some(open) = &mut self.stream else { return self.open_stream().await };
+        if self.watches.iter().any(WatchState::is_local) && self.watches.iter().all(|it| it.is_live() || it.has_ended())
+        {
+            return self
+                .on_break(&Error::new(Reason::Unavailable, "it has started from a state that may be old"))
+                .await;
+        }
         tokio::select! {
             biased;
             received = next_message(&mut open.items, self.stall_timeout) => match received {
@@ -206,13 +213,20 @@ impl WatchStream {
     }
 
     async fn on_item(&mut self, index: usize, item: v1::watch_item::Item) {
-        if !matches!(item, v1::watch_item::Item::Canceled(_)) {
+        let is_canceled = matches!(item, v1::watch_item::Item::Canceled(_));
+        let created = if let v1::watch_item::Item::Created(created) = item { Some(created) } else { None };
+        let confirms = !self.has_owner || self.watches[index].is_live() && self.events.is_empty();
+        let action = self.watches[index].on_item(item);
+        if let Some(created) = created {
+            let doubt = self.watches.iter().filter(|watch| !watch.has_ended()).find_map(WatchState::doubt);
+            self.upkeep.on_start(doubt.cloned(), !created.denied && created.caller_id != 0);
+        }
+        if !is_canceled {
             self.watches[index].on_timeline(self.timeline);
-            if !self.has_owner || self.watches[index].is_live() && self.events.is_empty() {
+            if confirms {
                 self.upkeep.confirm();
             }
         }
-        let action = self.watches[index].on_item(item);
         if !matches!(action, Action::ChangeServer(_)) {
             self.failures = 0;
         }
@@ -240,7 +254,8 @@ impl WatchStream {
         {
             self.upkeep.interrupt(error);
         }
-        self.events.push_back(IndexedEvent { watch, event, timeline: self.timeline });
+        let doubt = self.watches[watch].doubt().map(Error::reason);
+        self.events.push_back(IndexedEvent { watch, event, timeline: self.timeline, doubt });
     }
 
     /// Restarts a watch on the same stream, under a new id: items for the old id are ignored.
@@ -274,8 +289,13 @@ impl WatchStream {
     /// Continues the watches on another stream if that can succeed, otherwise ends them. `has_newer_token`: the server
     /// may have rejected a token, and the next stream begins with a newer one.
     async fn on_failed_stream(&mut self, connection: &Arc<Connection>, error: &Error, has_newer_token: bool) {
-        if error.is_retryable() || has_newer_token {
+        // Every server has this service, so a proxy has lost its route.
+        let lacks_route = error.reason() == Reason::Unimplemented && self.watches.iter().any(WatchState::has_started);
+        if error.is_retryable() || has_newer_token || lacks_route {
             self.change_stream(connection, error).await;
+            if lacks_route {
+                tokio::time::sleep(Backoff::REFUSED.random_wait(self.failures)).await;
+            }
         } else {
             self.end_all(error);
         }

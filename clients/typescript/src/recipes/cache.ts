@@ -50,6 +50,7 @@ export class Cache<T = string> {
   ) {
     this.#closing = new LinkedAbortController([core.closed, options.signal]);
     this.#upkeep = new Upkeep(`the cache of ${path}`, core.logger);
+    this.#upkeep.rules = { ...core.cacheStart };
   }
 
   /** Whether the cache is current. */

@@ -2,6 +2,7 @@
 
 import { type Limits, LinkedAbortController, runWithin } from "../abort.js";
 import { hasReason, QuorateError } from "../errors.js";
+import { Upkeep } from "../health.js";
 import { LockMode } from "../proto/quorate/v1/lock_pb.js";
 import type { Session } from "../session.js";
 import type { Data } from "../znode.js";
@@ -89,12 +90,20 @@ export class Lock {
   }
 
   async #awaitDeletion(): Promise<void> {
+    const upkeep = new Upkeep();
     try {
-      await untilGone(this.#session, this.path, this.signal);
+      for (let isGone = false; !isGone;) {
+        try {
+          await untilGone(this.#session, this.path, this.signal);
+          isGone = true;
+        } catch (error) {
+          // A holder that cannot see its znode cannot count on it. Other refusals end the session if they last.
+          await upkeep.recover(error, this.signal, !hasReason(error, "NO_AUTH", "CLOSED"));
+        }
+      }
       this.#holding.abort(new QuorateError("NO_NODE", "the znode of the lock was deleted", { path: this.path }));
     } catch (error) {
-      // Usually the lock was released or lost.
-      this.#session.calls.core.logger?.debug(`the watch of ${this.path} has ended:`, error);
+      this.#holding.abort(error);
     }
   }
 }

@@ -69,7 +69,9 @@ async function watchUntilGone(
   let wasSeen = false;
   const options = { initial: true, children: watched !== path, signal };
   // The state of the session tells the caller about an outage, so the watch logs nothing.
-  for await (const event of new Watch(client.calls.core, watched, options, new Upkeep())) {
+  const upkeep = new Upkeep();
+  upkeep.rules.requireAccess = options.children;
+  for await (const event of new Watch(client.calls.core, watched, options, upkeep)) {
     if (event.type === "reset") wasSeen = false;
     else if (event.type === "synced" && !wasSeen) break;
     else if (event.type === "created" && event.path === path) wasSeen = !czxid || event.stat.czxid === czxid;

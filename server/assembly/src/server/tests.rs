@@ -82,6 +82,7 @@ fn watch(id: u64, path: &str) -> Request {
         with_previous_data: false,
         exclude: ChangeFilter::default(),
         progress_ms: 0,
+        access: None,
     })))
 }
 
@@ -252,7 +253,7 @@ async fn lagging_watch_is_canceled_with_resume_zxid() {
     let (sender, mut receiver) = server.handles().inbox.open(Order::None);
     sender.send(vec![(Tag(1), watch(9, "/a"))]).await.unwrap();
     let first = next(&mut receiver).await.unwrap();
-    let is_created = matches!(first.first(), Some(Delivery::Watch { item: WatchItem::Created(_), .. }));
+    let is_created = matches!(first.first(), Some(Delivery::Watch { item: WatchItem::Created(..), .. }));
     assert!(is_created, "{first:?}");
     let mut zxids = Vec::new();
     for _ in 0..12 {

@@ -3,7 +3,8 @@
 use quorate_proto::v1;
 use quorate_replica::WatchItem;
 use quorate_types::{
-    ChangeFilter, ChangeKind, Event, LocalOp, Resume, StreamWatch, TenantName, WatchId, WatchOp, WatchScope, Zxid,
+    ChangeFilter, ChangeKind, Event, LocalOp, Resume, StreamWatch, TenantName, WatchAccess, WatchId, WatchOp,
+    WatchScope, Zxid,
 };
 
 use super::super::error::{self, Idempotency};
@@ -25,6 +26,7 @@ pub(crate) fn create_watch(request: v1::WatchCreate) -> Result<ParsedRequest, Re
         with_previous_data,
         exclude,
         progress_interval_ms,
+        access,
         options,
     } = request;
     let scope = match v1::WatchKind::try_from(kind) {
@@ -55,6 +57,11 @@ pub(crate) fn create_watch(request: v1::WatchCreate) -> Result<ParsedRequest, Re
         with_previous_data,
         exclude: filter(&exclude)?,
         progress_ms: progress_interval_ms,
+        access: access.map(|v1::WatchAccess { required, caller_id, was_denied }| WatchAccess {
+            is_required: required,
+            was_denied,
+            caller_id: (caller_id != 0).then_some(caller_id),
+        }),
     };
     Ok(ParsedRequest::new(LocalOp::Watch(WatchOp::Create(watch)), options))
 }
@@ -78,7 +85,11 @@ pub(crate) fn watch_item(tenant: Option<&TenantName>, watches: &[WatchId], item:
 pub(crate) fn watch_item_content(tenant: Option<&TenantName>, item: WatchItem) -> v1::watch_item::Item {
     use v1::watch_item::Item as To;
     match item {
-        WatchItem::Created(zxid) => To::Created(v1::WatchCreated { zxid: zxid.0 }),
+        WatchItem::Created(zxid, access) => To::Created(v1::WatchCreated {
+            zxid: zxid.0,
+            denied: access.is_some_and(|access| access.is_denied),
+            caller_id: access.map_or(0, |access| access.caller_id),
+        }),
         WatchItem::Events(events) => {
             To::Events(v1::WatchEvents { events: events.iter().map(|changed| event(tenant, changed)).collect() })
         }

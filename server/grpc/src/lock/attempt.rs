@@ -12,8 +12,8 @@ use quorate_proto::v1::LockMode;
 use quorate_runtime::inbox::tenant_traffic::TenantTraffic;
 use quorate_types::{
     Acl, AclEntry, Child, Code, Consistency, CreateMode, Error, LocalOp, Path, Perms, Precondition, ReadOp, Reply,
-    Request, RequestId, Response, SessionId, Stat, SubtreeEntry, TimelineClaim, Update, WatchScope, WriteOp, Zxid,
-    path,
+    Request, RequestId, Response, Scopes, SessionId, Stat, SubtreeEntry, TimelineClaim, Update, WatchScope, WriteOp,
+    Zxid, path,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -267,8 +267,17 @@ impl Attempt {
 
     /// Returns whether this server knew the znode.
     async fn delete_znode(&mut self) -> Result<bool, Error> {
-        let [znode] = self.directory.call_all([self.read_znode()?]).await?;
-        let Some(znode) = self.znode_in(znode.response)? else { return Ok(false) };
+        let read = self.read_znode()?;
+        let [znode] = self.directory.call_all([read.clone()]).await?;
+        let znode = match self.znode_in(znode.response) {
+            // A contender that an ACL has locked out has to leave, too. It learns only of its own znode.
+            Err(refusal) if refusal.code() == Code::NoAuth && read.caller.scopes.contains(Scopes::ZNODE_READ) => {
+                let [znode] = self.directory.call_all([ignoring_acls(read)]).await?;
+                Some(self.znode_in(znode.response)?.ok_or(refusal)?)
+            }
+            found => found?,
+        };
+        let Some(znode) = znode else { return Ok(false) };
         match self.directory.call(delete(self.directory.child(&znode.name)?)).await {
             Err(error) if error.code() != Code::NoNode => Err(error),
             Ok(_) | Err(_) => Ok(true),

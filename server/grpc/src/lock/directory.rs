@@ -94,6 +94,7 @@ impl Directory {
                 with_previous_data: false,
                 exclude: ChangeFilter::default(),
                 progress_ms: 0,
+                access: None,
             }));
         }
         let mut batch = Vec::new();

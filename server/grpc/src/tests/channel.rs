@@ -242,7 +242,7 @@ async fn watch_events_and_replies_share_one_order() {
         previous_data: None,
     };
     channel.outbox.deliver([
-        Delivery::Watch { watches: [WatchId(70)].into_iter().collect(), item: WatchItem::Created(Zxid(5)) },
+        Delivery::Watch { watches: [WatchId(70)].into_iter().collect(), item: WatchItem::Created(Zxid(5), None) },
         Delivery::Watch { watches: [WatchId(70)].into_iter().collect(), item: WatchItem::Events([event].into()) },
         reply_delivery(batch[1].0, 6, Ok(Reply::Changed { stat })),
         // The replica is overloaded and rejects the last watch.

@@ -423,7 +423,7 @@ async fn subscription_ends_with_its_token_but_tree_stream_finishes() {
     let watch = v1::WatchCreate { watch_id: 1, path: "/a".into(), ..Default::default() };
     let call = watches.subscribe(with_headers(v1::SubscribeRequest { watches: vec![watch] }, &headers));
     let (events, (outbox, _)) = tokio::join!(call, server.driver.opened());
-    let item = WatchItem::Created(Zxid(5));
+    let item = WatchItem::Created(Zxid(5), None);
     outbox.deliver([Delivery::Watch { watches: [WatchId(1)].into_iter().collect(), item }]);
     let status = end_of(&mut events.unwrap().into_inner()).await;
     assert_eq!(metadata(&status, "name").as_deref(), Some("TOKEN_EXPIRED"));

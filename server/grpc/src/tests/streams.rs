@@ -51,7 +51,7 @@ async fn malformed_watch_cancels_watch_with_same_id() {
     let mut responses = responses.unwrap().into_inner();
     requests.send(v1::WatchRequest { action: Some(Action::Create(create(1, "/a"))) });
     let start = driver.batch().await[0].0;
-    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5))), done(start)]);
+    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5), None)), done(start)]);
     assert_eq!(responses.message().await.unwrap().unwrap().items.len(), 1);
     requests.send(v1::WatchRequest { action: Some(Action::Create(create(1, "relative"))) });
     let batch = driver.batch().await;
@@ -96,9 +96,10 @@ async fn watch_stream_ends_with_its_last_watch() {
         with_previous_data: false,
         exclude: ChangeFilter::default().with(ChangeKind::Deleted),
         progress_ms: 0,
+        access: None,
     };
     assert_eq!(*watch, expected);
-    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5))), done(batch[0].0)]);
+    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5), None)), done(batch[0].0)]);
     let message = responses.message().await.unwrap().unwrap();
     assert!(message.header.is_some());
     assert_eq!(message.items[0].watch_ids, [1]);
@@ -134,7 +135,7 @@ async fn rejected_watch_does_not_end_others() {
     assert_eq!(message.items[0].watch_ids, [2]);
     assert_eq!(end.error.as_ref().unwrap().reason(), v1::ErrorReason::BadArguments);
     driver.batch().await;
-    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5)))]);
+    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5), None))]);
     assert_eq!(responses.message().await.unwrap().unwrap().items[0].watch_ids, [1]);
 }
 
@@ -150,7 +151,7 @@ async fn watch_can_be_canceled_after_the_end_of_the_session() {
     requests.send(v1::WatchRequest { action: Some(Action::Create(create(1, "/a"))) });
     let batch = driver.batch().await;
     assert!(batch[0].1.session.is_some());
-    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5))), done(batch[0].0)]);
+    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5), None)), done(batch[0].0)]);
     requests.send(cancel(1));
     assert!(driver.batch().await[0].1.session.is_none(), "the replica would reject the request");
 }
@@ -197,7 +198,7 @@ async fn failed_start_ends_the_watch_with_the_same_id() {
     let mut responses = responses.unwrap().into_inner();
     requests.send(v1::WatchRequest { action: Some(Action::Create(create(1, "/a"))) });
     let start = driver.batch().await[0].0;
-    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5))), done(start)]);
+    outbox.deliver([delivery(&[1], WatchItem::Created(Zxid(5), None)), done(start)]);
     requests.send(v1::WatchRequest { action: Some(Action::Create(create(1, "/b"))) });
     let start = driver.batch().await[0].0;
     drop(requests);
@@ -224,9 +225,9 @@ async fn subscription_ends_with_its_last_watch() {
     let batch = driver.batch().await;
     assert_eq!(batch.len(), 2);
     outbox.deliver([
-        delivery(&[1], WatchItem::Created(Zxid(5))),
+        delivery(&[1], WatchItem::Created(Zxid(5), None)),
         done(batch[0].0),
-        delivery(&[2], WatchItem::Created(Zxid(5))),
+        delivery(&[2], WatchItem::Created(Zxid(5), None)),
         done(batch[1].0),
         delivery(&[1], canceled(Some(Code::Lagged))),
     ]);

@@ -91,8 +91,8 @@ fn deliveries_are_popped_in_order_up_to_the_requested_size() {
 #[test]
 fn lagging_watch_is_canceled_alone_and_resumes_at_first_unread_event() {
     let mut outbox = Outbox::new(LIMITS);
-    outbox.push(item(1, WatchItem::Created(z(5))));
-    outbox.push(item(2, WatchItem::Created(z(5))));
+    outbox.push(item(1, WatchItem::Created(z(5), None)));
+    outbox.push(item(2, WatchItem::Created(z(5), None)));
     outbox.push(events(&[1, 2], 6, 0));
     assert_eq!(zxids_of(&pop_all(&mut outbox), 1), [z(6)]);
     for zxid in 10..30 {
@@ -112,7 +112,7 @@ fn lagging_watch_is_canceled_alone_and_resumes_at_first_unread_event() {
     let rejected = item(1, WatchItem::Canceled { error: None, resume: z(9), compacted: Some(z(9)) });
     outbox.push(rejected.clone());
     assert_eq!(pop_all(&mut outbox), [rejected]);
-    outbox.push(item(1, WatchItem::Created(z(9))));
+    outbox.push(item(1, WatchItem::Created(z(9), None)));
     outbox.push(events(&[1], 10, 100));
     assert_eq!(zxids_of(&pop_all(&mut outbox), 1), [z(10)]);
 }
@@ -122,7 +122,7 @@ fn id_of_a_lagging_watch_can_be_used_again_in_the_same_turn() {
     let mut outbox = Outbox::new(LIMITS);
     (1..20).for_each(|zxid| outbox.push(events(&[1], zxid, 100)));
     outbox.push(item(1, WatchItem::Canceled { error: None, resume: z(19), compacted: None }));
-    outbox.push(item(1, WatchItem::Created(z(19))));
+    outbox.push(item(1, WatchItem::Created(z(19), None)));
     assert_eq!(outbox.take_lagged(), [WatchId(1)]);
     assert!(!outbox.finish_cancellation(WatchId(1)), "the replica must not remove the new watch");
     outbox.push(events(&[1], 20, 100));
@@ -137,10 +137,10 @@ fn unread_items_of_a_canceled_watch_do_not_affect_a_new_one_with_its_id() {
     let push = |outbox: &mut Outbox, zxids: Range<u64>| {
         zxids.for_each(|zxid| outbox.push(events(&[1], zxid, 100)));
     };
-    outbox.push(item(1, WatchItem::Created(z(0))));
+    outbox.push(item(1, WatchItem::Created(z(0), None)));
     push(&mut outbox, 1..10);
     outbox.push(item(1, WatchItem::Canceled { error: None, resume: z(9), compacted: None }));
-    outbox.push(item(1, WatchItem::Created(z(9))));
+    outbox.push(item(1, WatchItem::Created(z(9), None)));
     push(&mut outbox, 10..19);
     assert_eq!(outbox.take_lagged(), []);
     push(&mut outbox, 19..20);
@@ -164,15 +164,15 @@ fn second_watch_with_the_id_of_a_lagging_one_is_rejected() {
 #[test]
 fn watch_that_lags_in_its_initial_state_cannot_resume() {
     let mut outbox = Outbox::new(LIMITS);
-    outbox.push(item(1, WatchItem::Created(z(50))));
+    outbox.push(item(1, WatchItem::Created(z(50), None)));
     for _ in 0..20 {
         outbox.push(events(&[1], 50, 100));
     }
     let popped = pop_all(&mut outbox);
-    assert_eq!(popped.first(), Some(&item(1, WatchItem::Created(z(50)))));
+    assert_eq!(popped.first(), Some(&item(1, WatchItem::Created(z(50), None))));
     assert_eq!(resume_of(&popped, 1), Some(Zxid::ZERO));
 
-    outbox.push(item(2, WatchItem::Created(z(50))));
+    outbox.push(item(2, WatchItem::Created(z(50), None)));
     outbox.push(events(&[2], 50, 100));
     pop_all(&mut outbox);
     outbox.push(item(2, WatchItem::Synced(z(50))));
@@ -216,7 +216,7 @@ fn large_reply_leaves_space_for_later_deliveries() {
 #[test]
 fn large_watch_item_leaves_space_for_other_deliveries() {
     let mut outbox = Outbox::new(LIMITS);
-    outbox.push(item(1, WatchItem::Created(z(1))));
+    outbox.push(item(1, WatchItem::Created(z(1), None)));
     outbox.push(events(&[1], 2, 10 * LIMITS.bytes_max));
     outbox.push(reply(1));
     assert!(!outbox.is_lost());
@@ -376,7 +376,7 @@ impl Model {
 
 /// Whether the delivery is the first or last item of a watch.
 fn is_first_or_last(delivery: &Delivery) -> bool {
-    matches!(delivery, Delivery::Watch { item: WatchItem::Created(_) | WatchItem::Canceled { .. }, .. })
+    matches!(delivery, Delivery::Watch { item: WatchItem::Created(..) | WatchItem::Canceled { .. }, .. })
 }
 
 /// Removes the errors and resume zxids of cancellations, which the model does not compute.
@@ -433,7 +433,7 @@ proptest! {
                         outbox.finish_cancellation(watch);
                         model.drops_new.remove(&watch.0);
                     }
-                    item(id, WatchItem::Created(z(zxid)))
+                    item(id, WatchItem::Created(z(zxid), None))
                 }
                 Action::Reply => reply(zxid),
                 Action::Pop(bytes_max) => {
@@ -482,7 +482,7 @@ proptest! {
                         outbox.finish_cancellation(WatchId(id));
                         sent.insert(id, Vec::new());
                         received.insert(id, Vec::new());
-                        outbox.push(item(id, WatchItem::Created(z(zxid))));
+                        outbox.push(item(id, WatchItem::Created(z(zxid), None)));
                     }
                 }
                 Action::Reply => outbox.push(reply(zxid)),

@@ -208,6 +208,7 @@ fn stream_watch(id: u64, at: &str) -> StreamWatch {
         with_previous_data: false,
         exclude: quorate_types::ChangeFilter::default(),
         progress_ms: 0,
+        access: None,
     }
 }
 
@@ -308,7 +309,7 @@ fn watch_event_precedes_the_reply_to_its_write() {
         .take_deliveries()
         .iter()
         .map(|delivery| match delivery {
-            Delivery::Watch { item: WatchItem::Created(_), .. } => "watching",
+            Delivery::Watch { item: WatchItem::Created(..), .. } => "watching",
             Delivery::Watch { item: WatchItem::Events(_), .. } => "event",
             Delivery::Reply { tag: Tag(1), .. } => "watch done",
             Delivery::Reply { .. } => "reply",

@@ -90,6 +90,12 @@ impl CatchUp {
         (moved, sent_zxid)
     }
 
+    /// Each group, after the txn up to which everything was sent to it.
+    pub(super) fn groups(&self) -> impl Iterator<Item = (Zxid, &Group)> {
+        let cohorts = self.by_cursor.values().map(|id| &self.cohorts[*id]);
+        cohorts.flat_map(|cohort| cohort.registry.groups().map(|group| (cohort.sent_zxid, group)))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.by_cursor.is_empty()
     }

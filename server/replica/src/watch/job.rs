@@ -85,7 +85,7 @@ impl Job {
             JobKind::Initial(initial) => {
                 let mut emit = |item| out.outbox.push((outbox, Delivery::to_watch(initial.watch, item)));
                 if !traversal.has_begun() {
-                    emit(WatchItem::Created(zxid));
+                    emit(WatchItem::Created(zxid, initial.key.access));
                 }
                 let (events, is_done) = initial.read(traversal, tree, slice);
                 if !events.is_empty() {

@@ -91,7 +91,6 @@ impl LiveWatches {
         self.due.first().filter(|(due_ms, _)| *due_ms <= self.now_ms).map(|(_, id)| *id)
     }
 
-    #[cfg(test)]
     pub(super) fn registry(&self) -> &Registry {
         &self.registry
     }

@@ -8,7 +8,9 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 use quorate_tree::{GradualMap, GradualSlab, Tenants, acl};
-use quorate_types::{Acl, Caller, ChangeFilter, ChangeKind, OutboxId, Perms, StreamWatch, WatchId, WatchScope, path};
+use quorate_types::{
+    Acl, Caller, ChangeFilter, ChangeKind, FoundAccess, OutboxId, Perms, StreamWatch, WatchId, WatchScope, path,
+};
 use smallvec::SmallVec;
 
 use super::visibility::Visibility;
@@ -26,6 +28,8 @@ pub(super) struct GroupKey {
     pub(super) scope: WatchScope,
     pub(super) options: Options,
     pub(super) caller: Arc<Caller>,
+    /// As of the start, if the watch reports changes of access.
+    pub(super) access: Option<FoundAccess>,
 }
 
 /// The options of a watch.
@@ -44,7 +48,14 @@ impl GroupKey {
         } = watch;
         let options =
             Options { with_data: *with_data, with_previous_data: *with_previous_data, exclude: *exclude, progress_ms };
-        GroupKey { outbox, path: path.as_str().into(), scope: *scope, options, caller: Arc::clone(caller) }
+        GroupKey {
+            outbox,
+            path: path.as_str().into(),
+            scope: *scope,
+            options,
+            caller: Arc::clone(caller),
+            access: None,
+        }
     }
 }
 
@@ -186,6 +197,20 @@ impl Registry {
 
     pub(super) fn key(&self, group: GroupId) -> &GroupKey {
         &self.groups[group].key
+    }
+
+    pub(super) fn get(&self, group: GroupId) -> &Group {
+        &self.groups[group]
+    }
+
+    pub(super) fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.groups.values()
+    }
+
+    /// The groups that watch this path, with any scope.
+    pub(super) fn groups_at(&self, path: &str) -> impl Iterator<Item = GroupId> {
+        let watchers = self.by_path.get(path).into_iter();
+        watchers.flat_map(|watchers| [&watchers.node, &watchers.children, &watchers.recursive]).flatten().copied()
     }
 
     pub(super) fn into_groups(self) -> impl Iterator<Item = Group> {

@@ -86,10 +86,24 @@ impl Watches {
         }
         let weight = tenant_counts::weight(watch.path.as_str());
         self.allowance(tree, caller).check(weight).map_err(refuse)?;
-        let key = GroupKey::new(outbox, watch, progress_ms, caller);
+        let mut key = GroupKey::new(outbox, watch, progress_ms, caller);
+        if let Some(expected) = watch.access {
+            let found = *key.access.insert(key.find_access(tree));
+            let has_changed = watch.start.is_some_and(|start| {
+                // After COMPACTED, a client that is locked out would load an empty state.
+                found.is_denied && start.zxid < self.history.start_for(&key.path, caller, tree)
+                    || expected.was_denied && !found.is_denied
+                    || expected.caller_id.is_some_and(|id| id != found.caller_id)
+                    || key.has_other_access_since(resume, &self.history, tree)
+            });
+            if has_changed || found.is_denied && expected.is_required {
+                let (error, compacted) = key.access_error(tree);
+                return Err(Rejection { error, resume, compacted });
+            }
+        }
         let progress = match start_point {
             StartPoint::Now => {
-                out.outbox.push((outbox, Delivery::to_watch(watch.id, WatchItem::Created(tree.applied()))));
+                out.outbox.push((outbox, Delivery::to_watch(watch.id, WatchItem::Created(tree.applied(), key.access))));
                 WatchProgress::Live(self.live.add(&key, &[watch.id]))
             }
             StartPoint::Initial => {
@@ -135,7 +149,7 @@ impl Watches {
             let error = Error::new(Code::Compacted, detail);
             return Err(Rejection { error, resume: sent_zxid, compacted: Some(oldest) });
         };
-        out.outbox.push((key.outbox, Delivery::to_watch(watch, WatchItem::Created(sent_zxid))));
+        out.outbox.push((key.outbox, Delivery::to_watch(watch, WatchItem::Created(sent_zxid, key.access))));
         Ok(self.add_at_cursor(key, watch, sent_zxid, cursor))
     }
 

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use quorate_tree::Tenants;
-use quorate_types::{TenantName, WatchId};
+use quorate_types::{TenantName, WatchId, Zxid};
 
 use super::catchup::{CatchUp, CohortId};
 use super::job::{Job, JobKind};
@@ -24,6 +24,8 @@ pub(super) struct Streams {
     heavy: BTreeMap<WatchId, usize>,
     /// The cohorts that are behind the end of the history.
     pub(super) catch_up: CatchUp,
+    /// No change of an ACL up to this txn affects a watch of the cohorts.
+    pub(super) access_checked: Zxid,
     /// Jobs by their id, in the order of their requests. Only the first job may have an open view.
     pub(super) jobs: BTreeMap<u64, Job>,
     last_job: u64,
@@ -55,6 +57,7 @@ impl Streams {
             weight: 0,
             heavy: BTreeMap::new(),
             catch_up: CatchUp::new(hash_seed),
+            access_checked: Zxid::ZERO,
             jobs: BTreeMap::new(),
             last_job: 0,
             waiting_job: None,

@@ -1,5 +1,6 @@
 //! Tests of streaming watches and streamed trees. Most compare deliveries as lines of text: see `world`.
 
+mod access;
 mod acl;
 mod model;
 mod replaced;

@@ -44,6 +44,7 @@ impl Watches {
         while slice.has_budget() {
             let Some(outbox) = self.runnable.pop_front() else { break };
             self.woken.remove(&outbox);
+            self.check_lagging_access(outbox, tree, out);
             let Some(streams) = self.streams.get_mut(&outbox) else { continue };
             streams.is_queued = false;
             slice.outbox_bytes = streams.free_outbox_bytes;
@@ -97,7 +98,7 @@ impl Watches {
             let result = if streams.catch_up.is_empty() {
                 self.run_job(outbox, tree, shares, slice, out)
             } else {
-                self.catch_up(outbox, tree.tenants(), slice, out);
+                self.catch_up(outbox, tree, slice, out);
                 RunResult::Continue
             };
             if result == RunResult::Pause {
@@ -106,9 +107,9 @@ impl Watches {
         }
     }
 
-    fn catch_up(&mut self, outbox: OutboxId, tenants: &Tenants, slice: &mut Slice, out: &mut Effects) {
+    fn catch_up(&mut self, outbox: OutboxId, tree: &Tree, slice: &mut Slice, out: &mut Effects) {
         let Some(streams) = self.streams.get_mut(&outbox) else { return };
-        match streams.catch_up.work(tenants, &self.history, &mut self.fanout, slice, out) {
+        match streams.catch_up.work(tree.tenants(), &self.history, &mut self.fanout, slice, out) {
             Outcome::Paused => {}
             Outcome::Merged(cohort, moved) => {
                 for (first_member, watches) in moved {
@@ -118,7 +119,7 @@ impl Watches {
             }
             Outcome::CaughtUp(groups) => {
                 let mut caught_up = Vec::new();
-                for group in groups {
+                for group in &groups {
                     slice.charge(group.watches.len(), 0);
                     let first_member = self.live.add(&group.key, &group.watches);
                     streams.set_progress(&group.watches, first_member, WatchProgress::Live);
@@ -128,6 +129,9 @@ impl Watches {
                 // same zxid each time, until the history has moved past that zxid.
                 let item = WatchItem::Progress(self.history.end());
                 out.outbox.push((outbox, Delivery::Watch { watches: caught_up.into(), item }));
+                for group in groups.into_iter().filter(|group| group.key.has_other_top(tree)) {
+                    self.end_for_access(&group.key, group.watches, tree, out);
+                }
             }
             Outcome::Lost { groups, sent_zxid } => {
                 let watches = streams.remove_all(&groups);
@@ -157,6 +161,16 @@ impl Watches {
         let is_new = !job.has_begun();
         let has_free_view = shares.allows(self.viewing.len(), tenant.as_ref());
         if is_new {
+            if let JobKind::Initial(InitialState { watch, key }) = &mut job.kind
+                && key.has_other_top(tree)
+            {
+                if key.is_denied(tree) {
+                    let (key, watches) = (key.clone(), [*watch].into());
+                    self.end_for_access(&key, watches, tree, out);
+                    return RunResult::Continue;
+                }
+                key.access = Some(key.find_access(tree));
+            }
             if !has_free_view && streams.waiting_job == Some(id) {
                 // The outbox was queued for another reason, and is queued again when a view is free.
                 return RunResult::Pause;
@@ -180,7 +194,7 @@ impl Watches {
         let is_complete = job.read(outbox, tree, &mut part, out);
         *slice = Slice { bytes: slice.bytes.min(part.bytes * factor), ..part };
         if is_complete {
-            self.finish_job(outbox, id, tree);
+            self.finish_job(outbox, id, tree, out);
             return RunResult::Continue;
         }
         if is_new && !has_free_view {
@@ -201,14 +215,18 @@ impl Watches {
     }
 
     /// Removes a completed job. After an initial state, its watch continues with the later changes.
-    fn finish_job(&mut self, outbox: OutboxId, id: u64, tree: &mut Tree) {
+    fn finish_job(&mut self, outbox: OutboxId, id: u64, tree: &mut Tree, out: &mut Effects) {
         let Some(job) = self.streams_of(outbox).jobs.remove(&id) else { return };
         self.viewing.remove(&outbox);
         let (kind, open) = job.into_parts();
         let Some(OpenJob { traversal, cursor }) = open else { return };
         if let JobKind::Initial(InitialState { watch, key }) = kind {
-            let progress = self.add_at_cursor(&key, watch, traversal.zxid(), cursor);
-            self.streams_of(outbox).watches.insert(watch, progress);
+            if key.has_other_access_since(traversal.zxid(), &self.history, tree) {
+                self.end_for_access(&key, [watch].into(), tree, out);
+            } else {
+                let progress = self.add_at_cursor(&key, watch, traversal.zxid(), cursor);
+                self.streams_of(outbox).watches.insert(watch, progress);
+            }
         }
         traversal.close(tree);
     }

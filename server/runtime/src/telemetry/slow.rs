@@ -85,6 +85,7 @@ mod tests {
             with_previous_data: false,
             exclude: ChangeFilter::default(),
             progress_ms: 0,
+            access: None,
         };
         for op in [
             WatchOp::Create(watch),

@@ -25,7 +25,11 @@ impl Preparation<'_> {
     /// As [`Preparation::delete`], also for the roots of tenants.
     pub(super) fn delete_any(&mut self, path: &str, precondition: Precondition) -> Result<(), Error> {
         let (parent_path, parent) = self.parent_of_existing(path)?;
-        self.check_permission(parent_path, &parent, Perms::DELETE)?;
+        if let Err(refusal) = self.check_permission(parent_path, &parent, Perms::DELETE)
+            && !self.is_own_contender(path)
+        {
+            return Err(refusal);
+        }
         let state = self.existing(path)?;
         self.check_quota_access(path, QuotaChange::Deletion)?;
         if state.acl.protects_subtree() {
@@ -41,6 +45,17 @@ impl Preparation<'_> {
         let Deleted { path, stat, acl, parent_acl } = self.remove(path, state, parent_path, parent);
         self.ops.push(TxnOp::Delete { path, stat, acl, parent_acl });
         Ok(())
+    }
+
+    /// Whether the znode is the session's place in the queue of a lock. A contender that has lost its permissions may
+    /// still leave, or it would block all others. It gains nothing by that, because it could also end its session.
+    fn is_own_contender(&self, path: &str) -> bool {
+        let name = quorate_types::path::name(path);
+        let is_own = || self.znode(path).is_some_and(|znode| znode.kind.owner() == self.session);
+        name.starts_with("_c_")
+            && name.ends_with(|last: char| last.is_ascii_digit())
+            && self.session.is_some()
+            && is_own()
     }
 
     /// Deletes `top` and its descendants, children before parents.

@@ -8,10 +8,11 @@ use std::rc::Rc;
 
 use quorate_replica::DiskOp;
 use quorate_storage::Completeness;
-use quorate_types::{Change, Epoch, Frame, FrameKind, Members, ServerId, Status, Txn, Zxid};
+use quorate_types::{Change, Epoch, Frame, FrameKind, Members, ServerId, Status, Txn, TxnBody, TxnOp, Zxid};
 use quorate_zab::{Configs, Message, Promise};
 
 use super::restores::Restores;
+use super::watching::is_readable;
 use crate::sim::server::Id;
 
 /// A record that a server has logged.
@@ -407,6 +408,25 @@ impl EnsembleHistory {
     pub(crate) fn changes(&self) -> Vec<Change> {
         let txns = self.txns().filter(|(_, txn)| !txn.replaces_state());
         txns.flat_map(|(zxid, txn)| txn.changes(zxid).expect("simulated sessions own few ephemerals")).collect()
+    }
+
+    /// The txns that have made a znode readable or unreadable, with its path.
+    pub(crate) fn access_flips(&self) -> Vec<(Zxid, String)> {
+        let (mut readable, mut flips) = (BTreeMap::new(), Vec::new());
+        for (zxid, txn) in self.txns() {
+            if txn.replaces_state() {
+                readable.clear();
+            }
+            let TxnBody::Ops { ops, .. } = &txn.body else { continue };
+            for op in ops {
+                if let TxnOp::Create { path, acl, .. } | TxnOp::SetAcl { path, acl, .. } = op
+                    && readable.insert(path.clone(), is_readable(acl)) == Some(!is_readable(acl))
+                {
+                    flips.push((zxid, path.clone()));
+                }
+            }
+        }
+        flips
     }
 
     /// Compares the digest of a state at `zxid` with an earlier digest.

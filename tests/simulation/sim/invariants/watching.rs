@@ -1,12 +1,19 @@
 //! WatchOrder: a watch that is resumed on any server receives every change exactly once and in order, or an error if
 //! the server's history does not reach back far enough. After the watch has caught up, no reply on its connection shows
 //! a change before the watch has reported it. The watch ends with an error when a restore replaces the state.
+//! WatchAccess: it also ends before each txn that changes what its caller may read.
 
 use quorate_replica::WatchItem;
 use quorate_types::tenant::name_in_path;
 use quorate_types::{
-    Change, ChangeFilter, ChangeKind, Code, Path, Resume, StreamWatch, WatchId, WatchOp, WatchScope, Zxid, path,
+    Acl, Change, ChangeFilter, ChangeKind, Code, Path, Perms, Resume, StreamWatch, WatchAccess, WatchId, WatchOp,
+    WatchScope, Zxid, path,
 };
+
+/// Whether the simulated clients may read a znode with this ACL.
+pub(crate) fn is_readable(acl: &Acl) -> bool {
+    acl.is_open() || acl.entries().iter().any(|entry| entry.scheme == "world" && entry.perms.intersects(Perms::READ))
+}
 
 /// The events of one watch over all resumptions.
 pub(crate) struct WatchChecker {
@@ -23,6 +30,8 @@ pub(crate) struct WatchChecker {
     is_live: bool,
     /// The newest zxid in replies on the watch's connection.
     shown: Zxid,
+    /// The start and the last zxid of each earlier watch.
+    ended: Vec<(Zxid, Zxid)>,
     /// Number of resumptions.
     pub(crate) resumed: u64,
     /// Number of times that the watch missed changes: the history did not reach back far enough, or a restore replaced
@@ -42,6 +51,7 @@ impl WatchChecker {
             is_running: false,
             is_live: false,
             shown: Zxid::ZERO,
+            ended: Vec::new(),
             resumed: 0,
             compacted: 0,
         }
@@ -62,6 +72,7 @@ impl WatchChecker {
             with_previous_data: false,
             exclude: ChangeFilter::default(),
             progress_ms: 500,
+            access: Some(WatchAccess::default()),
         })
     }
 
@@ -81,7 +92,7 @@ impl WatchChecker {
 
     pub(crate) fn shown_zxid(item: &WatchItem) -> Option<Zxid> {
         match item {
-            WatchItem::Created(zxid) | WatchItem::Synced(zxid) | WatchItem::Progress(zxid) => Some(*zxid),
+            WatchItem::Created(zxid, _) | WatchItem::Synced(zxid) | WatchItem::Progress(zxid) => Some(*zxid),
             WatchItem::Events(events) => events.iter().map(|event| event.zxid).next_back(),
             WatchItem::Canceled { compacted, .. } => *compacted,
         }
@@ -89,7 +100,7 @@ impl WatchChecker {
 
     pub(crate) fn receive(&mut self, item: &WatchItem) {
         match item {
-            WatchItem::Created(zxid) => {
+            WatchItem::Created(zxid, _) => {
                 if self.started_at.is_none() {
                     self.started_at = Some(*zxid);
                     self.reported.zxid = *zxid;
@@ -123,7 +134,7 @@ impl WatchChecker {
                     // The watch has missed changes, which this error reports.
                     Some(Code::Compacted) => {
                         self.compacted += 1;
-                        self.started_at = None;
+                        self.ended.extend(self.started_at.take().map(|start| (start, self.reported.zxid)));
                         self.events.clear();
                     }
                     Some(Code::Lagged) => {
@@ -151,13 +162,21 @@ impl WatchChecker {
         path::is_at_or_below(path, &self.root) && (self.root != "/" || !is_hidden)
     }
 
+    /// `flips` are the txns that have made a znode readable or unreadable.
+    pub(crate) fn check_access(&self, flips: &[(Zxid, String)]) {
+        for (start, end) in self.ended.iter().copied().chain(self.started_at.map(|start| (start, self.reported.zxid))) {
+            let missed = flips.iter().find(|(zxid, path)| start < *zxid && *zxid <= end && self.reports(path));
+            assert_eq!(missed, None, "WatchAccess: watch {:?} has run from {start:?} to {end:?}", self.id);
+        }
+    }
+
     /// Compares the events with the history, whose last restore was at `restored`.
     pub(crate) fn check(&self, history: &[Change], restored: Zxid) {
         let Some(started_at) = self.started_at else { return };
         assert!(started_at >= restored, "WatchOrder: watch {:?} continues after a restore", self.id);
         let expected: Vec<_> = history
             .iter()
-            .filter(|change| change.zxid > started_at && self.reports(&change.path))
+            .filter(|change| change.zxid > started_at && self.reports(&change.path) && is_readable(&change.acl))
             .map(|change| (change.zxid, change.index, change.kind, change.path.clone()))
             .collect();
         for (index, (event, expected)) in self.events.iter().zip(&expected).enumerate() {

@@ -50,9 +50,9 @@ public final class Program {
     equal(List.of(read.getEncoding(), read.getData()), List.of(Encoding.BASE64, "/wA="));
 
     var paths = List.of("/app/text");
-    var start = watch.watch(paths, null, null, true, null, null, null, null, null, null, null, null).getNext();
+    var start = watch.watch(paths, null, null, true, null, null, null, null, null, null, null, null, null).getNext();
     equal(put(znodes, "app/text", new ZnodeData().data("blue"), "return=representation").getData(), "blue");
-    var poll = watch.watch(paths, null, null, null, true, start, null, null, null, null, null, null);
+    var poll = watch.watch(paths, null, null, null, true, start, null, null, null, null, null, null, null);
     equal(poll.getEvents().get(0).getEvent().getData(), "blue");
   }
 
@@ -113,6 +113,7 @@ public final class Program {
   static void gateway(OperationsApi operations) throws ApiException {
     operations.livez();
     operations.readyz();
+    operations.readyzLocal();
     equal(operations.docs().contains("<h1>"), true);
     equal(operations.metrics().contains("quorate_"), true);
     equal(((Map<?, ?>) operations.openapi()).containsKey("paths"), true);

@@ -78,6 +78,7 @@ def gateway(client: q.ApiClient) -> None:
     operations = q.OperationsApi(client)
     assert operations.livez()
     assert operations.readyz()
+    assert operations.readyz_local()
     assert "<h1>" in operations.docs()
     assert "quorate_" in operations.metrics()
     assert "paths" in operations.openapi()

@@ -4,12 +4,14 @@ use std::ffi::OsString;
 use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use quorate_client::Client;
 use quorate_client::recipes::{Cache, CacheState, CachedNode, CachedTree, CachedZnode};
+use quorate_client::{Client, Consistency, Reason};
 use tokio::io::AsyncWriteExt as _;
 
+use super::{Watch, state_file};
 use crate::document::znode_document;
 use crate::exit::Failure;
 use crate::guarded_command::{CANNOT_START, ChildProcess, NOT_FOUND, result_of};
@@ -19,24 +21,45 @@ use crate::signals::{self, Signals};
 
 type Znodes = Vec<Arc<CachedZnode>>;
 
-pub(super) async fn run(client: &Client, path: &str, recursive: bool, command: &[OsString]) -> Result<(), Failure> {
-    // A cache could begin with a state from before this program's start.
-    outage::wait_for_servers(client, path).await?;
-    if recursive {
-        let cache = CachedTree::start(client, path);
-        outage::reporting(path, cache.health(), follow(&cache, || cache.all(), command)).await
+/// Time for which a start that can use old data waits for a quorum.
+const QUORUM_WAIT: Duration = Duration::from_secs(3);
+
+pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
+    let (Watch { path, command, .. }, mut signals, mut client) = (watch, Signals::new()?, client.clone());
+    let saved = watch.state_file.as_ref().map(|file| state_file::read(file, path)).transpose()?.flatten();
+    let probe = client.exists(path).consistency(Consistency::Linearizable).timeout(QUORUM_WAIT);
+    let starts_old = (saved.is_some() || watch.may_be_old) && probe.await.is_err_and(|error| outage::is_outage(&error));
+    if let Some(saved) = saved.as_ref().filter(|_| starts_old) {
+        print_message(format_args!("quorate: {path} is not current, starting with the saved state"));
+        if let Some(code) = run_once(command, saved, &mut signals).await? {
+            return result_of(code);
+        }
+    }
+    // A cache could begin with a state from before this program's start, or before the saved one.
+    if !starts_old || saved.is_some() {
+        client = client.with_consistency(Consistency::Session);
+        tokio::select! {
+            _ = signals.interrupted() => return Ok(()),
+            waited = outage::wait_for_servers(&client, path) => waited?,
+        }
+    }
+    if watch.recursive {
+        let cache = CachedTree::start(&client, path);
+        outage::reporting(path, cache.health(), follow(&cache, || cache.all(), watch, signals)).await
     } else {
-        let cache = CachedNode::start(client, path);
-        outage::reporting(path, cache.health(), follow(&cache, || cache.get().into_iter().collect(), command)).await
+        let cache = CachedNode::start(&client, path);
+        outage::reporting(path, cache.health(), follow(&cache, || cache.get().into_iter().collect(), watch, signals))
+            .await
     }
 }
 
-async fn follow(cache: &Cache, read: impl Fn() -> Znodes, command: &[OsString]) -> Result<(), Failure> {
-    let (mut signals, mut states, mut last) = (Signals::new()?, cache.states(), None::<Znodes>);
+async fn follow(cache: &Cache, read: impl Fn() -> Znodes, watch: &Watch, mut signals: Signals) -> Result<(), Failure> {
+    let (mut states, mut last) = (cache.states(), None::<Znodes>);
+    let is_denied = || cache.health().stale().is_some_and(|stale| stale.error.reason() == Reason::NoAuth);
     loop {
         let is_due = |state: &CacheState| match state {
             CacheState::Filling => false,
-            CacheState::UpTo(_) => last.as_ref().is_none_or(|last| differ(last, &read())),
+            CacheState::UpTo(_) => !is_denied() && last.as_ref().is_none_or(|last| differ(last, &read())),
             CacheState::Ended(_) => true,
         };
         tokio::select! {
@@ -45,12 +68,14 @@ async fn follow(cache: &Cache, read: impl Fn() -> Znodes, command: &[OsString]) 
             _ = states.wait_for(is_due) => {}
         }
         cache.ready().await?;
-        let (code, is_interrupted) = run_once(command, last.insert(read()), &mut signals).await?;
-        if is_interrupted || matches!(code, CANNOT_START | NOT_FOUND) {
-            return result_of(code);
+        let input = encode(last.insert(read()))?;
+        if let Some(file) = &watch.state_file
+            && let Err(error) = state_file::write(file, &input)
+        {
+            print_message(format_args!("quorate: cannot save the state in {}: {error}", file.display()));
         }
-        if code != 0 {
-            print_message(format_args!("quorate: the command ended with exit code {code}; waiting for a change"));
+        if let Some(code) = run_once(&watch.command, &input, &mut signals).await? {
+            return result_of(code);
         }
     }
 }
@@ -60,21 +85,25 @@ fn differ(old: &Znodes, new: &Znodes) -> bool {
     old.len() != new.len() || old.iter().zip(new).any(|(old, new)| old.path != new.path || old.data != new.data)
 }
 
-/// Returns the command's exit code, and whether a signal has asked this program to end.
-async fn run_once(command: &[OsString], znodes: &Znodes, signals: &mut Signals) -> Result<(u8, bool), Failure> {
+fn encode(znodes: &Znodes) -> Result<Vec<u8>, Failure> {
     let mut input = Vec::new();
     for znode in znodes {
         let document = znode_document(&znode.path, znode.data.as_ref(), &znode.stat);
         serde_json::to_writer(&mut input, &document).map_err(|error| Failure::Other(error.to_string()))?;
         input.push(b'\n');
     }
+    Ok(input)
+}
+
+/// Returns the command's exit code if this program has to end.
+async fn run_once(command: &[OsString], input: &[u8], signals: &mut Signals) -> Result<Option<u8>, Failure> {
     let mut child = ChildProcess::start_redirected(command, Stdio::piped(), Stdio::inherit())?;
     let mut stdin = child.take_stdin().expect("standard input is a pipe");
-    let mut feed = pin!(async move { stdin.write_all(&input).await }.fuse());
+    let mut feed = pin!(async move { stdin.write_all(input).await }.fuse());
     let mut is_interrupted = false;
-    loop {
+    let code = loop {
         tokio::select! {
-            code = child.wait() => return Ok((code?, is_interrupted)),
+            code = child.wait() => break code?,
             // The command need not read its input.
             _ = &mut feed => {}
             signal = signals.next() => {
@@ -82,5 +111,10 @@ async fn run_once(command: &[OsString], znodes: &Znodes, signals: &mut Signals) 
                 child.signal(signal);
             }
         }
+    };
+    let has_to_end = is_interrupted || matches!(code, CANNOT_START | NOT_FOUND);
+    if code != 0 && !has_to_end {
+        print_message(format_args!("quorate: the command ended with exit code {code}; waiting for a change"));
     }
+    Ok(has_to_end.then_some(code))
 }

@@ -16,7 +16,7 @@ async def first_reply(stream: Stream, request: Message, patience: float, deadlin
     try:
         return await stream.receive_within(patience, deadline)
     except QuorateError as error:
-        if error.reason != "UNIMPLEMENTED":
+        if error.reason != "UNIMPLEMENTED" or "HTTP API" in error.message:
             raise
     text = "the server has no LockService: update it, or let the proxy before it pass quorate.v1.LockService on"
     raise QuorateError("UNIMPLEMENTED", text)

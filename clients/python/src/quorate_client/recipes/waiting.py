@@ -64,10 +64,9 @@ async def _wait_for_deletion(
     async def follow() -> bool:
         exists = False
         # The state of the session tells the caller about an outage, so the watch logs nothing.
-        calls = znodes._calls
-        async with recipe_watch(
-            calls, calls.context.upkeep(None), watched, "CHILDREN" if children else "NODE"
-        ) as watch:
+        upkeep = znodes._calls.context.upkeep(None)
+        upkeep.requires_access = children
+        async with recipe_watch(znodes._calls, upkeep, watched, "CHILDREN" if children else "NODE") as watch:
             async for event in watch:
                 if event.type == "synced" and not exists:
                     return False

@@ -66,9 +66,10 @@ impl Stream for Outgoing {
 /// Opens a stream whenever there is none and the Channel has calls or a session.
 pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
     let shared = &guard.0;
-    let mut failures = 0;
+    let (mut failures, mut is_refused) = (0, false);
     loop {
-        while !shared.state.lock().has_queued_calls() && shared.attachment.is_none() {
+        // The keep-alives of a session set the pace of its attempts after a refusal.
+        while !shared.state.lock().has_queued_calls() && (shared.attachment.is_none() || is_refused) {
             shared.work_available.notified().await;
         }
         if shared.state.lock().closed().is_some() {
@@ -102,6 +103,7 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
         if may_be_broken(&end, has_received) && !shared.connections.check_health_for_other_callers(&connection).await {
             shared.connections.retire(&connection);
         }
+        is_refused = failures > 1 && matches!(&end, StreamEnd::Refused(error) if !error.is_retryable());
         handle_stream_end(shared, end);
     }
 }

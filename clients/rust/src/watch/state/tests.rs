@@ -4,7 +4,7 @@ use super::*;
 use crate::chroot::Chroot;
 
 fn created(zxid: u64) -> Item {
-    Item::Created(v1::WatchCreated { zxid })
+    Item::Created(v1::WatchCreated { zxid, ..Default::default() })
 }
 
 fn events(positions: &[(u64, u32)]) -> Item {

@@ -88,6 +88,7 @@ fn restore_ends_all_sessions_and_watches() {
         with_previous_data: false,
         exclude: Default::default(),
         progress_ms: 0,
+        access: None,
     };
     server.send(3, 1, LocalOp::Watch(WatchOp::Create(watch)));
     let id = server.send_all_chunks(&backup);

@@ -29,6 +29,7 @@ fn watch_after(zxid: Zxid) -> LocalOp {
         with_previous_data: false,
         exclude: Default::default(),
         progress_ms: 0,
+        access: None,
     }))
 }
 

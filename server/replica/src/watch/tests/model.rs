@@ -396,7 +396,7 @@ impl Run {
         };
         let log = &self.world.log;
         match item {
-            WatchItem::Created(zxid) => {
+            WatchItem::Created(zxid, _) => {
                 assert!(!client.has_begun, "{watch:?} begins twice");
                 client.has_begun = true;
                 match client.watch.start {

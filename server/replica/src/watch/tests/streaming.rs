@@ -131,7 +131,7 @@ fn reconnecting_client_can_always_resume() {
         world.settle();
         for (_, delivery) in world.take() {
             match delivery {
-                crate::Delivery::Watch { item: WatchItem::Created(zxid) | WatchItem::Progress(zxid), .. } => {
+                crate::Delivery::Watch { item: WatchItem::Created(zxid, _) | WatchItem::Progress(zxid), .. } => {
                     last_seen = zxid
                 }
                 other => panic!("{other:?}"),

@@ -75,6 +75,7 @@ pub(in crate::watch) fn spec(id: u64, scope: WatchScope, at: &str) -> StreamWatc
         with_previous_data: false,
         exclude: Default::default(),
         progress_ms: 0,
+        access: None,
     }
 }
 
@@ -262,7 +263,8 @@ pub(in crate::watch) fn text(delivery: &Delivery) -> String {
 
 fn item_text(item: &WatchItem) -> String {
     match item {
-        WatchItem::Created(zxid) => format!("created{}", zxid_text(*zxid)),
+        WatchItem::Created(zxid, Some(access)) if access.is_denied => format!("denied{}", zxid_text(*zxid)),
+        WatchItem::Created(zxid, _) => format!("created{}", zxid_text(*zxid)),
         WatchItem::Events(events) => {
             let zxids: BTreeSet<Zxid> = events.iter().map(|event| event.zxid).collect();
             assert_eq!(zxids.len(), 1, "an item has one zxid: {events:?}");

@@ -104,6 +104,7 @@ func tenant(ctx, member context.Context, tenants *q.TenantsAPIService) {
 func gateway(ctx context.Context, operations *q.OperationsAPIService) {
 	must(operations.Livez(ctx).Execute())
 	must(operations.Readyz(ctx).Execute())
+	must(operations.ReadyzLocal(ctx).Execute())
 	equal(strings.Contains(must(operations.Docs(ctx).Execute()), "<h1>"), true)
 	equal(strings.Contains(must(operations.Metrics(ctx).Execute()), "quorate_"), true)
 	equal(must(operations.Openapi(ctx).Execute())["paths"] != nil, true)

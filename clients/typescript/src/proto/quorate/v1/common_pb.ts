@@ -558,7 +558,7 @@ export enum Consistency {
 
   /**
    * The server's present state, of any age. A server also answers while it has no leader, or has just started and not
-   * caught up yet.
+   * caught up yet. A server that has started without data treats this as SESSION until it has caught up.
    *
    * @generated from enum value: CONSISTENCY_LOCAL = 1;
    */

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/watch.proto.
  */
 export const file_quorate_v1_watch: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3dhdGNoLnByb3RvEgpxdW9yYXRlLnYxIn8KDFdhdGNoUmVxdWVzdBIpCgZjcmVhdGUYASABKAsyFy5xdW9yYXRlLnYxLldhdGNoQ3JlYXRlSAASKQoGY2FuY2VsGAIgASgLMhcucXVvcmF0ZS52MS5XYXRjaENhbmNlbEgAEg8KBXRva2VuGAMgASgJSABCCAoGYWN0aW9uIu0CCgtXYXRjaENyZWF0ZRIQCgh3YXRjaF9pZBgBIAEoBBIMCgRwYXRoGAIgASgJEiMKBGtpbmQYAyABKA4yFS5xdW9yYXRlLnYxLldhdGNoS2luZBIXCgpzdGFydF96eGlkGAQgASgESACIAQESGAoLc3RhcnRfaW5kZXgYBSABKA1IAYgBARIUCgxzZW5kX2luaXRpYWwYBiABKAgSEQoJd2l0aF9kYXRhGAcgASgIEhoKEndpdGhfcHJldmlvdXNfZGF0YRgIIAEoCBImCgdleGNsdWRlGAkgAygOMhUucXVvcmF0ZS52MS5FdmVudFR5cGUSHAoUcHJvZ3Jlc3NfaW50ZXJ2YWxfbXMYCiABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAogBAUINCgtfc3RhcnRfenhpZEIOCgxfc3RhcnRfaW5kZXhCCgoIX29wdGlvbnMiHwoLV2F0Y2hDYW5jZWwSEAoId2F0Y2hfaWQYASABKAQiXgoNV2F0Y2hSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiQKBWl0ZW1zGAIgAygLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW0iPAoQU3Vic2NyaWJlUmVxdWVzdBIoCgd3YXRjaGVzGAEgAygLMhcucXVvcmF0ZS52MS5XYXRjaENyZWF0ZSJiChFTdWJzY3JpYmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiQKBWl0ZW1zGAIgAygLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW0ihwIKCVdhdGNoSXRlbRIRCgl3YXRjaF9pZHMYASADKAQSKwoHY3JlYXRlZBgCIAEoCzIYLnF1b3JhdGUudjEuV2F0Y2hDcmVhdGVkSAASKQoGZXZlbnRzGAMgASgLMhcucXVvcmF0ZS52MS5XYXRjaEV2ZW50c0gAEikKBnN5bmNlZBgEIAEoCzIXLnF1b3JhdGUudjEuV2F0Y2hTeW5jZWRIABItCghwcm9ncmVzcxgFIAEoCzIZLnF1b3JhdGUudjEuV2F0Y2hQcm9ncmVzc0gAEi0KCGNhbmNlbGVkGAYgASgLMhkucXVvcmF0ZS52MS5XYXRjaENhbmNlbGVkSABCBgoEaXRlbSIcCgxXYXRjaENyZWF0ZWQSDAoEenhpZBgBIAEoBCIwCgtXYXRjaEV2ZW50cxIhCgZldmVudHMYASADKAsyES5xdW9yYXRlLnYxLkV2ZW50IhsKC1dhdGNoU3luY2VkEgwKBHp4aWQYASABKAQiHQoNV2F0Y2hQcm9ncmVzcxIMCgR6eGlkGAEgASgEIoUBCg1XYXRjaENhbmNlbGVkEiUKBWVycm9yGAEgASgLMhEucXVvcmF0ZS52MS5FcnJvckgAiAEBEhMKC3Jlc3VtZV96eGlkGAIgASgEEhsKDmNvbXBhY3RlZF96eGlkGAMgASgESAGIAQFCCAoGX2Vycm9yQhEKD19jb21wYWN0ZWRfenhpZCLBAQoFRXZlbnQSDAoEenhpZBgBIAEoBBINCgVpbmRleBgCIAEoDRIjCgR0eXBlGAMgASgOMhUucXVvcmF0ZS52MS5FdmVudFR5cGUSDAoEcGF0aBgEIAEoCRIeCgRzdGF0GAUgASgLMhAucXVvcmF0ZS52MS5TdGF0EhEKBGRhdGEYBiABKAxIAIgBARIaCg1wcmV2aW91c19kYXRhGAcgASgMSAGIAQFCBwoFX2RhdGFCEAoOX3ByZXZpb3VzX2RhdGEqbwoJV2F0Y2hLaW5kEhoKFldBVENIX0tJTkRfVU5TUEVDSUZJRUQQABITCg9XQVRDSF9LSU5EX05PREUQARIXChNXQVRDSF9LSU5EX0NISUxEUkVOEAISGAoUV0FUQ0hfS0lORF9SRUNVUlNJVkUQAypvCglFdmVudFR5cGUSGgoWRVZFTlRfVFlQRV9VTlNQRUNJRklFRBAAEhYKEkVWRU5UX1RZUEVfQ1JFQVRFRBABEhYKEkVWRU5UX1RZUEVfREVMRVRFRBACEhYKEkVWRU5UX1RZUEVfQ0hBTkdFRBADMpwBCgxXYXRjaFNlcnZpY2USQAoFV2F0Y2gSGC5xdW9yYXRlLnYxLldhdGNoUmVxdWVzdBoZLnF1b3JhdGUudjEuV2F0Y2hSZXNwb25zZSgBMAESSgoJU3Vic2NyaWJlEhwucXVvcmF0ZS52MS5TdWJzY3JpYmVSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5TdWJzY3JpYmVSZXNwb25zZTABQjFaL2dpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL2NsaWVudHMvZ28vcXVvcmF0ZXBiYgZwcm90bzM", [file_quorate_v1_common]);
+  fileDesc("ChZxdW9yYXRlL3YxL3dhdGNoLnByb3RvEgpxdW9yYXRlLnYxIn8KDFdhdGNoUmVxdWVzdBIpCgZjcmVhdGUYASABKAsyFy5xdW9yYXRlLnYxLldhdGNoQ3JlYXRlSAASKQoGY2FuY2VsGAIgASgLMhcucXVvcmF0ZS52MS5XYXRjaENhbmNlbEgAEg8KBXRva2VuGAMgASgJSABCCAoGYWN0aW9uIqYDCgtXYXRjaENyZWF0ZRIQCgh3YXRjaF9pZBgBIAEoBBIMCgRwYXRoGAIgASgJEiMKBGtpbmQYAyABKA4yFS5xdW9yYXRlLnYxLldhdGNoS2luZBIXCgpzdGFydF96eGlkGAQgASgESACIAQESGAoLc3RhcnRfaW5kZXgYBSABKA1IAYgBARIUCgxzZW5kX2luaXRpYWwYBiABKAgSEQoJd2l0aF9kYXRhGAcgASgIEhoKEndpdGhfcHJldmlvdXNfZGF0YRgIIAEoCBImCgdleGNsdWRlGAkgAygOMhUucXVvcmF0ZS52MS5FdmVudFR5cGUSHAoUcHJvZ3Jlc3NfaW50ZXJ2YWxfbXMYCiABKA0SLAoGYWNjZXNzGAsgASgLMhcucXVvcmF0ZS52MS5XYXRjaEFjY2Vzc0gCiAEBEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAOIAQFCDQoLX3N0YXJ0X3p4aWRCDgoMX3N0YXJ0X2luZGV4QgkKB19hY2Nlc3NCCgoIX29wdGlvbnMiRgoLV2F0Y2hBY2Nlc3MSEAoIcmVxdWlyZWQYASABKAgSEQoJY2FsbGVyX2lkGAIgASgGEhIKCndhc19kZW5pZWQYAyABKAgiHwoLV2F0Y2hDYW5jZWwSEAoId2F0Y2hfaWQYASABKAQiXgoNV2F0Y2hSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiQKBWl0ZW1zGAIgAygLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW0iPAoQU3Vic2NyaWJlUmVxdWVzdBIoCgd3YXRjaGVzGAEgAygLMhcucXVvcmF0ZS52MS5XYXRjaENyZWF0ZSJiChFTdWJzY3JpYmVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiQKBWl0ZW1zGAIgAygLMhUucXVvcmF0ZS52MS5XYXRjaEl0ZW0ihwIKCVdhdGNoSXRlbRIRCgl3YXRjaF9pZHMYASADKAQSKwoHY3JlYXRlZBgCIAEoCzIYLnF1b3JhdGUudjEuV2F0Y2hDcmVhdGVkSAASKQoGZXZlbnRzGAMgASgLMhcucXVvcmF0ZS52MS5XYXRjaEV2ZW50c0gAEikKBnN5bmNlZBgEIAEoCzIXLnF1b3JhdGUudjEuV2F0Y2hTeW5jZWRIABItCghwcm9ncmVzcxgFIAEoCzIZLnF1b3JhdGUudjEuV2F0Y2hQcm9ncmVzc0gAEi0KCGNhbmNlbGVkGAYgASgLMhkucXVvcmF0ZS52MS5XYXRjaENhbmNlbGVkSABCBgoEaXRlbSI/CgxXYXRjaENyZWF0ZWQSDAoEenhpZBgBIAEoBBIOCgZkZW5pZWQYAiABKAgSEQoJY2FsbGVyX2lkGAMgASgGIjAKC1dhdGNoRXZlbnRzEiEKBmV2ZW50cxgBIAMoCzIRLnF1b3JhdGUudjEuRXZlbnQiGwoLV2F0Y2hTeW5jZWQSDAoEenhpZBgBIAEoBCIdCg1XYXRjaFByb2dyZXNzEgwKBHp4aWQYASABKAQihQEKDVdhdGNoQ2FuY2VsZWQSJQoFZXJyb3IYASABKAsyES5xdW9yYXRlLnYxLkVycm9ySACIAQESEwoLcmVzdW1lX3p4aWQYAiABKAQSGwoOY29tcGFjdGVkX3p4aWQYAyABKARIAYgBAUIICgZfZXJyb3JCEQoPX2NvbXBhY3RlZF96eGlkIsEBCgVFdmVudBIMCgR6eGlkGAEgASgEEg0KBWluZGV4GAIgASgNEiMKBHR5cGUYAyABKA4yFS5xdW9yYXRlLnYxLkV2ZW50VHlwZRIMCgRwYXRoGAQgASgJEh4KBHN0YXQYBSABKAsyEC5xdW9yYXRlLnYxLlN0YXQSEQoEZGF0YRgGIAEoDEgAiAEBEhoKDXByZXZpb3VzX2RhdGEYByABKAxIAYgBAUIHCgVfZGF0YUIQCg5fcHJldmlvdXNfZGF0YSpvCglXYXRjaEtpbmQSGgoWV0FUQ0hfS0lORF9VTlNQRUNJRklFRBAAEhMKD1dBVENIX0tJTkRfTk9ERRABEhcKE1dBVENIX0tJTkRfQ0hJTERSRU4QAhIYChRXQVRDSF9LSU5EX1JFQ1VSU0lWRRADKm8KCUV2ZW50VHlwZRIaChZFVkVOVF9UWVBFX1VOU1BFQ0lGSUVEEAASFgoSRVZFTlRfVFlQRV9DUkVBVEVEEAESFgoSRVZFTlRfVFlQRV9ERUxFVEVEEAISFgoSRVZFTlRfVFlQRV9DSEFOR0VEEAMynAEKDFdhdGNoU2VydmljZRJACgVXYXRjaBIYLnF1b3JhdGUudjEuV2F0Y2hSZXF1ZXN0GhkucXVvcmF0ZS52MS5XYXRjaFJlc3BvbnNlKAEwARJKCglTdWJzY3JpYmUSHC5xdW9yYXRlLnYxLlN1YnNjcmliZVJlcXVlc3QaHS5xdW9yYXRlLnYxLlN1YnNjcmliZVJlc3BvbnNlMAFCMVovZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvY2xpZW50cy9nby9xdW9yYXRlcGJiBnByb3RvMw", [file_quorate_v1_common]);
 
 /**
  * See WatchService.Watch.
@@ -141,6 +141,13 @@ export type WatchCreate = Message<"quorate.v1.WatchCreate"> & {
   progressIntervalMs: number;
 
   /**
+   * Report changes of access. Absent: the watch silently leaves out what the caller may not read at the time.
+   *
+   * @generated from field: optional quorate.v1.WatchAccess access = 11;
+   */
+  access?: WatchAccess | undefined;
+
+  /**
    * Default: none. A session named here does not own the watch. The watch starts when the state includes `min_zxid`.
    *
    * @generated from field: optional quorate.v1.RequestOptions options = 15;
@@ -154,6 +161,44 @@ export type WatchCreate = Message<"quorate.v1.WatchCreate"> & {
  */
 export const WatchCreateSchema: GenMessage<WatchCreate> = /*@__PURE__*/
   messageDesc(file_quorate_v1_watch, 1);
+
+/**
+ * With this message, a watch ends before a txn that changes which of its znodes the caller may read, and it cannot
+ * resume across such a txn. The error is NO_AUTH if the caller may not read the watched znode now. Otherwise it is
+ * COMPACTED: start again with the present state. Older servers ignore the message.
+ *
+ * @generated from message quorate.v1.WatchAccess
+ */
+export type WatchAccess = Message<"quorate.v1.WatchAccess"> & {
+  /**
+   * Refuse the watch with NO_AUTH, instead of starting it with `WatchCreated.denied`.
+   *
+   * @generated from field: bool required = 1;
+   */
+  required: boolean;
+
+  /**
+   * With `start_zxid`: the `caller_id` of the watch that this one resumes. If the caller has another id now, that counts
+   * as a change of access. 0 for no comparison.
+   *
+   * @generated from field: fixed64 caller_id = 2;
+   */
+  callerId: bigint;
+
+  /**
+   * With `start_zxid`: the watch that this one resumes was `denied`. If this one is not, that is a change of access.
+   *
+   * @generated from field: bool was_denied = 3;
+   */
+  wasDenied: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.WatchAccess.
+ * Use `create(WatchAccessSchema)` to create a new message.
+ */
+export const WatchAccessSchema: GenMessage<WatchAccess> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_watch, 2);
 
 /**
  * Cancels a watch.
@@ -175,7 +220,7 @@ export type WatchCancel = Message<"quorate.v1.WatchCancel"> & {
  * Use `create(WatchCancelSchema)` to create a new message.
  */
 export const WatchCancelSchema: GenMessage<WatchCancel> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 2);
+  messageDesc(file_quorate_v1_watch, 3);
 
 /**
  * See WatchService.Watch.
@@ -203,7 +248,7 @@ export type WatchResponse = Message<"quorate.v1.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 3);
+  messageDesc(file_quorate_v1_watch, 4);
 
 /**
  * See WatchService.Subscribe.
@@ -224,7 +269,7 @@ export type SubscribeRequest = Message<"quorate.v1.SubscribeRequest"> & {
  * Use `create(SubscribeRequestSchema)` to create a new message.
  */
 export const SubscribeRequestSchema: GenMessage<SubscribeRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 4);
+  messageDesc(file_quorate_v1_watch, 5);
 
 /**
  * See WatchService.Subscribe. The stream ends with its last watch.
@@ -252,7 +297,7 @@ export type SubscribeResponse = Message<"quorate.v1.SubscribeResponse"> & {
  * Use `create(SubscribeResponseSchema)` to create a new message.
  */
 export const SubscribeResponseSchema: GenMessage<SubscribeResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 5);
+  messageDesc(file_quorate_v1_watch, 6);
 
 /**
  * One item for one or more watches.
@@ -320,7 +365,7 @@ export type WatchItem = Message<"quorate.v1.WatchItem"> & {
  * Use `create(WatchItemSchema)` to create a new message.
  */
 export const WatchItemSchema: GenMessage<WatchItem> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 6);
+  messageDesc(file_quorate_v1_watch, 7);
 
 /**
  * A watch has started.
@@ -334,6 +379,21 @@ export type WatchCreated = Message<"quorate.v1.WatchCreated"> & {
    * @generated from field: uint64 zxid = 1;
    */
   zxid: bigint;
+
+  /**
+   * With `access`: the watched znode exists, but the caller may not read it. A recursive watch still delivers the
+   * descendants that the caller may read.
+   *
+   * @generated from field: bool denied = 2;
+   */
+  denied: boolean;
+
+  /**
+   * With `access`: a hash of the caller's names and roles. 0 if the server does not report changes of access.
+   *
+   * @generated from field: fixed64 caller_id = 3;
+   */
+  callerId: bigint;
 };
 
 /**
@@ -341,7 +401,7 @@ export type WatchCreated = Message<"quorate.v1.WatchCreated"> & {
  * Use `create(WatchCreatedSchema)` to create a new message.
  */
 export const WatchCreatedSchema: GenMessage<WatchCreated> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 7);
+  messageDesc(file_quorate_v1_watch, 8);
 
 /**
  * All matching changes of a txn, in order, or a part of the initial state.
@@ -362,7 +422,7 @@ export type WatchEvents = Message<"quorate.v1.WatchEvents"> & {
  * Use `create(WatchEventsSchema)` to create a new message.
  */
 export const WatchEventsSchema: GenMessage<WatchEvents> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 8);
+  messageDesc(file_quorate_v1_watch, 9);
 
 /**
  * The initial state is complete.
@@ -383,7 +443,7 @@ export type WatchSynced = Message<"quorate.v1.WatchSynced"> & {
  * Use `create(WatchSyncedSchema)` to create a new message.
  */
 export const WatchSyncedSchema: GenMessage<WatchSynced> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 9);
+  messageDesc(file_quorate_v1_watch, 10);
 
 /**
  * Every matching change up to a txn has been delivered.
@@ -404,7 +464,7 @@ export type WatchProgress = Message<"quorate.v1.WatchProgress"> & {
  * Use `create(WatchProgressSchema)` to create a new message.
  */
 export const WatchProgressSchema: GenMessage<WatchProgress> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 10);
+  messageDesc(file_quorate_v1_watch, 11);
 
 /**
  * A watch has ended.
@@ -441,7 +501,7 @@ export type WatchCanceled = Message<"quorate.v1.WatchCanceled"> & {
  * Use `create(WatchCanceledSchema)` to create a new message.
  */
 export const WatchCanceledSchema: GenMessage<WatchCanceled> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 11);
+  messageDesc(file_quorate_v1_watch, 12);
 
 /**
  * One change of one znode.
@@ -504,7 +564,7 @@ export type Event = Message<"quorate.v1.Event"> & {
  * Use `create(EventSchema)` to create a new message.
  */
 export const EventSchema: GenMessage<Event> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_watch, 12);
+  messageDesc(file_quorate_v1_watch, 13);
 
 /**
  * Which changes a watch delivers.

@@ -33,7 +33,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
             .setWithData(true)
             .build();
     this.events = events;
-    this.upkeep = new Upkeep(transport, "the cache of " + path);
+    this.upkeep = Upkeep.ofCache(transport, path);
   }
 
   /**

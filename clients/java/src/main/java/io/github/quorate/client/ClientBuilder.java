@@ -5,6 +5,7 @@ import io.github.quorate.client.internal.ChannelTimes;
 import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.github.quorate.client.internal.StartRules;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -23,6 +24,8 @@ public final class ClientBuilder {
   private Duration connectTimeout = Duration.ofSeconds(2);
   private Duration requestTimeout = Settings.REQUEST_TIMEOUT;
   private boolean failFast;
+  private boolean allowStaleStart;
+  private boolean requireAccess;
 
   ClientBuilder() {}
 
@@ -81,6 +84,24 @@ public final class ClientBuilder {
   }
 
   /**
+   * Lets caches and lists of instances start without a quorum, from the state of one server, which
+   * may be old. Their {@link Health} is stale until there is a quorum.
+   */
+  public ClientBuilder allowStaleStart() {
+    allowStaleStart = true;
+    return this;
+  }
+
+  /**
+   * Lets the start of a cache or a list of instances fail if you may not read its znode. Otherwise
+   * it starts, and is stale until you may.
+   */
+  public ClientBuilder requireAccess() {
+    requireAccess = true;
+    return this;
+  }
+
+  /**
    * Creates the client.
    *
    * @throws IllegalArgumentException if an address or the tenant is malformed
@@ -101,6 +122,7 @@ public final class ClientBuilder {
             requestTimeout,
             failFast,
             Network.ofSystem(),
-            ChannelTimes.DEFAULT));
+            ChannelTimes.DEFAULT,
+            new StartRules(allowStaleStart, requireAccess)));
   }
 }

@@ -22,6 +22,9 @@ final class Contender {
 
   private boolean mayHaveZnode;
 
+  /** A contender that is locked out could not find its znode again. */
+  private Optional<Created> known = Optional.empty();
+
   Contender(Session session, String path) {
     this(session, path, UUID.randomUUID());
   }
@@ -91,6 +94,7 @@ final class Contender {
 
   /** Waits until no other contender is before this one. */
   void awaitTurn(Limits limits, Created znode) {
+    known = Optional.of(znode);
     Optional<String> last = Optional.empty();
     int repetitions = 0;
     while (true) {
@@ -142,7 +146,7 @@ final class Contender {
     while (!limits.isOver()) {
       try {
         limits.sleep(wait);
-        find(limits).ifPresent(znode -> limits.await(znodes.delete(znode.path())));
+        known.or(() -> find(limits)).ifPresent(znode -> limits.await(znodes.delete(znode.path())));
         return;
       } catch (NoNodeException e) {
         return;

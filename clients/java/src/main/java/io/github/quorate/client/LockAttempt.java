@@ -155,10 +155,11 @@ final class LockAttempt {
   /** Returns the failure of a call of LockService, with advice if the server lacks this service. */
   static QuorateException explainOldServer(QuorateException failure) {
     return failure.reason() == Reason.UNIMPLEMENTED
+            && !failure.failure().message().contains("HTTP API")
         ? QuorateException.of(
             Reason.UNIMPLEMENTED,
-            "this server is too old to try or share a lock, to lead with data, or to tell who"
-                + " leads: update the servers")
+            "the server has no LockService: let the proxy before it pass quorate.v1.LockService on,"
+                + " or update the servers")
         : failure;
   }
 }

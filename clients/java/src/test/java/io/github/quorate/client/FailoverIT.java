@@ -10,6 +10,7 @@ import io.github.quorate.client.internal.ChannelTimes;
 import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.github.quorate.client.internal.StartRules;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -83,7 +84,8 @@ class FailoverIT {
               Duration.ofSeconds(30),
               /* failFast= */ false,
               Network.ofSystem(),
-              ChannelTimes.DEFAULT);
+              ChannelTimes.DEFAULT,
+              StartRules.DEFAULT);
       try (var client = new QuorateClient(settings)) {
         for (int i = 0; i < 10; i++) {
           client.create("/" + i, "");

@@ -12,6 +12,7 @@ import io.github.quorate.client.internal.ChannelTimes;
 import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.github.quorate.client.internal.StartRules;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collections;
@@ -76,7 +77,8 @@ class LocksIT {
             TIMEOUT,
             /* failFast= */ false,
             Network.ofSystem(),
-            ChannelTimes.DEFAULT));
+            ChannelTimes.DEFAULT,
+            StartRules.DEFAULT));
   }
 
   @Test

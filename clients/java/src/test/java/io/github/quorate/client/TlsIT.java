@@ -13,6 +13,7 @@ import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.FakeHttpProxy;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
+import io.github.quorate.client.internal.StartRules;
 import io.github.quorate.client.internal.http2.TlsContexts;
 import io.grpc.Server;
 import io.grpc.ServerCredentials;
@@ -125,7 +126,8 @@ class TlsIT {
             Duration.ofSeconds(20),
             /* failFast= */ true,
             network,
-            ChannelTimes.DEFAULT));
+            ChannelTimes.DEFAULT,
+            StartRules.DEFAULT));
   }
 
   private static String token() {

@@ -9,6 +9,9 @@ import io.github.quorate.client.Health;
 import io.github.quorate.client.Leader;
 import io.github.quorate.client.QuorateClient;
 import io.github.quorate.client.QuorateException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -21,6 +24,7 @@ record Consumption(String path, Consumer<JsonObject> output) {
     var services = client.services("/" + names[1]);
     try {
       switch (kind) {
+        case "lock" -> hold(client);
         case "watch" -> {
           var watch = client.watch(path, initial(), withData());
           report(watch.health());
@@ -38,7 +42,7 @@ record Consumption(String path, Consumer<JsonObject> output) {
         case "cache" -> {
           var cached = client.cache(path, text -> text);
           report(cached.health());
-          poll(cached::value);
+          poll(() -> cached.find().orElse(""));
         }
         case "discovery" -> {
           var instances = services.follow(names[2]);
@@ -50,6 +54,17 @@ record Consumption(String path, Consumer<JsonObject> output) {
       }
     } catch (QuorateException e) {
       write("ended", e.reason().name());
+    }
+  }
+
+  private void hold(QuorateClient client) {
+    var session = client.openSession(Duration.ofSeconds(30));
+    try (var lock = session.lock(path)) {
+      var lost = lock.lost();
+      write("shows", "held");
+      throw lost.join();
+    } finally {
+      CompletableFuture.delayedExecutor(15, TimeUnit.SECONDS).execute(session::close);
     }
   }
 

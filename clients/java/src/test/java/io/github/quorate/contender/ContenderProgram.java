@@ -11,6 +11,7 @@ import io.github.quorate.client.Lock;
 import io.github.quorate.client.QuorateClient;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Session;
+import io.github.quorate.client.Tls;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -43,6 +44,13 @@ public final class ContenderProgram {
     String tokenFile = System.getenv("TOKEN_FILE");
     if (tokenFile != null) {
       builder.token(() -> read(tokenFile));
+    }
+    String caFile = System.getenv("CA_FILE");
+    if (caFile != null) {
+      builder.tls(Tls.ca(Path.of(caFile)));
+    }
+    if (System.getenv("START_OPTIONS") != null) {
+      builder.allowStaleStart().requireAccess();
     }
     try (var client = builder.build()) {
       var program = new ContenderProgram(client);

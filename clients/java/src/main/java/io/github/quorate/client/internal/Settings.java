@@ -16,7 +16,8 @@ public record Settings(
     Duration requestTimeout,
     boolean failFast,
     Network network,
-    ChannelTimes channelTimes) {
+    ChannelTimes channelTimes,
+    StartRules cacheStart) {
 
   /** Default request timeout. */
   public static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(10);

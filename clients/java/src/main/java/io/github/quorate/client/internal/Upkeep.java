@@ -54,6 +54,10 @@ public final class Upkeep implements Health {
   /** Time of the first confirmation since the last attempt failed. */
   private @Nullable Long recoveredAt;
 
+  /** Why the present watch cannot confirm the consumer, although it delivers. */
+  private @Nullable Failure doubt;
+
+  private StartRules rules = StartRules.DEFAULT;
   private int failures;
   private boolean hasWorked;
   private boolean hasWarned;
@@ -63,6 +67,24 @@ public final class Upkeep implements Health {
   public Upkeep(Transport transport, @Nullable String subject) {
     this.delays = transport.delays();
     this.subject = subject;
+  }
+
+  /** Returns the upkeep of a cache, with the client's rules for its start. */
+  public static Upkeep ofCache(Transport transport, String path) {
+    var upkeep = new Upkeep(transport, "the cache of " + path);
+    upkeep.rules = transport.settings().cacheStart();
+    return upkeep;
+  }
+
+  /** Neither an old nor an empty state may replace what the consumer shows. */
+  synchronized StartRules rules() {
+    return new StartRules(rules.allowsStale() && !hasWorked, rules.requiresAccess());
+  }
+
+  /** A server has started a watch. A doubt takes the place of its confirmations. */
+  synchronized void onStart(@Nullable Failure doubt, boolean hasAccess) {
+    this.doubt = doubt;
+    rules = new StartRules(rules.allowsStale(), rules.requiresAccess() || hasAccess);
   }
 
   @Override
@@ -100,8 +122,12 @@ public final class Upkeep implements Health {
 
   /** A server has shown that the consumer is current. */
   public synchronized void confirm() {
-    confirmation.complete(null);
     hasWorked = true;
+    if (doubt != null) {
+      interrupt(doubt);
+      return;
+    }
+    confirmation.complete(null);
     failure = UNCONFIRMED;
     if (recoveredAt == null) {
       recoveredAt = System.nanoTime();

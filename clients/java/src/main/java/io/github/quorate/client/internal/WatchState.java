@@ -33,6 +33,11 @@ final class WatchState {
    */
   private @Nullable WatchPosition position;
 
+  /** Stands for the names and roles with which the watch has started. */
+  private long callerId;
+
+  private boolean wasDenied;
+
   private boolean isInInitialState;
   private boolean hasReturnedInitialEvents;
 
@@ -46,6 +51,11 @@ final class WatchState {
   /** Returns the request that starts or continues the watch. */
   WatchCreate request(@Nullable ZxidBound newest) {
     WatchCreate.Builder request = original.toBuilder();
+    // Only a watch that can start again does so for a token with other roles.
+    request
+        .getAccessBuilder()
+        .setCallerId(original.getSendInitial() ? callerId : 0)
+        .setWasDenied(wasDenied);
     if (isRestarted) {
       request.clearStartZxid().clearStartIndex().setSendInitial(true);
       request.getOptionsBuilder().clearTimelineId();
@@ -82,6 +92,8 @@ final class WatchState {
   List<Event> onItem(WatchItem item) {
     return switch (item.getItemCase()) {
       case CREATED -> {
+        callerId = item.getCreated().getCallerId();
+        wasDenied = item.getCreated().getDenied();
         onCreated(item.getCreated().getZxid());
         yield List.of();
       }

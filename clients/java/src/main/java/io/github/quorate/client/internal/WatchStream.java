@@ -4,8 +4,10 @@ import io.github.quorate.client.Event;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.proto.CommonProto.Consistency;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCanceled;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
+import io.github.quorate.client.internal.proto.WatchProto.WatchCreated;
 import io.github.quorate.client.internal.proto.WatchProto.WatchItem;
 import io.github.quorate.client.internal.proto.WatchProto.WatchResponse;
 import java.time.Duration;
@@ -27,6 +29,11 @@ public final class WatchStream implements AutoCloseable {
    */
   private static final Duration PATIENCE = Duration.ofSeconds(22);
 
+  private static final Failure DENIED =
+      new Failure(Reason.NO_AUTH, "the ACL does not let you read the watched znode");
+  private static final Failure MAY_BE_OLD =
+      new Failure(Reason.UNAVAILABLE, "it has started from a state that may be old");
+
   private final Upkeep upkeep;
   private final Transport transport;
   private final ConnectionManager connections;
@@ -42,8 +49,13 @@ public final class WatchStream implements AutoCloseable {
   /** Number of RPCs that ended since the last item of the watch. */
   private int failures;
 
+  private Backoff backoff = Backoff.RETRY;
+
   /** Why the watch connects again; null after an item of the watch. */
   private @Nullable Failure lastFailure;
+
+  /** Whether the RPC accepts a state of any age. */
+  private boolean isLocal;
 
   private boolean hasStarted;
   private boolean hasEnded;
@@ -75,7 +87,7 @@ public final class WatchStream implements AutoCloseable {
   private void connect() {
     transport
         .delays()
-        .after(Backoff.RETRY.delay(failures))
+        .after(backoff.delay(failures))
         .thenCompose(waited -> connections.get())
         .thenCompose(this::awaitFirstToken)
         .whenComplete(
@@ -104,7 +116,13 @@ public final class WatchStream implements AutoCloseable {
     }
     try {
       rpc = new WatchRpc(this, transport, connection);
-      rpc.start(state.request(transport.newestState()));
+      WatchCreate.Builder request = state.request(transport.newestState()).toBuilder();
+      request.getAccessBuilder().setRequired(upkeep.rules().requiresAccess());
+      isLocal = upkeep.rules().allowsStale() && failures > 0;
+      if (isLocal) {
+        request.getOptionsBuilder().clearMinZxid().setConsistency(Consistency.CONSISTENCY_LOCAL);
+      }
+      rpc.start(request.build());
     } catch (RuntimeException | Error e) {
       end(Unexpected.toException(e));
     }
@@ -205,6 +223,11 @@ public final class WatchStream implements AutoCloseable {
       }
       failures = 0;
       lastFailure = null;
+      if (item.hasCreated()) {
+        WatchCreated created = item.getCreated();
+        Failure doubt = created.getDenied() ? DENIED : isLocal ? MAY_BE_OLD : null;
+        upkeep.onStart(doubt, !created.getDenied() && created.getCallerId() != 0);
+      }
       if (confirms) {
         upkeep.confirm();
       }
@@ -216,7 +239,9 @@ public final class WatchStream implements AutoCloseable {
       }
     }
     deliver(events);
-    if (isOn(sender)) {
+    if (isLocal && !upkeep.rules().allowsStale()) {
+      onFailure(sender, MAY_BE_OLD, /* hasNewToken= */ false);
+    } else if (isOn(sender)) {
       sender.renewToken();
       if (wantsNext) {
         readNext();
@@ -259,6 +284,13 @@ public final class WatchStream implements AutoCloseable {
       return;
     }
     log.debug("watch stream ended error={}", failure);
+    backoff = Backoff.RETRY;
+    if (failure.reason() == Reason.UNIMPLEMENTED && hasStarted) {
+      backoff = Backoff.REJECTION;
+      failure =
+          new Failure(
+              Reason.CONNECTION_LOST, "a proxy has no route to the servers: " + failure.message());
+    }
     if (!failure.reason().isRetryable() && !hasNewToken) {
       end(QuorateException.of(failure));
       return;

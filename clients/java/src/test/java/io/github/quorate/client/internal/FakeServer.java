@@ -96,7 +96,8 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
             requestTimeout,
             /* failFast= */ false,
             network,
-            times));
+            times,
+            StartRules.DEFAULT));
   }
 
   public Address address() {
