@@ -18,9 +18,9 @@ use crate::tenants;
 /// Maximum number of seeds until an error is found.
 const SEEDS_MAX: u64 = 20_000;
 
-/// Seeds that find the errors which few seeds find. They are tried first, which saves a quarter of an hour. A change of the
+/// Seeds that find the errors which few seeds find. They are tried first, which saves half an hour. A change of the
 /// simulator can make them useless: then put the high seeds of the next report here.
-const LUCKY_SEEDS: [u64; 5] = [221, 499, 730, 1_179, 2_712];
+const LUCKY_SEEDS: [u64; 7] = [221, 301, 499, 730, 1_524, 3_505, 8_551];
 
 /// Name and description of each error.
 const MUTATIONS: &[(&str, &str)] = &[
