@@ -43,6 +43,7 @@ mod tenant_paths;
 pub mod time;
 pub mod timeline;
 pub mod txn;
+pub mod watch;
 pub mod zookeeper;
 pub mod zxid;
 
@@ -62,9 +63,8 @@ pub use names::Names;
 pub use path::Path;
 pub use reply::{Child, HistoryPage, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary};
 pub use request::{
-    ChangeFilter, Consistency, FoundAccess, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin,
-    Precondition, PreviousWatches, Proposal, ReadOp, Reconfigure, Request, RequestId, Resume, StreamTree, StreamWatch,
-    Update, WatchAccess, WatchClass, WatchOp, WatchScope, WriteOp,
+    Consistency, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition, Proposal, ReadOp,
+    Reconfigure, Request, RequestId, StreamTree, Update, WriteOp,
 };
 pub use restore::{Restore, RestoreTarget, TenantRestore};
 pub use scopes::Scopes;
@@ -79,4 +79,7 @@ pub use tenant::{
 pub use time::Now;
 pub use timeline::{Timeline, TimelineClaim, TimelineId};
 pub use txn::{Route, Txn, TxnBody, TxnOp};
+pub use watch::{
+    ChangeFilter, FoundAccess, PreviousWatches, Resume, StreamWatch, WatchAccess, WatchClass, WatchOp, WatchScope,
+};
 pub use zxid::{Epoch, Zxid};
