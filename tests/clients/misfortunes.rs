@@ -173,17 +173,25 @@ async fn check(mut stage: Stage, misfortunes: impl IntoIterator<Item = Misfortun
 async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
     for misfortune in misfortunes {
         let mut stage = Stage::start(1, None).await;
+        let contenders = stage.create_locks().await;
         let limit = misfortune.begin(&mut stage).await.unwrap();
         stage.title += " at the start";
         // Until then, the server may still accept the consumers.
         tokio::join!(stage.start_programs(), sleep(Duration::from_secs(6)));
+        stage.beliefs.all.extend(contenders);
         stage.start_consumers();
         let is_told = |it: &Belief| !it.is_current && it.has_reason(limit == TOLD_OF_SILENCE);
         stage.beliefs.wait(&format!("a reason for {}", stage.title), limit, is_told).await;
         let goes_on = |it: &Belief| misfortune != LockedOut || it.kind != "discovery" || !it.has_ended;
         stage.beliefs.wait("a stale start", Duration::ZERO, goes_on).await;
+        stage.beliefs.wait("no lock", Duration::ZERO, |it| !it.is_lock() || it.shows.is_empty()).await;
+        let names_port = |it: &Belief| it.kind != "leader" || it.owner == "gateway" || it.message.contains("HTTP API");
+        stage.beliefs.wait("a hint", limit, |it| misfortune != WrongPort || names_port(it)).await;
         misfortune.end(&mut stage);
         stage.all_are_current().await;
+        stage.hand_locks_over().await;
+        stage.queue_for_locks().await;
+        stage.hand_locks_over().await;
     }
 }
 
@@ -286,4 +294,18 @@ async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
     // A registration also has a session.
     let callers: usize = stage.beliefs.all.iter().map(|belief| 1 + usize::from(belief.kind == "registration")).sum();
     assert!(calls.values().sum::<usize>() <= callers * 60 / 2, "{calls:?}");
+
+    stage.pass_to("grpc");
+    stage.all_are_current().await;
+    stage.replace_key();
+    let rest = stage.ensemble.server(Stage::SERVER).rest();
+    let count_after = async |seconds| {
+        sleep(Duration::from_secs(seconds)).await;
+        let metrics = String::from_utf8(rest.get("/metrics").await.unwrap().body.into()).unwrap();
+        let refusals = metrics.lines().filter(|line| line.starts_with("quorate_credentials_refused_total"));
+        refusals.map(|line| line.split_once(' ').unwrap().1.parse::<usize>().unwrap()).sum::<usize>()
+    };
+    let refused = count_after(30).await.abs_diff(count_after(60).await);
+    report::note(&format!("misfortunes: calls of {callers} callers with an invalid token in a minute: {refused}"));
+    assert!((callers..=callers * 60 / 2).contains(&refused), "{refused}");
 }

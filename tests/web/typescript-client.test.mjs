@@ -62,3 +62,19 @@ test("the TypeScript client works in a page", async (t) => {
     hasEnded: true,
   });
 });
+
+test("a page that the server does not allow is told about CORS", async (t) => {
+  const server = await Server.start(t);
+  const page = await (await launch(t)).newPage();
+  await page.goto(await serveEmptyPages(t, script));
+  const messages = await page.evaluate(async (url) => {
+    const client = new Client(url);
+    const read = await client.get("/", { timeoutMs: 2_000 }).catch((error) => error.message);
+    const watch = client.watch("/");
+    void watch.start();
+    for await (const stale of watch.health.states()) {
+      if (stale?.error.message.includes("fetch")) return [read, stale.error.message];
+    }
+  }, server.grpc);
+  for (const message of messages) assert.match(message, /`cors_origins` of the server allows this page/);
+});

@@ -117,7 +117,7 @@ async function consume({ kind, path }: Consume): Promise<void> {
     }
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    write({ path, ended: error.reason });
+    write({ path, ended: error.reason, message: error.message });
   }
 }
 

@@ -23,6 +23,8 @@ pub(super) struct Belief {
     /// Whether it was stale since it last showed the truth.
     pub(super) was_alarmed: bool,
     pub(super) reason: String,
+    /// What it has said to people.
+    pub(super) message: String,
 }
 
 impl Belief {
@@ -45,10 +47,12 @@ impl Belief {
         match line.as_str() {
             Some(log) if log.contains(&self.path) && log.contains("not current") => {
                 (self.was_alarmed, self.reason) = (true, log.to_owned());
+                self.message += log;
             }
             _ if line["path"] != self.path => {}
             _ if line.get("shows").is_some() => self.shows = line["shows"].as_str().unwrap_or_default().to_owned(),
             _ => {
+                self.message += line["message"].as_str().unwrap_or_default();
                 self.has_ended |= line["ended"].is_string();
                 self.set_stale(line["ended"].as_str().or(line["stale"].as_str()));
             }
@@ -56,6 +60,7 @@ impl Belief {
     }
 
     fn on_line_of_command(&mut self, line: &Value) {
+        self.message += line.as_str().unwrap_or_default();
         let says = |texts: &[&str]| line.as_str().is_some_and(|line| texts.iter().any(|text| line.contains(text)));
         if let Some(data) = line["data"].as_str().or(line["holders"][0]["data"].as_str()) {
             data.clone_into(&mut self.shows);

@@ -41,7 +41,8 @@ impl Reporter {
 
     pub(super) async fn use_library(self, client: Client) {
         if let Err(error) = self.consume(&client).await {
-            self.write("ended", error.reason_name());
+            let line = json!({"path": self.path, "ended": error.reason_name(), "message": error.to_string()});
+            let _ = self.lines.send((self.source, line));
         }
     }
 

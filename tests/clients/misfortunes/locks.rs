@@ -17,17 +17,26 @@ fn is_waiter(belief: &Belief) -> bool {
 }
 
 impl Stage {
-    pub(super) async fn queue_for_locks(&mut self) {
-        let libraries = self.beliefs.all.iter().filter(|belief| belief.kind == "discovery");
-        for (owner, source) in libraries.map(|belief| (belief.owner, belief.source)).collect::<Vec<_>>() {
-            for (role, contenders) in [("holder", 1), ("waiter", 2)] {
+    /// Creates new locks. Returns their contenders, which have not started.
+    pub(super) async fn create_locks(&self) -> Vec<Belief> {
+        let mut contenders = Vec::new();
+        for (source, owner) in Stage::PROGRAMS.into_iter().chain(["rust"]).enumerate() {
+            for role in ["holder", "waiter"] {
                 let path = format!("/app/locks/{}-{owner}-{role}", self.truth);
                 let first = if role == "waiter" { format!("{path}/{BLOCKER}") } else { path.clone() };
                 self.operator.create(first, "").parents().await.unwrap();
-                self.beliefs.all.push(Belief { owner, source, kind: "lock", path: path.clone(), ..Belief::default() });
-                self.consume(self.beliefs.all.len() - 1);
-                self.wait_for_queue(&path, contenders).await;
+                contenders.push(Belief { owner, source, kind: "lock", path, ..Belief::default() });
             }
+        }
+        contenders
+    }
+
+    pub(super) async fn queue_for_locks(&mut self) {
+        for contender in self.create_locks().await {
+            let (path, length) = (contender.path.clone(), 1 + u32::from(is_waiter(&contender)));
+            self.beliefs.all.push(contender);
+            self.consume(self.beliefs.all.len() - 1);
+            self.wait_for_queue(&path, length).await;
         }
         self.beliefs.wait("locks", CURRENT, |it| !it.is_lock() || is_waiter(it) || it.shows == "held").await;
     }

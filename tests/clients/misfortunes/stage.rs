@@ -52,6 +52,8 @@ impl Stage {
     /// The only server that the consumers can reach.
     pub(super) const SERVER: u8 = 1;
     pub(super) const OTHERS: [u8; 2] = [2, 3];
+    /// The first sources. The Rust library is the next.
+    pub(super) const PROGRAMS: [&str; 5] = ["python", "asyncio", "go", "typescript", "java"];
     pub(super) const SCOPES: [&str; 2] = ["znode:read", "znode:write"];
 
     pub(super) async fn start(instances: usize, program: Option<PathBuf>) -> Stage {
@@ -93,7 +95,7 @@ impl Stage {
     /// Returns when the programs of all libraries run.
     pub(super) async fn start_programs(&mut self) {
         let address = self.front.address.clone();
-        for owner in ["python", "asyncio", "go", "typescript", "java"] {
+        for owner in Stage::PROGRAMS {
             let (library, option) = if owner == "asyncio" { ("python", "--asyncio") } else { (owner, "") };
             let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(library).join("contender");
             let mut program = self.spawn(self.sources.len(), &program, &format!("{option} {address}"));

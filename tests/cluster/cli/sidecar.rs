@@ -132,6 +132,30 @@ fn watching_command_gets_signals_and_need_not_read_its_input() {
     check_exit(cli.start(&words("watch /app --exec -- /nonexistent/program")), 127, "cannot run");
 }
 
+#[test]
+fn state_file_overwrites_nothing_else_and_need_not_be_writable() {
+    let server = Server::start();
+    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    cli.run_ok(&words("create /app 1"));
+    let file = dir.path().join("state");
+    let start = || start_script(&cli, &["watch", "/app", "--state-file", file.to_str().unwrap()], "cat; echo");
+    for other in [&b"port = 80\n"[..], br#"{"path": "/apple"}"#, br#"{"path": "/app", "da"#, b"\xff\0"] {
+        fs::write(&file, other).unwrap();
+        assert_eq!(check_exit(start(), 2, "is not a state of /app").stdout, "");
+        assert_eq!(fs::read(&file).unwrap(), other);
+    }
+    fs::write(&file, "").unwrap();
+    let mut watching = start();
+    assert_eq!(next_state(&mut watching), json!({"/app": "1"}));
+    let saved = fs::read(&file).unwrap();
+    // This also keeps root from writing.
+    fs::create_dir(file.with_extension("partial")).unwrap();
+    cli.run_ok(&words("set /app 2"));
+    assert_eq!(next_state(&mut watching), json!({"/app": "2"}));
+    messages(&mut watching)("cannot save the state");
+    assert_eq!(fs::read(&file).unwrap(), saved);
+}
+
 #[tokio::test]
 async fn service_is_registered_while_it_is_healthy() {
     let server = Server::start();

@@ -79,7 +79,7 @@ func (c *contender) run(ctx context.Context, o operation) {
 		c.write(struct{}{})
 	case "consume":
 		if err := c.consume(ctx, o.Kind, o.Path); err != nil {
-			c.write(map[string]any{"path": o.Path, "ended": failureOf(0, err).Error})
+			c.write(map[string]any{"path": o.Path, "ended": failureOf(0, err).Error, "message": err.Error()})
 		}
 	default:
 		log.Fatalf("unknown operation %q", o.Op)

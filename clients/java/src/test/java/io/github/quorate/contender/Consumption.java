@@ -53,7 +53,9 @@ record Consumption(String path, Consumer<JsonObject> output) {
         default -> throw new IllegalArgumentException("unknown consumer " + kind);
       }
     } catch (QuorateException e) {
-      write("ended", e.reason().name());
+      JsonObject line = line("ended", e.reason().name());
+      line.addProperty("message", e.getMessage());
+      output.accept(line);
     }
   }
 
@@ -86,9 +88,13 @@ record Consumption(String path, Consumer<JsonObject> output) {
   }
 
   private void write(String name, @Nullable String value) {
+    output.accept(line(name, value));
+  }
+
+  private JsonObject line(String name, @Nullable String value) {
     var line = new JsonObject();
     line.addProperty("path", path);
     line.addProperty(name, value);
-    output.accept(line);
+    return line;
   }
 }
