@@ -2320,7 +2320,7 @@ paths:
       summary: Take a lock.
       description: |-
         Joins the queue of the lock, and succeeds only if you hold it. An election is a lock whose holder has `data`. The
-        znode at the path is created if it is missing, and must not have data.
+        znode at the path is created if it is missing. One that was not created by a lock must not have data.
 
         Without a session, the server opens one for this hold, and closes it if the request fails or you disconnect. With a
         session, `Idempotency-Key` names the attempt: a repeated request finds the same place and token, through any server.

@@ -30,11 +30,11 @@ const IMPORTS: &[(&str, &str)] = &[
     ("takeover", "runtime net auth peers types jute tree replica"),
     ("zookeeper", "takeover runtime net auth peers types jute tree storage replica proto"),
     ("server", "grpc zookeeper takeover runtime net auth peers types jute zab storage replica proto text"),
-    // Clients, which know nothing of the server.
+    // Clients, which know nothing of the server. The gateway has a port like those of a server.
     ("client", "proto text"),
     ("json", "client"),
     ("cli", "client json text"),
-    ("gateway", "client json text"),
+    ("gateway", "client json text net"),
     (
         "quorate",
         "server grpc zookeeper takeover runtime net auth peers types jute zab tree storage replica client cli gateway text",

@@ -31,10 +31,10 @@ declare -A tests_that_need=(
     [python]="$languages|^compat::|rust_proxies|run::clients::|::tutorial_"
     [java]="$languages|^compat::|run::clients::java"
     [go]="$languages|^compat::clients::(c|go|rust)_|run::clients::go"
-    [apt]='work_through|rust_proxies|run::clients::|^compat::(clients::(c|go|rust)_|kerberos)'
+    [apt]='work_through|::holders::.*prox|rust_proxies|run::clients::|^compat::(clients::(c|go|rust)_|kerberos)'
     [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::'
 )
-tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk'
+tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 
 probe() {
     case "$1" in

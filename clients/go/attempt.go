@@ -125,6 +125,7 @@ func (c *core) failure(ctx, attempt context.Context, err error) *Error {
 	if isOfServer {
 		return failure
 	}
+	failure.isForeign = true
 	if attempt.Err() != nil {
 		failure = newError(ErrConnectionLost, "%v", context.Cause(attempt))
 	}

@@ -12,6 +12,7 @@ type connection struct {
 	server   address
 	grpc     *grpc.ClientConn
 	channels channels
+	isProxy  bool
 	// inUse ends when the client leaves the server. Streams then continue on another connection.
 	inUse context.Context
 	leave context.CancelFunc
@@ -31,6 +32,12 @@ type connection struct {
 
 // isBroken tells whether new streams would fail.
 func (c *connection) isBroken() bool { return c.channels.isBroken() }
+
+// lacksServer tells whether a proxy has failed a stream because of the server that it has chosen. It may choose
+// another one for the next stream.
+func (c *connection) lacksServer(failure *Error) bool {
+	return failure.Reason == ErrConnectionLost && failure.isForeign && c.isProxy && !c.isBroken()
+}
 
 // close closes the socket, and ends the calls and streams on it.
 func (c *connection) close() {

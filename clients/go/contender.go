@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"strings"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 // contender is an ephemeral sequential znode in the queue of a lock. It waits only for the nearest of the earlier
@@ -77,7 +79,9 @@ func (c *contender) wait(ctx context.Context) error {
 
 // blocker returns the path of the znode before this one; empty if this one is the first.
 func (c *contender) blocker(ctx context.Context) (string, error) {
-	children, err := c.session.listAll(ctx, c.directory)
+	name := c.fence.path[strings.LastIndexByte(c.fence.path, '/')+1:]
+	nearby := listOption(func(request *quoratepb.ListChildrenRequest) { request.Contender = name })
+	children, err := c.session.listAll(ctx, c.directory, nearby)
 	if err != nil {
 		return "", err
 	}

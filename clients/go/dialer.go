@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 )
@@ -117,7 +118,8 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 		socket.Close()
 		return nil, err
 	}
-	if err = checkResponds(ctx, server, client); err == nil {
+	var header metadata.MD
+	if err = checkResponds(ctx, server, client, &header); err == nil {
 		err = d.checkTenants(ctx, client)
 	}
 	if err != nil {
@@ -127,7 +129,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	}
 	// The library may report the client as ready only shortly after the first reply.
 	client.WaitForStateChange(ctx, connectivity.Connecting)
-	c := &connection{server: server, grpc: client}
+	c := &connection{server: server, grpc: client, isProxy: len(header.Get("server")) > 0}
 	c.inUse, c.leave = context.WithCancel(context.Background())
 	c.channels.log, c.channels.grpc, c.channels.authorizer = d.log, client, d.authorizer
 	go c.channels.retireWhenBroken()
@@ -184,8 +186,8 @@ func checkInTime(ctx context.Context) error {
 
 // checkResponds checks that a gRPC server responds to a call: the system accepts connections even if the server hangs.
 // Apart from Unavailable, any status will do.
-func checkResponds(ctx context.Context, server address, client *grpc.ClientConn) error {
-	_, err := grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+func checkResponds(ctx context.Context, server address, client *grpc.ClientConn, header *metadata.MD) error {
+	_, err := grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{}, grpc.Header(header))
 	switch text := status.Convert(err).Message(); {
 	case ctx.Err() != nil:
 		return checkInTime(ctx)

@@ -36,6 +36,8 @@ type Error struct {
 	cause error
 	// isCut is set if only the call's Channel has ended, while the connection is open.
 	isCut bool
+	// isForeign is set for a status that no server has sent: it is that of a proxy, or of a broken connection.
+	isForeign bool
 	// tokenRejection is the server's error if it rejected a stream's token, and the next stream can use a newer token.
 	tokenRejection *Error
 }

@@ -5,11 +5,16 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 type keepAliveRPC = grpc.BidiStreamingClient[quoratepb.KeepAliveRequest, quoratepb.KeepAliveResponse]
+
+// errGoneAway ends a stream that still worked. The session continues on another connection, without an interruption.
+var errGoneAway = newError(ErrConnectionLost, "the other end has asked for a new connection")
 
 // keepAliveInterval returns the interval of keep-alives. If a server stops replying, the client leaves it after another
 // third of the timeout, and the last third remains for the next server.
@@ -40,7 +45,9 @@ func (s *Session) keepAlive() {
 			return
 		}
 		replies, err := s.runKeepAlive()
-		s.life.suspend()
+		if replies == 0 || err != errGoneAway {
+			s.life.suspend()
+		}
 		s.log.Debug("keep-alive interrupted", "session", s.ID(), "replies", replies, "error", err)
 		// Leaves time for several attempts before the session expires.
 		wait = min(retryBackoff.waitAfter(err, failures), s.keepAliveInterval()/4)
@@ -70,6 +77,9 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 	go k.send()
 	for ; ; replies++ {
 		reply, failure := rpc.Recv()
+		if status.Code(failure) == codes.Canceled && context.Cause(stream.ctx) == errLeft && stream.connection.isBroken() {
+			return replies, errGoneAway
+		}
 		if failure != nil {
 			err := stream.failure(failure)
 			if err.Reason == ErrSessionExpired || err.Reason == ErrSessionMoved {
@@ -78,7 +88,8 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 			// Unavailable: the server has already waited for a leader. Or the server has rejected the keep-alives for a
 			// third of the timeout. After the whole timeout, the session may have expired, which is no reason to leave.
 			remaining := s.life.remaining()
-			if err.Reason == ErrUnavailable || remaining > 0 && remaining <= s.keepAliveInterval() {
+			isUrgent := remaining > 0 && remaining <= s.keepAliveInterval() && !stream.connection.lacksServer(err)
+			if err.Reason == ErrUnavailable || isUrgent {
 				stream.link.leave(stream.connection)
 			}
 			return replies, err

@@ -232,6 +232,8 @@ func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Du
 	switch {
 	case failure.isCut:
 		// The next Channel shows whether the server can serve.
+	case c.lacksServer(failure):
+		l.recordLooking(c)
 	case failure.Reason == ErrConnectionLost:
 		l.leaveLocked(c)
 	case failure.cause != nil:

@@ -38,7 +38,7 @@ func (s *Session) tryLock(ctx context.Context, request *quoratepb.AcquireRequest
 
 // acquire waits for the lock if the request keeps its place. Otherwise it returns nil for a lock that is not free.
 func (s *Session) acquire(ctx context.Context, request *quoratepb.AcquireRequest, options []LockOption) (*Lock, error) {
-	request.Data = holderData(options)
+	request.Data, request.OwnKeepAlives = holderData(options), true
 	waiting, cancel := s.whileAlive(ctx)
 	defer cancel()
 	a := &lockAttempt{session: s, request: request}

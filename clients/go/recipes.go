@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 // reasonOf returns the reason of an error of this client; empty for other errors.
@@ -37,12 +39,17 @@ func (z *znodes) createInContainer(ctx context.Context, path string, data []byte
 		if reason != ErrNoParent && reason != ErrNoNode || mode == EphemeralSequential && maybeApplied(err) {
 			return created, err
 		}
-		_, err = z.Create(ctx, parentPath(path), nil, Container, WithParents())
+		_, err = z.Create(ctx, parentPath(path), nil, Container, WithParents(), keepValue{})
 		if err != nil && !errors.Is(err, ErrNodeExists) {
 			return Znode{}, err
 		}
 	}
 }
+
+// keepValue lets a container stay while it has data.
+type keepValue struct{}
+
+func (keepValue) applyToCreate(request *quoratepb.CreateRequest) { request.KeepValue = true }
 
 // deleteIfExists deletes a znode, or does nothing if it does not exist.
 func (z *znodes) deleteIfExists(ctx context.Context, path string) error {

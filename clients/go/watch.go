@@ -163,7 +163,7 @@ func (w *watcher) runStream(ctx context.Context) *Error {
 		return err.tokenRejection
 	case err.tokenRejection != nil:
 		w.isTokenRejected = true
-	case w.mustLeave(err):
+	case w.mustLeave(err) && !stream.connection.lacksServer(err):
 		stream.link.leave(stream.connection)
 	}
 	return err

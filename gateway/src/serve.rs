@@ -20,6 +20,8 @@ use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
+use quorate_net::connections::probed::{Probed, Prober};
+use quorate_net::tls::Io;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time;
@@ -123,9 +125,13 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
         let (shutdown, abort, tracked) = (config.shutdown.clone(), abort.clone(), tasks.token());
         let serve = move |stream| async move {
             let serve = async {
-                let Some((stream, bare)) = perform_handshake(handshake, stream, &shutdown).await else { return };
+                let prober = Prober::default();
+                let Some((stream, bare)) = perform_handshake(handshake, stream, prober.clone(), &shutdown).await else {
+                    return;
+                };
                 let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
-                serve_connection(builder, stream, (client_address.ip(), bare), routers.current(), shutdown).await;
+                serve_connection(builder, stream, (client_address.ip(), bare, prober), routers.current(), shutdown)
+                    .await;
             };
             tokio::select! {
                 () = serve => {}
@@ -183,11 +189,14 @@ fn connection_builder(config: &Config) -> Builder<Executor> {
 async fn perform_handshake(
     handshake: Option<Handshake>,
     stream: TcpStream,
+    prober: Prober,
     shutdown: &CancellationToken,
 ) -> Option<(handshake::Transport, Option<BareHandshake>)> {
-    let Some(handshake) = handshake else { return Some((handshake::Transport::Left(stream), None)) };
+    let Some(handshake) = handshake else {
+        return Some((handshake::Transport::Left(Probed::new(Io::Left(stream), prober)), None));
+    };
     tokio::select! {
-        result = handshake.perform(stream) => result.ok(),
+        result = handshake.perform(stream, prober) => result.ok(),
         () = shutdown.cancelled() => None,
     }
 }
@@ -195,12 +204,16 @@ async fn perform_handshake(
 async fn serve_connection(
     builder: Builder<Executor>,
     stream: TimeoutStream,
-    (client, bare): (IpAddr, Option<BareHandshake>),
+    (client, bare, prober): (IpAddr, Option<BareHandshake>, Prober),
     router: Router,
     shutdown: CancellationToken,
 ) {
     let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(client));
+        // Only a parameter lets a request wait.
+        if request.uri().query().is_some() {
+            request.extensions_mut().insert(prober.clone());
+        }
         if let Some(bare) = bare {
             request.extensions_mut().insert(bare);
         }

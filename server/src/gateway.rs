@@ -244,7 +244,7 @@ pub(crate) async fn serve(
             async move { tls.accept(stream).await.map_err(std::io::Error::other) }
         }
     };
-    let handshake = Handshake::tls(accept, quorate_net::tls::is_bare);
+    let handshake = Handshake::tls(accept);
     let config = quorate_gateway::Config { handshake: Some(handshake), ..config };
     tokio::join!(quorate_gateway::serve(listener, routers, &config), tls.keep_fresh(config.shutdown.cancelled()));
 }

@@ -365,7 +365,7 @@ fn to_change(op: &TxnOp) -> Change {
     };
     match op {
         TxnOp::Create { path, data, kind, .. } => {
-            let kind = match kind {
+            let kind = match kind.effective(false) {
                 NodeKind::Persistent => String::new(),
                 NodeKind::Ephemeral(session) => format!("ephemeral of {session}, "),
                 NodeKind::Container => "container, ".to_owned(),

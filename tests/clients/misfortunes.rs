@@ -6,9 +6,11 @@
 mod beliefs;
 mod consumers;
 mod front;
+mod holders;
 mod locks;
 mod old_data;
 mod stage;
+mod workers;
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};

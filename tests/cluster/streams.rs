@@ -7,6 +7,7 @@ mod hostile_clients;
 mod idle_streams;
 mod long_polls;
 mod moved_sessions;
+mod pipelines;
 mod request_ids;
 mod slow_reader;
 mod slow_requests;

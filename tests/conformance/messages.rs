@@ -54,6 +54,7 @@ fn create_request(arguments: &Arguments) -> v1::CreateRequest {
         ttl_ms: number(arguments, "ttl_ms").unwrap_or(0),
         acl: acl(arguments),
         create_parents: flag(arguments, "create_parents"),
+        keep_value: false,
         options: None,
     }
 }
@@ -96,6 +97,7 @@ fn set_acl_request(arguments: &Arguments) -> v1::SetAclRequest {
 
 fn list_request(arguments: &Arguments) -> v1::ListChildrenRequest {
     v1::ListChildrenRequest {
+        contender: String::new(),
         path: path(arguments),
         after: text(arguments, "after"),
         limit: number(arguments, "limit").unwrap_or(0) as u32,

@@ -4,6 +4,8 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/proxy");
+
 /// A proxy process. Ends when dropped.
 pub struct Proxy {
     script: Child,
@@ -17,7 +19,25 @@ impl Proxy {
     /// If it does not start.
     #[must_use]
     pub fn start(kind: &str, servers: &[impl AsRef<str>]) -> Proxy {
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/proxy"));
+        Proxy::start_in(Path::new("."), kind, servers)
+    }
+
+    /// Gets all programs, for a test that will have no network.
+    ///
+    /// # Panics
+    /// If that fails.
+    pub fn download() {
+        assert!(Command::new(SCRIPT).arg("download").status().expect("the script starts").success());
+    }
+
+    /// As [`Proxy::start`], with the certificates in this directory.
+    ///
+    /// # Panics
+    /// If it does not start.
+    #[must_use]
+    pub fn start_in(dir: &Path, kind: &str, servers: &[impl AsRef<str>]) -> Proxy {
+        let mut command = Command::new(SCRIPT);
+        command.current_dir(dir);
         command.arg(kind).args(servers.iter().map(AsRef::as_ref)).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut script = command.spawn().expect("the script starts");
         let output = BufReader::new(script.stdout.take().expect("the output is a pipe"));

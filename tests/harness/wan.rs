@@ -65,6 +65,15 @@ impl Wan {
         }
     }
 
+    /// Lets all packets of a host vanish, also those to clients, or ends that.
+    pub fn set_vanished(&self, host: u8, has_vanished: bool) {
+        let others = self.holders.keys().filter(|other| **other != host).map(|other| Wan::address(*other));
+        let verb = if has_vanished { "add" } else { "delete" };
+        let commands: Vec<_> =
+            others.chain([TEST_ADDRESS]).map(|to| format!("route {verb} blackhole {to}\n")).collect();
+        run_ip(&self.wrapper(host), &commands.concat());
+    }
+
     /// Lets no packet arrive for some time. Then all of them arrive.
     pub fn stand_still(&self, duration: Duration) {
         self.router.stand_still(duration);

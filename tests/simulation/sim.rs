@@ -29,6 +29,7 @@
 //! | `faults` | fault injection |
 //! | `coverage` | the number of faults for each role of a server |
 //! | `slow_disks` | ensembles whose only fault are slow disks |
+//! | `pipelines` | clients that send many requests without waiting |
 //! | `progress` | ensembles on slow links and in partial partitions, which have to keep serving |
 //! | `takeover` | ensembles that take over a model of ZooKeeper, and give it back |
 //! | `quiescence` | checks that the ensemble recovers when faults stop |
@@ -56,6 +57,7 @@ mod invariants;
 mod mutations;
 mod network;
 mod peer_traffic;
+mod pipelines;
 mod progress;
 mod quiescence;
 mod regression_seeds;

@@ -86,7 +86,8 @@ func (LockMode) EnumDescriptor() ([]byte, []int) {
 // See LockService.Acquire.
 type AcquireRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The directory. If it is missing, it is created as a container, with its parents. It must not have data.
+	// The directory. If it is missing, it is created with its parents, as a container with `keep_value`. A znode that
+	// was created in another way must not have data.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Exclusive by default.
 	Mode LockMode `protobuf:"varint,2,opt,name=mode,proto3,enum=quorate.v1.LockMode" json:"mode,omitempty"`
@@ -101,6 +102,9 @@ type AcquireRequest struct {
 	TimeoutMs uint32 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Of the directory and its parents, if this call creates them. Default: as for a create.
 	Acl *Acl `protobuf:"bytes,7,opt,name=acl,proto3,oneof" json:"acl,omitempty"`
+	// You keep your session alive yourself, so the wait does not. If your host vanishes, your other locks then pass on
+	// after the session's timeout. `valid_ms` does not include the wait. Needs a session.
+	OwnKeepAlives bool `protobuf:"varint,8,opt,name=own_keep_alives,json=ownKeepAlives,proto3" json:"own_keep_alives,omitempty"`
 	// `request_id` is required with a session, and not allowed without one.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -184,6 +188,13 @@ func (x *AcquireRequest) GetAcl() *Acl {
 		return x.Acl
 	}
 	return nil
+}
+
+func (x *AcquireRequest) GetOwnKeepAlives() bool {
+	if x != nil {
+		return x.OwnKeepAlives
+	}
+	return false
 }
 
 func (x *AcquireRequest) GetOptions() *RequestOptions {
@@ -756,7 +767,7 @@ var File_quorate_v1_lock_proto protoreflect.FileDescriptor
 const file_quorate_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"\x15quorate/v1/lock.proto\x12\n" +
-	"quorate.v1\x1a\x17quorate/v1/common.proto\x1a\x16quorate/v1/znode.proto\"\xbe\x02\n" +
+	"quorate.v1\x1a\x17quorate/v1/common.proto\x1a\x16quorate/v1/znode.proto\"\xe6\x02\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12(\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x14.quorate.v1.LockModeR\x04mode\x12\x17\n" +
@@ -766,7 +777,8 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"keep_place\x18\x05 \x01(\bR\tkeepPlace\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x06 \x01(\rR\ttimeoutMs\x12&\n" +
-	"\x03acl\x18\a \x01(\v2\x0f.quorate.v1.AclH\x01R\x03acl\x88\x01\x01\x129\n" +
+	"\x03acl\x18\a \x01(\v2\x0f.quorate.v1.AclH\x01R\x03acl\x88\x01\x01\x12&\n" +
+	"\x0fown_keep_alives\x18\b \x01(\bR\rownKeepAlives\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\a\n" +
 	"\x05_dataB\x06\n" +
 	"\x04_aclB\n" +

@@ -93,6 +93,8 @@ type CreateRequest struct {
 	// parent, and elsewhere the ACL of this request. A Multi cannot do this: it fails
 	// with BAD_ARGUMENTS if an ancestor is missing.
 	CreateParents bool `protobuf:"varint,6,opt,name=create_parents,json=createParents,proto3" json:"create_parents,omitempty"`
+	// For the mode CONTAINER: the znode is not deleted while it has data. Locks create their directories in this way.
+	KeepValue bool `protobuf:"varint,7,opt,name=keep_value,json=keepValue,proto3" json:"keep_value,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -167,6 +169,13 @@ func (x *CreateRequest) GetAcl() *Acl {
 func (x *CreateRequest) GetCreateParents() bool {
 	if x != nil {
 		return x.CreateParents
+	}
+	return false
+}
+
+func (x *CreateRequest) GetKeepValue() bool {
+	if x != nil {
+		return x.KeepValue
 	}
 	return false
 }
@@ -859,6 +868,9 @@ type ListChildrenRequest struct {
 	WithStat bool `protobuf:"varint,4,opt,name=with_stat,json=withStat,proto3" json:"with_stat,omitempty"`
 	// Include the data and the stat of each child that the caller may read.
 	WithData bool `protobuf:"varint,5,opt,name=with_data,json=withData,proto3" json:"with_data,omitempty"`
+	// The name of a contender for a lock. The server may then leave out all children except that one, and the nearest
+	// earlier contender that it has to wait for. It does so only if none of the four fields above is set.
+	Contender string `protobuf:"bytes,6,opt,name=contender,proto3" json:"contender,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -928,6 +940,13 @@ func (x *ListChildrenRequest) GetWithData() bool {
 		return x.WithData
 	}
 	return false
+}
+
+func (x *ListChildrenRequest) GetContender() string {
+	if x != nil {
+		return x.Contender
+	}
+	return ""
 }
 
 func (x *ListChildrenRequest) GetOptions() *RequestOptions {
@@ -3862,14 +3881,16 @@ var File_quorate_v1_znode_proto protoreflect.FileDescriptor
 const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\n" +
 	"\x16quorate/v1/znode.proto\x12\n" +
-	"quorate.v1\x1a\x17quorate/v1/common.proto\x1a\x16quorate/v1/watch.proto\"\xa6\x02\n" +
+	"quorate.v1\x1a\x17quorate/v1/common.proto\x1a\x16quorate/v1/watch.proto\"\xc5\x02\n" +
 	"\rCreateRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x17\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04data\x88\x01\x01\x12*\n" +
 	"\x04mode\x18\x03 \x01(\x0e2\x16.quorate.v1.CreateModeR\x04mode\x12\x15\n" +
 	"\x06ttl_ms\x18\x04 \x01(\x04R\x05ttlMs\x12&\n" +
 	"\x03acl\x18\x05 \x01(\v2\x0f.quorate.v1.AclH\x01R\x03acl\x88\x01\x01\x12%\n" +
-	"\x0ecreate_parents\x18\x06 \x01(\bR\rcreateParents\x129\n" +
+	"\x0ecreate_parents\x18\x06 \x01(\bR\rcreateParents\x12\x1d\n" +
+	"\n" +
+	"keep_value\x18\a \x01(\bR\tkeepValue\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\a\n" +
 	"\x05_dataB\x06\n" +
 	"\x04_aclB\n" +
@@ -3928,13 +3949,14 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\b_options\"[\n" +
 	"\x0eDeleteResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\rR\adeleted\"\xd6\x01\n" +
+	"\adeleted\x18\x02 \x01(\rR\adeleted\"\xf4\x01\n" +
 	"\x13ListChildrenRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1b\n" +
 	"\twith_stat\x18\x04 \x01(\bR\bwithStat\x12\x1b\n" +
-	"\twith_data\x18\x05 \x01(\bR\bwithData\x129\n" +
+	"\twith_data\x18\x05 \x01(\bR\bwithData\x12\x1c\n" +
+	"\tcontender\x18\x06 \x01(\tR\tcontender\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
 	"\n" +
 	"\b_options\"\xb0\x01\n" +

@@ -305,6 +305,14 @@ impl ConnectionManager {
         failure.unwrap_or_else(|| Error::new(Reason::Timeout, UNSENT))
     }
 
+    /// Retires the connection after this failure, unless a proxy has answered: its next stream may reach another server.
+    pub(crate) fn retire_unless_proxy_works(&self, connection: &Arc<Connection>, error: &Error) {
+        match error.is_foreign() && connection.response_check.take_proxy_failure() {
+            true => self.record_looking(connection),
+            false => self.retire(connection),
+        }
+    }
+
     /// Stops using the connection. The next call dials the next address.
     pub(crate) fn retire(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();

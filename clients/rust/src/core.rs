@@ -259,7 +259,7 @@ impl Core {
                 // Usually the server has no leader. A gRPC status does not show its role.
                 connections.record_looking(connection);
             } else {
-                connections.retire(connection);
+                connections.retire_unless_proxy_works(connection, error);
             }
         })
     }

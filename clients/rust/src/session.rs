@@ -57,17 +57,30 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn open_session(&self, timeout: Duration) -> Result<Session, Error> {
+        self.open_session_at(Pace::USUAL, timeout).await
+    }
+
+    /// Does the same as [`Client::open_session`], but sends keep-alives more often, and leaves a silent server sooner.
+    /// So a failed server or an election takes less of [`Session::remaining`]. For work that needs time to stop.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn open_eager_session(&self, timeout: Duration) -> Result<Session, Error> {
+        self.open_session_at(Pace::EAGER, timeout).await
+    }
+
+    async fn open_session_at(&self, pace: Pace, timeout: Duration) -> Result<Session, Error> {
         loop {
             let requested_at = clock::now();
             let raw = self.open_raw(timeout).await?;
             if clock::now() - requested_at < raw.timeout / 3 {
-                return Ok(Session::start(self, raw, requested_at));
+                return Ok(Session::start(self, raw, requested_at, pace));
             }
             // The call took long, so the remaining time of the session is uncertain.
             let requested_at = clock::now();
             match self.keep_alive_once(&raw.credential).await {
                 Ok(_) if clock::now() - requested_at < raw.timeout => {
-                    return Ok(Session::start(self, raw, requested_at));
+                    return Ok(Session::start(self, raw, requested_at, pace));
                 }
                 Err(error) if error.reason() != Reason::SessionExpired => return Err(error),
                 // The session may have expired: open another one.
@@ -158,13 +171,13 @@ pub struct Session {
 impl Session {
     /// Starts to keep the session alive. `requested_at` is the time of the request that opened it or kept it alive: the
     /// session lives at least for its timeout after that.
-    fn start(opener: &Client, raw: RawSession, requested_at: Instant) -> Session {
+    fn start(opener: &Client, raw: RawSession, requested_at: Instant, pace: Pace) -> Session {
         let (sender, state) = watch::channel(SessionState::Connected);
         let (alive_until_sender, alive_until) = watch::channel(requested_at + raw.timeout);
         let attachment = Attachment { credential: raw.credential.to_wire(), state: sender };
         let core = &opener.core;
         let outstanding_max = OUTSTANDING_MAX.min(core.outstanding_max);
-        let channel = core.new_session_channel(attachment, outstanding_max, keep_alive_interval(raw.timeout));
+        let channel = core.new_session_channel(attachment, outstanding_max, raw.timeout / pace.stalls);
         channel.start();
         let ids = core.idempotent_writes.then(RequestIds::for_session);
         let transport =
@@ -174,7 +187,13 @@ impl Session {
         let handle = SessionHandle::new(client, &transport);
         // The task ends with the session: when `end` is used or dropped, or when the server reports the end of the
         // session.
-        tokio::spawn(keep_alive(handle.clone(), raw.clone(), alive_until_sender, ended));
+        tokio::spawn(keep_alive(
+            handle.clone(),
+            raw.clone(),
+            raw.timeout / pace.keep_alives,
+            alive_until_sender,
+            ended,
+        ));
         Session { handle, raw, end: Some(end) }
     }
 
@@ -194,6 +213,12 @@ impl Session {
     #[must_use]
     pub fn timeout(&self) -> Duration {
         self.raw.timeout
+    }
+
+    /// Time for which the session cannot expire, even if no server is reached any more. Zero once it has ended.
+    #[must_use]
+    pub fn remaining(&self) -> Duration {
+        if self.handle.has_ended() { Duration::ZERO } else { *self.handle.alive_until.borrow() - clock::now() }
     }
 
     /// Present state of the session.
@@ -272,20 +297,27 @@ impl Deref for Session {
     }
 }
 
-/// Returns the interval of keep-alive requests: a third of the session's timeout. If a server stops replying, the
-/// client leaves that server after another third, and the last third remains for the next server.
-fn keep_alive_interval(timeout: Duration) -> Duration {
-    timeout / 3
+/// How many intervals of keep-alives, and how many waits for a silent server, fit into the timeout of a session.
+#[derive(Clone, Copy)]
+struct Pace {
+    keep_alives: u32,
+    stalls: u32,
+}
+
+impl Pace {
+    /// If a server stops replying, the last third of the timeout remains for the next one.
+    const USUAL: Pace = Pace { keep_alives: 3, stalls: 3 };
+    const EAGER: Pace = Pace { keep_alives: 10, stalls: 4 };
 }
 
 /// Keeps a session alive until it ends, or closes it on request.
 async fn keep_alive(
     handle: SessionHandle,
     raw: RawSession,
+    interval: Duration,
     alive_until: watch::Sender<Instant>,
     mut end: oneshot::Receiver<oneshot::Sender<Result<(), Error>>>,
 ) {
-    let interval = keep_alive_interval(raw.timeout);
     let SessionHandle { client, mut state, .. } = handle;
     let CallTransport::Session(transport) = &client.transport else { return };
     let keep_alive_loop = async {

@@ -112,7 +112,7 @@ export class Attempt {
     const isFromServer = readErrorDetails(status) !== undefined;
     freshness.recordFailure(status);
     if (isFromServer) pool.calls.onRejection(this.connection, error, now);
-    else if (error.reason === "CONNECTION_LOST" && of !== "cut") pool.calls.retire(this.connection, error.message);
+    else if (error.reason === "CONNECTION_LOST" && of !== "cut") pool.calls.onLoss(this.connection, error, status);
     this.call.onFailure(error);
   }
 

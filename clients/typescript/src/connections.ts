@@ -1,6 +1,8 @@
 // Connections: each manager keeps one connection to the ensemble, and replaces it when it breaks or its server cannot
 // serve. All calls share the first connection. Long-lived streams share connections, too, up to 64 on each.
 
+import type { ConnectError } from "@connectrpc/connect";
+
 import { runWithin, sleep } from "./abort.js";
 import type { Address } from "./address.js";
 import { QuorateError } from "./errors.js";
@@ -140,6 +142,12 @@ export class ConnectionManager {
     if (connection !== this.#current) return;
     if (reason === "UNAVAILABLE") this.#onMissingLeader(connection, now);
     else if (reason !== "DEADLINE_EXCEEDED") this.#onSignOfLife(now);
+  }
+
+  /** Records a lost call or stream. If a proxy has failed it, the proxy may pass the next one to another server. */
+  onLoss(connection: Connection, { message }: QuorateError, status?: ConnectError): void {
+    if (!status?.metadata.has("server") || connection !== this.#current) this.retire(connection, message);
+    else this.#onMissingLeader(connection, performance.now());
   }
 
   #onSignOfLife(now: number): void {

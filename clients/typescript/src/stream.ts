@@ -48,10 +48,11 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     timeoutMs: silenceMaxMs,
     timeoutError: () => new QuorateError("CONNECTION_LOST", `the server has sent nothing for ${silenceMaxMs} ms`),
   };
+  let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
     runWithin(limits, (signal) => unlessAborted(next(), signal)).catch((failure: unknown) => {
       freshness.recordFailure(failure);
-      throw failure instanceof ConnectError ? errorOfStatus(failure) : failure;
+      throw failure instanceof ConnectError ? errorOfStatus((status = failure)) : failure;
     });
   let connection: Connection | undefined;
   let accepted: { token: string | undefined; openedAt: number } | undefined;
@@ -96,7 +97,8 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     }
     // A server replies `UNAVAILABLE` only after a wait for its leader, so the client leaves the server at once.
     const cannotServe = hasReason(error, "CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE");
-    if (connection && cannotServe && !signal.aborted) connections.retire(connection, error.message);
+    if (connection && cannotServe && !signal.aborted)
+      connections.onLoss(connection, error, error.reason === "CONNECTION_LOST" ? status : undefined);
     throw error;
   } finally {
     controller.detach();

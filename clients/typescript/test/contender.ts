@@ -19,7 +19,7 @@ interface Turns {
 
 interface Consume {
   op: "consume";
-  kind: "watch" | "cache" | "leader" | "discovery" | "registration" | "lock";
+  kind: "watch" | "cache" | "leader" | "discovery" | "registration" | "lock" | "worker" | "reader";
   path: string;
 }
 
@@ -89,10 +89,13 @@ async function consume({ kind, path }: Consume): Promise<void> {
   const services = client.services(`/${directory}`);
   try {
     switch (kind) {
+      case "worker":
+      case "reader":
       case "lock": {
-        const session = await client.openSession({ timeoutMs: 30_000 });
-        const holding = session.lock(path, ({ signal }) => {
+        const session = await client.openSession({ timeoutMs: 1000 * (Number(directory) || 30) });
+        const holding = session.lock(path, async ({ signal }) => {
           show("held");
+          if (kind === "reader") await session.acquireSharedLock("/busy");
           return once(signal, "abort");
         });
         await holding.finally(() => setTimeout(() => void session.close().catch(() => undefined), 15_000));

@@ -12,6 +12,7 @@ import {
   WatchResponseSchema,
   WatchService,
 } from "../src/proto/quorate/v1/watch_pb.js";
+import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { untilGone } from "../src/recipes/znodes.js";
 import type { WatchOptions } from "../src/watch.js";
 import { WatchCursor } from "../src/watch-cursor.js";
@@ -184,7 +185,7 @@ test("a client that fails fast starts no watch without a server", async () => {
 test("a client that fails fast keeps waiting for a deletion", async () => {
   const client = fakeClient(
     (router) =>
-      router.service(WatchService, {
+      router.service(ZnodeService, { exists: () => ({ header: header(1n) }) }).service(WatchService, {
         async *watch() {
           yield { header: header(1n), items: [{ item: created(1n) }, { item: synced(1n) }] };
           await never;

@@ -12,6 +12,7 @@ use http::StatusCode;
 use http::header::{HeaderValue, LOCATION};
 use quorate_client::Hold;
 use quorate_json::{Hex, LockMode};
+use quorate_net::connections::probed::Prober;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::openapi::Ref;
@@ -87,7 +88,7 @@ pub(crate) struct RenewedDocument {
 /// Take a lock.
 ///
 /// Joins the queue of the lock, and succeeds only if you hold it. An election is a lock whose holder has `data`. The
-/// znode at the path is created if it is missing, and must not have data.
+/// znode at the path is created if it is missing. One that was not created by a lock must not have data.
 ///
 /// Without a session, the server opens one for this hold, and closes it if the request fails or you disconnect. With a
 /// session, `Idempotency-Key` names the attempt: a repeated request finds the same place and token, through any server.
@@ -126,6 +127,7 @@ pub(crate) async fn acquire(ForCaller(gateway): ForCaller, request: Request) -> 
     if parameters.keep_place {
         call = call.keep_place();
     }
+    let _probing = parts.extensions.get().filter(|_| !wait.is_zero()).map(Prober::begin);
     let acquired =
         if wait.is_zero() { call.await } else { wait_as_stream(&gateway, &parts, call.into_future()).await? };
     let acquired = acquired.map_err(|error| Problem::from(error).with_path(&path))?;

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
+use quorate_net::connections::probed::{Prober, Probing};
 use serde::Deserialize;
 use tokio::time;
 use utoipa::IntoParams;
@@ -250,7 +251,10 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let permit = gateway.acquire_stream_permit()?;
     let keeping = match (parameters.keep_session, &options.session, wait) {
         (false, _, _) => None,
-        (true, Some(session), Some(_)) => Some(keep_alive(gateway.client.clone(), session.clone()).await?),
+        (true, Some(session), Some(_)) => {
+            let probing = parts.extensions.get().map(Prober::begin);
+            Some(keep_alive(gateway.client.clone(), session.clone(), probing).await?)
+        }
         (true, _, _) => {
             let detail = "keep_session is for a long poll in a session: send wait, Quorate-Session and its secret";
             return Err(Problem::bad_arguments(detail));
@@ -293,9 +297,14 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 }
 
 /// Sends a keep-alive. Returns a future that sends more of them, and completes when one fails.
-async fn keep_alive(client: Client, session: SessionCredential) -> Result<BoxFuture<'static, ()>, Error> {
+async fn keep_alive(
+    client: Client,
+    session: SessionCredential,
+    probing: Option<Probing>,
+) -> Result<BoxFuture<'static, ()>, Error> {
     let interval = client.keep_alive_once(&session).await?.timeout / 3;
     Ok(Box::pin(async move {
+        let _probing = probing;
         time::sleep(interval).await;
         while client.keep_alive_once(&session).await.is_ok() {
             time::sleep(interval).await;

@@ -9,11 +9,13 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use quorate_net::connections::probed::{Probed, Prober};
+use quorate_net::tls::{Io, is_bare};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
-type HandshakeFuture = Pin<Box<dyn Future<Output = io::Result<(Box<dyn ByteStream>, bool)>> + Send>>;
+type HandshakeFuture = Pin<Box<dyn Future<Output = io::Result<(Transport, bool)>> + Send>>;
 
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -22,7 +24,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 /// Turns an accepted connection into the transport for HTTP. The provided function has to limit the duration and the
 /// number of handshakes, because the gateway does not.
 #[derive(Clone)]
-pub struct Handshake(Arc<dyn Fn(TcpStream) -> HandshakeFuture + Send + Sync>);
+pub struct Handshake(Arc<dyn Fn(TcpStream, Prober) -> HandshakeFuture + Send + Sync>);
 
 impl Handshake {
     /// Calls `perform` for each connection, and uses the result as the transport for HTTP.
@@ -32,35 +34,40 @@ impl Handshake {
         R: Future<Output = io::Result<T>> + Send + 'static,
         T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
-        Handshake::tls(perform, |_| false)
+        Handshake(Arc::new(move |stream, _| {
+            let handshake = perform(stream);
+            Box::pin(async move { Ok((Transport::Right(Box::new(handshake.await?)), false)) })
+        }))
     }
 
-    /// As [`Handshake::new`], for TLS. `is_bare` tells whether the client has named neither a server (SNI) nor a
-    /// protocol (ALPN), which helps to recognize a proxy.
-    pub fn tls<F, R, T>(perform: F, is_bare: fn(&T) -> bool) -> Handshake
+    /// As [`Handshake::new`], for TLS.
+    pub fn tls<F, R>(perform: F) -> Handshake
     where
         F: Fn(TcpStream) -> R + Send + Sync + 'static,
-        R: Future<Output = io::Result<T>> + Send + 'static,
-        T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        R: Future<Output = io::Result<Io>> + Send + 'static,
     {
-        Handshake(Arc::new(move |stream| {
+        Handshake(Arc::new(move |stream, prober| {
             let handshake = perform(stream);
             Box::pin(async move {
                 let stream = handshake.await?;
                 let is_bare = is_bare(&stream);
-                Ok((Box::new(stream) as Box<dyn ByteStream>, is_bare))
+                Ok((Transport::Left(Probed::new(stream, prober)), is_bare))
             })
         }))
     }
 
-    pub(crate) async fn perform(&self, stream: TcpStream) -> io::Result<(Transport, Option<BareHandshake>)> {
+    pub(crate) async fn perform(
+        &self,
+        stream: TcpStream,
+        prober: Prober,
+    ) -> io::Result<(Transport, Option<BareHandshake>)> {
         let port = stream.local_addr()?.port();
-        let (stream, is_bare) = self.0(stream).await?;
-        Ok((Transport::Right(stream), is_bare.then_some(BareHandshake { port })))
+        let (stream, is_bare) = self.0(stream, prober).await?;
+        Ok((stream, is_bare.then_some(BareHandshake { port })))
     }
 }
 
-/// Marks the requests of a connection whose handshake was [bare](Handshake::tls).
+/// Marks the requests of a connection whose handshake was [bare](is_bare), which helps to recognize a proxy.
 #[derive(Clone, Copy)]
 pub(crate) struct BareHandshake {
     /// The gateway's port.
@@ -73,5 +80,5 @@ impl fmt::Debug for Handshake {
     }
 }
 
-/// The transport of a connection: the socket itself, or the result of a handshake.
-pub(crate) type Transport = Either<TcpStream, Box<dyn ByteStream>>;
+/// The transport of a connection: the socket with or without TLS, or the result of another handshake.
+pub(crate) type Transport = Either<Probed, Box<dyn ByteStream>>;

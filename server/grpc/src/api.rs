@@ -15,6 +15,7 @@ use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::memory_budget::MemoryBudget;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
+use quorate_net::connections::probed::Probed;
 use quorate_net::connections::time_shared::Executor;
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
 use quorate_runtime::handles::Handles;
@@ -86,6 +87,7 @@ impl Api {
         Box::pin(async move {
             if let Some(io) = accept_if_required(tls, stream, &shutdown).await {
                 let (client, identities) = (connection.peer(), subject::identities(&io));
+                let io = Probed::new(io, connection.prober().clone());
                 log_failure(client, api.serve(io, connection, identities, shutdown).await);
             }
         })

@@ -195,7 +195,7 @@ pub(super) fn wire_role(role: Role) -> v1::Role {
 
 pub(super) fn tree_node(node: TreeNode, with_acl: bool) -> v1::TreeNode {
     let TreeNode { path, stat, data, acl, kind } = node;
-    let (mode, ttl_ms) = match kind {
+    let (mode, ttl_ms) = match kind.effective(stat.data_length > 0) {
         NodeKind::Persistent => (v1::CreateMode::Persistent, 0),
         NodeKind::Ephemeral(_) => (v1::CreateMode::Ephemeral, 0),
         NodeKind::Container => (v1::CreateMode::Container, 0),

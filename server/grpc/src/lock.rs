@@ -5,7 +5,6 @@
 
 mod attempt;
 mod directory;
-mod names;
 mod observe;
 mod opened_sessions;
 
@@ -18,6 +17,7 @@ use http::Response;
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
+use quorate_types::contender::LockMode;
 use quorate_types::{Code, Error, LocalOp, Path, Precondition, Request, RequestId, Update, WriteOp};
 use tokio::time::Instant;
 use tonic::Status;
@@ -144,10 +144,14 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         (Some(_), _) if request.timeout_ms != 0 => Err(Refusal::bad("timeout_ms", "not allowed with a session")),
         (None, Some(_)) => Err(Refusal::bad("options.request_id", "needs a session: open one first")),
         (None, _) if wish.keeps_place => Err(Refusal::bad("keep_place", "needs a session: open one first")),
+        (None, _) if wish.has_own_keep_alives => {
+            Err(Refusal::bad("own_keep_alives", "needs a session: open one first"))
+        }
         (Some(_), Some(_)) | (None, None) => Ok(()),
     }?;
     traffic.iter().try_for_each(|traffic| traffic.admit(Cost::of(&whole.op)))?;
     let _counted = traffic.filter(|_| request.wait_ms > 0).map(|traffic| traffic.open_stream()).transpose()?;
+    let _probing = (request.wait_ms > 0 && !wish.has_own_keep_alives).then(|| router.connection.prober().begin());
 
     let id = whole.request_id.unwrap_or(RequestId { client: 0, sequence: 1, acknowledged_through: 0 });
     let attempt = |session| Attempt::new(router, &call, path.clone(), session, id);
@@ -190,8 +194,9 @@ fn parse_directory(path: &str) -> Result<Path, Refusal> {
 
 fn parse_wish(request: &v1::AcquireRequest, whole: &Request, arrived: Instant) -> Result<Wish, Refusal> {
     let mode = match v1::LockMode::try_from(request.mode) {
-        Ok(v1::LockMode::Unspecified) => v1::LockMode::Exclusive,
-        Ok(mode) => mode,
+        Ok(v1::LockMode::Unspecified | v1::LockMode::Exclusive) => LockMode::Exclusive,
+        Ok(v1::LockMode::Read) => LockMode::Read,
+        Ok(v1::LockMode::Write) => LockMode::Write,
         Err(_) => return Err(Refusal::bad("mode", format!("{} is unknown to this server", request.mode))),
     };
     if request.wait_ms > WAIT_MS_MAX {
@@ -208,6 +213,7 @@ fn parse_wish(request: &v1::AcquireRequest, whole: &Request, arrived: Instant) -
         acl: request.acl.clone().map(convert::acl_entries).transpose()?,
         wait_until: arrived + Duration::from_millis(request.wait_ms.into()),
         keeps_place: request.keep_place,
+        has_own_keep_alives: request.own_keep_alives,
         min_zxid: whole.min_zxid,
         timeline: whole.timeline,
         traffic: None,

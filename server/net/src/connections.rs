@@ -7,4 +7,5 @@ pub mod listener;
 pub mod listener_set;
 pub mod memory_budget;
 pub mod poll_when_woken;
+pub mod probed;
 pub mod time_shared;

@@ -38,7 +38,7 @@ use rustls::crypto::CryptoProvider;
 pub use acceptor::{Acceptor, accept_if_required};
 pub use file_status::{FileStatus, FileStatuses};
 pub use files::{ClientVerification, TlsError, TlsFiles};
-pub use io::is_bare;
+pub use io::{Io, is_bare};
 pub use store::{Password, Store};
 
 /// TLS versions of connections between servers.

@@ -78,6 +78,10 @@ impl<'a> Keepalive<'a> {
         let Some(Unanswered { sent, waited, .. }) = self.unanswered.take() else { return };
         // One late answer is a lost packet or a pause, and says nothing about the distance.
         let sample = now - sent;
+        // So the next ping follows at once, before it can meet another stall.
+        if self.last_sample.is_some_and(|last| sample > 2 * last + self.interval / 50) {
+            self.timer.as_mut().reset(now);
+        }
         if let Some(last) = self.last_sample.replace(sample)
             && let Some(input) = self.route.set_round_trip(last.min(sample))
         {

@@ -33,6 +33,7 @@ mod accept;
 mod address_book;
 mod call;
 mod codec;
+mod comparison;
 pub mod config;
 mod configured_member;
 mod dial;

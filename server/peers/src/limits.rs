@@ -24,6 +24,9 @@ pub const NOTIFICATION_BYTES_MAX: usize = 256 * 1024;
 /// Maximum size of the answer to a query. An hour of figures has 20 kB, and the load of a server rarely more.
 pub(super) const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// Maximum size of the filler by which a server measures a link. It suffices to compare with a leader of 1 Mbit/s.
+pub const FILLER_BYTES_MAX: u32 = 1024 * 1024;
+
 /// Maximum concurrent queries to one server. Further ones wait.
 pub(super) const QUERIES_MAX: usize = 4;
 

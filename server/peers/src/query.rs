@@ -50,7 +50,7 @@ impl Queries {
     }
 }
 
-async fn ask(
+pub(super) async fn ask(
     shared: &Shared,
     to: ServerId,
     link: &Link,

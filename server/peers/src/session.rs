@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut, Unsent};
+use super::comparison::Comparison;
 use super::dial::{self, Dialed, Purpose};
 use super::outbound::{Outbound, Phase};
 use super::route::Route;
@@ -120,7 +121,9 @@ async fn run(shared: &Shared, mut call: Call, mut session: PeerSession, features
     session.report(|| shared.sink.push(Input::Connected { connection: id, peer, origin, features }));
 
     let (sending, out, contact) = (Vec::new(), PiecesMut::default(), (Instant::now(), call.arrived_bytes()));
-    let mut active = ActiveSession { shared, session: &session, route: &route, call, sending, out, contact };
+    let comparison = Comparison::new(shared, peer, contact);
+    let mut active =
+        ActiveSession { shared, session: &session, route: &route, call, sending, out, contact, comparison };
     let end = poll_fn(|cx| active.poll(cx)).await;
     session.ended.cancel();
     session.outbound.end(|| shared.sink.push(Input::Disconnected(id)));
@@ -146,6 +149,7 @@ struct ActiveSession<'a> {
     out: PiecesMut,
     /// When a message or arriving bytes were last reported, and how many bytes had arrived by then.
     contact: (Instant, u64),
+    comparison: Comparison<'a>,
 }
 
 impl ActiveSession<'_> {
@@ -174,6 +178,7 @@ impl ActiveSession<'_> {
             has_message = true;
         }
         self.note_contact(has_message);
+        self.comparison.poll(cx);
         Poll::Pending
     }
 
@@ -190,6 +195,11 @@ impl ActiveSession<'_> {
         }
         self.contact = (Instant::now(), bytes);
         self.route.note_arrival();
+        if has_message {
+            self.comparison.last_message = self.contact;
+        } else if self.session.origin == Origin::Dialed {
+            self.comparison.on_arriving(self.contact);
+        }
     }
 
     /// Passes messages to the call: small ones together, large ones alone.

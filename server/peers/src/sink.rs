@@ -16,6 +16,9 @@ pub trait Sink: Send + Sync + 'static {
     /// [`Input::SnapshotReceived`].
     fn received(&self, connection: ConnectionId, snapshot: Received);
 
+    /// See [`quorate_replica::Input::FasterLinks`].
+    fn found_faster_links(&self, servers: Vec<ServerId>);
+
     /// The outcome of a connection to another server, for operators.
     fn dialed(&self, server: ServerId, failure: Option<ConnectionFailure>);
 

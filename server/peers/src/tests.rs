@@ -49,6 +49,8 @@ struct Recorder {
 }
 
 impl Sink for Recorder {
+    fn found_faster_links(&self, _: Vec<ServerId>) {}
+
     fn push(&self, input: Input) {
         let mut inputs = self.inputs.lock();
         match input {

@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Code, Epoch, Error, Frame, FrameKind, LogPosition, Member, ServerId, Txn, Zxid};
+use quorate_types::{Code, Epoch, Error, Features, Frame, FrameKind, LogPosition, Member, ServerId, Txn, Zxid};
 use quorate_zab::{ConnectionId, Digest, Input, NotProposed, NotReconfigured, Output, Phase, SnapshotBase, Zab};
 
 use crate::limits;
@@ -171,12 +171,29 @@ impl Agreement {
         Some(output)
     }
 
+    /// A txn that this leader has proposed, and has not applied yet.
+    pub(crate) fn pending_txn(&self, zxid: Zxid) -> Txn {
+        let delivered = self.outputs.iter().filter_map(|output| match output {
+            Output::Deliver(frame) => Some(frame),
+            _ => None,
+        });
+        let find_delivered = || self.unapplied.iter().chain(delivered).find(|frame| frame.zxid() == zxid);
+        let frame = self.zab.history().get(zxid).or_else(find_delivered).expect("unapplied records are in memory");
+        Txn::decode(frame.payload()).expect("this server has encoded it")
+    }
+
     /// Whether the oldest txn that waits has to be applied even without a budget.
     fn must_apply(&self) -> bool {
         // Nothing but longer turns keeps a leader from committing faster than this server applies.
         let is_full = self.unapplied.len() > 2 * limits::IN_FLIGHT_RECORDS_MAX
             || self.unapplied_bytes > 2 * limits::IN_FLIGHT_BYTES_MAX;
         is_full || self.outputs.front().is_some_and(needs_earlier_txns)
+    }
+
+    pub(crate) fn report_faster_links(&mut self, servers: Vec<ServerId>) {
+        if self.is_following() && self.zab.features_of(self.leader()).contains(Features::LINK_COMPARISONS) {
+            self.send_to_leader(&ToLeader::FasterLinks(servers));
+        }
     }
 
     /// Bytes of the committed txns that wait for a budget.

@@ -78,6 +78,11 @@ impl Context {
         self.pipeline.complete(outbox, tag, zxid, response, &mut self.effects);
     }
 
+    /// Answers with an error that says nothing about znodes, and so has no place in the order of txns.
+    pub(crate) fn refuse(&mut self, requester: Requester, error: Error) {
+        self.answer_requester(requester, Zxid::ZERO, Err(error));
+    }
+
     /// Answers a client of this server or of a learner. The answer is valid once everything up to `zxid` is applied,
     /// which is already the case on this server.
     pub(crate) fn answer_requester(&mut self, requester: Requester, zxid: Zxid, response: Response) {
@@ -115,6 +120,9 @@ impl Context {
     /// once they are committed. Unless this server is the only member, it also has to confirm that it still leads.
     pub(crate) fn answer_without_txn(&mut self, requester: Requester, response: Response) {
         let barrier = self.agreement.zab.history().last();
+        if let Some((outbox, tag)) = requester.local() {
+            self.pipeline.on_decided(outbox, tag, barrier);
+        }
         if self.agreement.is_standalone && self.tree.applied() >= barrier {
             return self.answer_requester(requester, barrier, response);
         }
@@ -143,7 +151,7 @@ impl Context {
                     let _ = self.agreement.zab.read_index(turn);
                 }
             }
-            (Err(error), Some(requester)) => self.answer_requester(requester, self.tree.applied(), Err(error)),
+            (Err(error), Some(requester)) => self.refuse(requester, error),
             (Err(_), None) => {}
         }
     }

@@ -23,6 +23,8 @@ pub enum Input {
     Client(ClientInput),
     /// A message from another server, or an event of the connection to it.
     Peer(quorate_zab::Input),
+    /// This server receives much faster from these servers than from its leader.
+    FasterLinks(alloc::vec::Vec<ServerId>),
     /// The result of the [`AddressCheck`](crate::AddressCheck) with this number.
     AddressChecked {
         number: u64,

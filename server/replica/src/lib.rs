@@ -10,7 +10,7 @@
 //! | file | contents |
 //! | --- | --- |
 //! | [`replica`] | the components, the loop that handles their results, and periodic tasks |
-//! | `requests` | passes client requests to the components |
+//! | `requests/` | passes client requests to the components, and keeps the order of each client |
 //! | `outputs` | passes the outputs of agreement to the components |
 //! | `context` | what all components share: `agreement`, `pipeline`, `unanswered` and more |
 //! | `unanswered` | requests that wait for a leader or a later state, and answers that are not valid yet |

@@ -49,6 +49,16 @@ pub const WATCHES_PER_OUTBOX_MAX: usize = 10_000;
 /// Maximum number of unanswered requests of one ordered outbox.
 pub const WAITING_PER_OUTBOX_MAX: usize = 10_000;
 
+/// Maximum expected size of the replies that an ordered outbox owes before a write that has begun. They are created at
+/// once when the write is committed, even if the client does not read.
+pub const READ_AHEAD_BYTES_MAX: usize = WORK_BUDGET_BYTES / 2;
+
+/// Maximum work for these replies if their znodes have grown meanwhile: about what an outbox holds.
+pub const READ_AHEAD_WORK_MAX: usize = 3 * WORK_BUDGET_BYTES;
+
+/// Bytes of an outbox's deferred requests above which no more are read from its client.
+pub const DEFERRED_BYTES_MAX: usize = 1024 * 1024;
+
 /// Maximum wait for `min_zxid`, in milliseconds, if the deadline of the request is not earlier.
 pub const MIN_ZXID_WAIT_MS: u64 = 5_000;
 

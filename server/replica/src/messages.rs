@@ -11,7 +11,7 @@ use quorate_types::codec::request::{Encode, Forwarded, put_request, read_request
 use quorate_types::codec::response::{put_response, read_response};
 use quorate_types::codec::session_list::{put_client, read_client};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
-use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, SessionId, Tag, Zxid};
+use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, ServerId, SessionId, Tag, Zxid};
 
 use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
@@ -44,6 +44,8 @@ pub(crate) enum ToLeader {
     DiskFull(bool),
     /// Whether the learner's disk is full or nearly so. Only for leaders with [`quorate_types::Features::LOW_DISKS`].
     DiskLow(bool),
+    /// See [`crate::Input::FasterLinks`]. Only for leaders with [`quorate_types::Features::LINK_COMPARISONS`].
+    FasterLinks(Vec<ServerId>),
     /// The changed member list of the learner's configuration file. Only for leaders with
     /// [`quorate_types::Features::MEMBER_LISTS`].
     MemberList(Members),
@@ -94,6 +96,7 @@ const ADDRESS_CHECKED: u8 = 11;
 const CLIENTS: u8 = 12;
 const DISK_LOW: u8 = 13;
 const EXPIRING: u8 = 14;
+const FASTER_LINKS: u8 = 15;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
 pub(crate) fn encode_request<O: Encode + HeapBytes>(
@@ -152,6 +155,7 @@ impl ToLeader {
             }
             ToLeader::DiskFull(is_full) => Bytes::copy_from_slice(&[DISK_FULL, u8::from(*is_full)]),
             ToLeader::DiskLow(is_low) => Bytes::copy_from_slice(&[DISK_LOW, u8::from(*is_low)]),
+            ToLeader::FasterLinks(servers) => [FASTER_LINKS].into_iter().chain(servers.iter().map(|id| id.0)).collect(),
             ToLeader::MemberList(list) => {
                 let mut out = alloc::vec![MEMBER_LIST];
                 list.encode(&mut out);
@@ -199,6 +203,7 @@ impl ToLeader {
             }
             DISK_FULL => ToLeader::DiskFull(read_flag(&mut reader)?),
             DISK_LOW => ToLeader::DiskLow(read_flag(&mut reader)?),
+            FASTER_LINKS => ToLeader::FasterLinks(reader.raw(reader.remaining())?.into_iter().map(ServerId).collect()),
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
             ADDRESS_CHECKED => {
                 let (number, is_refused, reason) = (reader.u64()?, read_flag(&mut reader)?, reader.text()?);

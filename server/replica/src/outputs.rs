@@ -119,8 +119,11 @@ impl Replica {
     }
 
     fn apply(&mut self, zxid: Zxid, txn: &Txn) {
+        while let Some((outbox, write)) = self.cx.pipeline.next_decided_before(zxid) {
+            self.answer_requests_before(outbox, write);
+        }
         if txn.route.server == self.cx.config.server {
-            self.answer_earlier_reads(txn.route.outbox);
+            self.answer_requests_before(txn.route.outbox, txn.route.tag);
         }
         let sessions: Option<Vec<SessionId>> =
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());
@@ -192,21 +195,10 @@ impl Replica {
     }
 
     fn answer_write(&mut self, zxid: Zxid, txn: &Txn) {
-        let repeated = self.cx.unanswered.take_repeated(zxid);
-        let is_local_client = txn.route.server == self.cx.config.server;
-        if !is_local_client && repeated.is_empty() {
-            return;
-        }
-        let reply = quorate_tree::reply(zxid, txn);
-        for requester in repeated {
-            // The client has repeated the write, and may have read later changes at another server. So the reply has
-            // the zxid of the latest state.
-            self.cx.answer_without_txn(requester, Ok(reply.clone()));
-        }
-        if is_local_client {
+        if txn.route.server == self.cx.config.server {
             let (outbox, tag) = (txn.route.outbox, txn.route.tag);
             self.cx.forwarded.remove(&(outbox, tag));
-            self.cx.answer_at(zxid, outbox, tag, Ok(reply));
+            self.cx.answer_at(zxid, outbox, tag, Ok(quorate_tree::reply(zxid, txn)));
         }
     }
 
@@ -367,6 +359,9 @@ impl Replica {
                 {
                     return;
                 }
+                if barrier != Zxid::ZERO && self.has_ordered_answers() {
+                    self.cx.pipeline.on_decided(outbox, tag, barrier);
+                }
                 let requester = Requester::Local(outbox, tag);
                 self.resume(Waiting::Answer { requester, barrier, response });
             }
@@ -409,6 +404,7 @@ impl Replica {
             ToLeader::AddressChecked { number, refusal } => {
                 self.membership.on_address_checked(number, server, refusal, &mut self.cx);
             }
+            ToLeader::FasterLinks(faster) => self.cx.agreement.zab.on_faster_links(server, &faster),
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),
             ToLeader::DiskLow(is_low) => self.disk_space.set_learner_low(server, is_low),
         }
@@ -438,7 +434,7 @@ impl Replica {
         let requester = Requester::Remote { connection, server, outbox, tag };
         let has_moved = |(session, _)| self.sessions.is_owned_elsewhere(session, server, outbox);
         if owns_session && request.session.is_some_and(has_moved) {
-            return self.cx.answer_requester(requester, self.cx.tree.applied(), Err(session_moved()));
+            return self.cx.refuse(requester, session_moved());
         }
         let (op, request) = request.split();
         match op {

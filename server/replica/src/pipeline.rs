@@ -3,13 +3,15 @@
 //!
 //! In a FIFO lane, a reply is emitted only after the replies to all earlier requests. Writes are proposed as they
 //! arrive, so that they share a batch. A request that this server answers itself waits until all earlier ones of its
-//! lane are answered, so it sees their writes.
+//! lane are answered, so it sees their writes. It must not see later writes. If [`ReadAhead`] cannot promise that, the
+//! write is *deferred* with all that follows it, until the lane is idle.
 
 mod interleaving;
 mod load;
+mod read_ahead;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use foldhash::fast::FixedState;
@@ -17,6 +19,7 @@ use quorate_types::{Consistency, LocalOp, Op, OutboxId, Request, Response, Sessi
 
 pub(crate) use self::interleaving::interleave;
 use self::load::{Load, WriteLoad};
+use self::read_ahead::ReadAhead;
 use crate::Map;
 use crate::effect::{Delivery, Effects};
 use crate::input::Order;
@@ -40,6 +43,10 @@ pub(crate) struct Lane {
     held: usize,
     /// The first request is a keep-alive that waits for its batch. Never set if `order` is [`Order::None`].
     pub(crate) awaits_batch: bool,
+    pub(crate) read_ahead: ReadAhead,
+    /// The requests after `slots`, which have not begun.
+    deferred: VecDeque<(Tag, Request)>,
+    deferred_bytes: usize,
 }
 
 /// Large contents are boxed, because each of thousands of clients has capacity for a few slots.
@@ -51,8 +58,8 @@ enum Slot {
     Write(Tag, WriteLoad),
     /// A reply that waits for earlier ones.
     Done(Tag, Zxid, Box<Response>),
-    /// A local request that waits to be first, and its arrival.
-    Local(Tag, Box<Request<LocalOp>>, Arrival),
+    /// A local request that waits to be first, its arrival, and the expected size of its reply.
+    Local(Tag, Box<Request<LocalOp>>, Arrival, usize),
 }
 
 impl Slot {
@@ -64,7 +71,7 @@ impl Slot {
     /// The request, if it is a keep-alive that waits to be first.
     fn keep_alive(&self) -> Option<&Request<LocalOp>> {
         match self {
-            Slot::Local(_, request, _) => matches!(request.op, LocalOp::Touch).then_some(request),
+            Slot::Local(_, request, ..) => matches!(request.op, LocalOp::Touch).then_some(request),
             Slot::InProgress(_) | Slot::Write(..) | Slot::Done(..) => None,
         }
     }
@@ -75,7 +82,7 @@ impl Slot {
             Slot::InProgress(_) => {}
             Slot::Write(_, write) => load.remove_write(write),
             Slot::Done(_, _, response) => load.remove_reply(response_bytes(&response)),
-            Slot::Local(_, request, _) => load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes()),
+            Slot::Local(_, request, ..) => load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes()),
         }
     }
 }
@@ -87,9 +94,13 @@ pub(crate) struct Pipeline {
     pub(crate) load: Load,
     /// Outboxes whose first request is local, and can be answered now.
     ready: VecDeque<OutboxId>,
-    /// Outboxes whose first request is local and could be answered, but whose clients first have to read earlier
-    /// replies.
+    /// Outboxes whose deferred requests can begin after this turn. Before that, the driver may suspend them.
+    continuing: VecDeque<(OutboxId, u64)>,
+    /// Outboxes that were `ready` or `continuing`, but whose clients first have to read earlier replies.
     suspended: BTreeSet<OutboxId>,
+    /// The last write of each outbox that was decided without a txn, by the state on which the decision is based. The
+    /// reads before it must not show a later state.
+    decided: BTreeMap<(Zxid, OutboxId), Tag>,
     /// The work for answers since the last flush.
     pub(crate) budget: WorkBudget,
     /// Number of the current turn, which increases with each flush. All requests of a turn share one read index.
@@ -102,7 +113,9 @@ impl Pipeline {
             lanes: Map::with_hasher(FixedState::with_seed(hash_seed)),
             load: Load::default(),
             ready: VecDeque::new(),
+            continuing: VecDeque::new(),
             suspended: BTreeSet::new(),
+            decided: BTreeMap::new(),
             budget: WorkBudget::default(),
             turn: 1,
         }
@@ -111,7 +124,18 @@ impl Pipeline {
     pub(crate) fn open(&mut self, outbox: OutboxId, order: Order) {
         let writes = Map::with_hasher(FixedState::with_seed(0));
         let (session, slots) = (SessionId::NONE, VecDeque::new());
-        let lane = Lane { order, session, expects_fresh_state: false, slots, writes, held: 0, awaits_batch: false };
+        let lane = Lane {
+            order,
+            session,
+            expects_fresh_state: false,
+            slots,
+            writes,
+            held: 0,
+            awaits_batch: false,
+            read_ahead: ReadAhead::default(),
+            deferred: VecDeque::new(),
+            deferred_bytes: 0,
+        };
         let previous = self.lanes.insert(outbox, lane);
         assert!(previous.is_none(), "{outbox:?} was opened twice");
     }
@@ -119,8 +143,10 @@ impl Pipeline {
     /// Removes an outbox. Returns the attached session, which may be [`SessionId::NONE`]; `None` if the outbox was not
     /// open.
     pub(crate) fn close(&mut self, outbox: OutboxId) -> Option<SessionId> {
+        while self.take_deferred(outbox).is_some() {}
         let lane = self.lanes.remove(&outbox)?;
         self.suspended.remove(&outbox);
+        self.decided.retain(|(_, other), _| *other != outbox);
         lane.slots.into_iter().for_each(|slot| slot.release(&mut self.load));
         lane.writes.into_values().for_each(|write| self.load.remove_write(write));
         Some(lane.session)
@@ -148,6 +174,10 @@ impl Pipeline {
         self.lanes.get(&outbox).map_or(SessionId::NONE, |lane| lane.session)
     }
 
+    pub(crate) fn get(&self, outbox: OutboxId) -> Option<&Lane> {
+        self.lanes.get(&outbox)
+    }
+
     pub(crate) fn get_mut(&mut self, outbox: OutboxId) -> Option<&mut Lane> {
         self.lanes.get_mut(&outbox)
     }
@@ -158,10 +188,68 @@ impl Pipeline {
     }
 
     /// Adds a request to a lane that is not idle. This server answers the request once it is first in the lane.
-    pub(crate) fn enqueue(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival: Arrival) {
+    /// `estimate` returns the expected size of the reply, or `None` if later writes have to wait for it.
+    pub(crate) fn enqueue(
+        &mut self,
+        outbox: OutboxId,
+        tag: Tag,
+        request: Request<LocalOp>,
+        arrival: Arrival,
+        estimate: impl FnOnce(&ReadAhead, &LocalOp) -> Option<usize>,
+    ) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
         self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
-        lane.slots.push_back(Slot::Local(tag, Box::new(request), arrival));
+        let bytes = estimate(&lane.read_ahead, &request.op);
+        lane.read_ahead.is_blocked |= bytes.is_none();
+        lane.read_ahead.reply_bytes += bytes.unwrap_or(0);
+        lane.slots.push_back(Slot::Local(tag, Box::new(request), arrival, bytes.unwrap_or(0)));
+    }
+
+    /// Notes that a write has no txn, and that its result is that of the state at `zxid`.
+    pub(crate) fn on_decided(&mut self, outbox: OutboxId, write: Tag, zxid: Zxid) {
+        if self.get(outbox).is_some_and(|lane| lane.may_have_reads() && lane.is_unanswered_write(write)) {
+            self.decided.insert((zxid, outbox), write);
+        }
+    }
+
+    pub(crate) fn next_decided_before(&mut self, zxid: Zxid) -> Option<(OutboxId, Tag)> {
+        let ((_, outbox), write) = self.decided.first_entry().filter(|first| first.key().0 < zxid)?.remove_entry();
+        Some((outbox, write))
+    }
+
+    /// Adds a request that may not begin yet to a lane that is not idle, or has deferred others.
+    pub(crate) fn defer(&mut self, outbox: OutboxId, tag: Tag, request: Request) {
+        let Some(lane) = self.lanes.get_mut(&outbox) else { return };
+        self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        lane.deferred_bytes += request.memory_bytes();
+        lane.deferred.push_back((tag, request));
+    }
+
+    pub(crate) fn take_deferred(&mut self, outbox: OutboxId) -> Option<(Tag, Request)> {
+        let lane = self.lanes.get_mut(&outbox)?;
+        let (tag, request) = lane.deferred.pop_front()?;
+        if lane.deferred.is_empty() {
+            lane.deferred = VecDeque::new();
+        }
+        lane.deferred_bytes -= request.memory_bytes();
+        self.load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        Some((tag, request))
+    }
+
+    /// Lets the deferred requests of an outbox begin in the next turn.
+    pub(crate) fn continue_later(&mut self, outbox: OutboxId) {
+        if self.continuing.back() != Some(&(outbox, self.turn)) {
+            self.continuing.push_back((outbox, self.turn));
+        }
+    }
+
+    pub(crate) fn next_continuing(&mut self) -> Option<OutboxId> {
+        self.continuing.front().filter(|(_, turn)| *turn < self.turn)?;
+        self.continuing.pop_front().map(|(outbox, _)| outbox)
+    }
+
+    pub(crate) fn has_continuing(&self) -> bool {
+        !self.continuing.is_empty()
     }
 
     /// Called when a txn is applied that a client of this server has requested. The client may be gone, or may have got
@@ -187,6 +275,11 @@ impl Pipeline {
             Order::Fifo => {
                 if lane.complete(outbox, tag, zxid, response, &mut self.load, out) {
                     self.ready.push_back(outbox);
+                } else if lane.is_idle() {
+                    lane.read_ahead = ReadAhead::default();
+                    if !lane.deferred.is_empty() {
+                        self.continue_later(outbox);
+                    }
                 }
             }
         }
@@ -204,16 +297,14 @@ impl Pipeline {
         None
     }
 
-    /// Returns the first request of an outbox if it is local, and not suspended.
-    pub(crate) fn next_local_of(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
-        if self.suspended.contains(&outbox) { None } else { self.take_first_local(outbox) }
-    }
-
-    fn take_first_local(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
-        let head = self.lanes.get_mut(&outbox)?.slots.front_mut()?;
+    /// Begins the first request of an outbox, if it is local and has not begun.
+    pub(crate) fn take_first_local(&mut self, outbox: OutboxId) -> Option<(Tag, Request<LocalOp>, Arrival)> {
+        let lane = self.lanes.get_mut(&outbox)?;
+        let head = lane.slots.front_mut()?;
         let &mut Slot::Local(tag, ..) = head else { return None };
         match core::mem::replace(head, Slot::InProgress(tag)) {
-            Slot::Local(tag, request, arrival) => {
+            Slot::Local(tag, request, arrival, reply_bytes) => {
+                lane.read_ahead.reply_bytes -= reply_bytes;
                 self.load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
                 Some((tag, *request, arrival))
             }
@@ -221,9 +312,9 @@ impl Pipeline {
         }
     }
 
-    /// The outboxes whose local requests wait for the budget of the next turn.
+    /// The outboxes whose local or deferred requests wait for the next turn.
     pub(crate) fn ready(&self) -> impl Iterator<Item = OutboxId> {
-        self.ready.iter().copied()
+        self.ready.iter().copied().chain(self.continuing.iter().map(|(outbox, _)| *outbox))
     }
 
     /// Suspends the local requests of these outboxes, which are [ready](Self::ready).
@@ -234,6 +325,7 @@ impl Pipeline {
             return;
         }
         self.ready.retain(|outbox| !outboxes.contains(outbox));
+        self.continuing.retain(|(outbox, _)| !outboxes.contains(outbox));
         self.suspended.extend(outboxes);
     }
 
@@ -241,6 +333,9 @@ impl Pipeline {
     pub(crate) fn resume(&mut self, outbox: OutboxId) {
         if self.suspended.remove(&outbox) {
             self.ready.push_back(outbox);
+            if self.get(outbox).is_some_and(|lane| !lane.deferred.is_empty()) {
+                self.continue_later(outbox);
+            }
         }
     }
 
@@ -321,7 +416,48 @@ impl Pipeline {
 
 impl Lane {
     pub(crate) fn has_capacity(&self) -> bool {
-        self.slots.len() < crate::limits::WAITING_PER_OUTBOX_MAX
+        self.slots.len() + self.deferred.len() < crate::limits::WAITING_PER_OUTBOX_MAX
+    }
+
+    pub(crate) fn first_deferred(&self) -> Option<&Request> {
+        self.deferred.front().map(|(_, request)| request)
+    }
+
+    pub(crate) fn deferred_bytes(&self) -> usize {
+        self.deferred_bytes
+    }
+
+    /// The first request, if it has begun and is no write.
+    pub(crate) fn first_in_progress(&self) -> Option<Tag> {
+        if let Some(Slot::InProgress(tag)) = self.slots.front() { Some(*tag) } else { None }
+    }
+
+    /// The first request, if it is a write.
+    pub(crate) fn first_write(&self) -> Option<Tag> {
+        if let Some(Slot::Write(tag, _)) = self.slots.front() { Some(*tag) } else { None }
+    }
+
+    fn may_have_reads(&self) -> bool {
+        !self.read_ahead.is_empty() || self.first_in_progress().is_some()
+    }
+
+    fn is_unanswered_write(&self, write: Tag) -> bool {
+        self.slots.iter().rev().any(|slot| matches!(slot, Slot::Write(tag, _) if *tag == write))
+    }
+
+    /// The number of begun requests from this write on; `None` if none is before it.
+    pub(crate) fn count_from(&self, write: Tag) -> Option<usize> {
+        let is_write = |slot: &Slot| matches!(slot, Slot::Write(tag, _) | Slot::Done(tag, ..) if *tag == write);
+        self.slots.iter().position(is_write).filter(|at| *at > 0).map(|at| self.slots.len() - at)
+    }
+
+    /// Whether any request precedes the last `count` begun ones.
+    pub(crate) fn has_requests_before(&self, count: usize) -> bool {
+        self.slots.len() > count
+    }
+
+    pub(crate) fn has_reads_before(&self, count: usize) -> bool {
+        !self.slots.iter().rev().skip(count).all(Slot::may_be_write)
     }
 
     /// Notes whether the client expects a fresh state. Ignores a request to attach a session, because it may fail: the
@@ -339,13 +475,16 @@ impl Lane {
     /// Notes that the first request waits for its batch. Returns whether that delays others than keep-alives.
     pub(crate) fn begin_to_await_batch(&mut self) -> bool {
         self.awaits_batch = self.order == Order::Fifo;
-        self.slots.iter().skip(1).any(|slot| slot.keep_alive().is_none())
+        !self.deferred.is_empty() || self.slots.iter().skip(1).any(|slot| slot.keep_alive().is_none())
     }
 
     /// Adds an unanswered write, which is already part of the load.
     pub(crate) fn add_write(&mut self, tag: Tag, write: WriteLoad) {
         match self.order {
-            Order::Fifo => self.slots.push_back(Slot::Write(tag, write)),
+            Order::Fifo => {
+                self.read_ahead.on_write(write.bytes as usize);
+                self.slots.push_back(Slot::Write(tag, write));
+            }
             Order::None => {
                 self.writes.insert(tag, write);
             }
@@ -372,7 +511,7 @@ impl Lane {
     /// The tenant of the first request, if that is a local one.
     fn tenant_of_first(&self) -> Option<&TenantName> {
         match self.slots.front() {
-            Some(Slot::Local(_, request, _)) => request.caller.tenant.as_ref(),
+            Some(Slot::Local(_, request, ..)) => request.caller.tenant.as_ref(),
             _ => None,
         }
     }

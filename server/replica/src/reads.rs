@@ -32,6 +32,10 @@ pub(crate) fn read(tree: &Tree, op: &ReadOp, caller: &Caller, session: SessionId
             Err(error) if error.code() != Code::TooLarge => 0,
             _ => tree.stat(path.as_str()).map_or(0, |stat| stat.num_children as usize),
         },
+        ReadOp::Blocker { .. } => match &response {
+            Ok(Reply::Children { stat, more: false, .. }) => stat.num_children as usize,
+            _ => 0,
+        },
         ReadOp::Get { .. }
         | ReadOp::Exists { .. }
         | ReadOp::Children { .. }

@@ -143,6 +143,7 @@ impl Replica {
                 self.run(now, |replica| replica.snapshots.on_unreadable(Some(connection), &mut replica.cx));
             }
             Input::Peer(input) => self.run(now, |replica| replica.cx.agreement.step(now.monotonic_ms, input)),
+            Input::FasterLinks(servers) => self.run(now, |replica| replica.cx.agreement.report_faster_links(servers)),
             Input::AddressChecked { number, server, refusal } => self.run(now, |replica| {
                 replica.membership.on_address_checked(number, server, refusal, &mut replica.cx);
             }),
@@ -231,6 +232,8 @@ impl Replica {
                 self.handle_local(outbox, tag, request, arrival);
             } else if let Some(output) = self.cx.agreement.next_output(self.may_apply()) {
                 self.handle_output(output);
+            } else if let Some(answer) = self.cx.unanswered.next_confirmed_answer(self.cx.agreement.zab.commit()) {
+                self.resume(answer);
             } else {
                 return;
             }
@@ -285,7 +288,7 @@ impl Replica {
         writes::update_limits(&mut self.cx);
         self.takeover.advance(&mut self.cx);
         if takeover::decides(&self.cx) {
-            self.sessions.find_expired(backlog_ms);
+            self.sessions.find_expired(backlog_ms, &self.cx);
         }
         if self.may_delete() {
             self.expiry.find_expired(&self.cx);

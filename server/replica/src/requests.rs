@@ -1,42 +1,36 @@
 //! Passes client requests to the components that serve them. Writes go to the leader; this server answers local
 //! requests itself.
 
-use alloc::boxed::Box;
+mod local;
+mod order;
+
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
 
 use quorate_tree::{Prepared, check_scope};
 use quorate_types::{
-    Caller, Code, Consistency, Error, LeaderOp, LocalOp, Op, OutboxId, Proposal, ReadOp, Reconfigure, Reply, Request,
-    Response, SessionId, StreamWatch, Tag, TakeoverRequest, TimelineClaim, Update, WatchOp, Zxid,
+    Caller, Code, Error, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
+    TakeoverRequest, Update, Zxid,
 };
 
 use crate::agreement::Serving;
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
-use crate::inspection::inspect;
 use crate::messages::encode_request;
-use crate::reads::counts::{CountRequest, Counted};
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::{SessionUse, secret_for_operator};
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
-use crate::{limits, protection, reads, tenants, timeline, writes};
+use crate::work_budget::updates_of;
+use crate::{protection, tenants, timeline, writes};
 
 impl Replica {
-    pub(crate) fn handle_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
+    /// Begins a request that keeps the order of its outbox: see [`Replica::handle_request`].
+    fn begin_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
         let arrival = self.cx.arrival();
         let Some((lane, load)) = self.cx.pipeline.lane_and_load(outbox) else { return };
-        if !lane.has_capacity() {
-            let max = limits::WAITING_PER_OUTBOX_MAX;
-            let detail = format!("a connection may have at most {max} unanswered requests; wait for replies");
-            return self.close_with_error(outbox, Error::new(Code::Throttled, detail));
-        }
         lane.track_consistency(&request);
-        if lane.awaits_batch && !matches!(request.op, Op::Local(LocalOp::Touch)) {
-            self.keep_alives.hurry();
-        }
         let lane_session = lane.session;
         // A new session does not depend on the previous one, which may have ended.
         let is_opening = matches!(request.op, Op::Update(Update::OpenSession { .. }));
@@ -62,6 +56,7 @@ impl Replica {
             }
             Op::Reconfigure(op) => {
                 let request = request.with(Proposal::Reconfigure(op));
+                lane.read_ahead.is_blocked = true;
                 lane.add_write(tag, load.add_write(&request));
                 self.handle_write(outbox, tag, request);
             }
@@ -79,6 +74,7 @@ impl Replica {
                 }
             },
             Op::Leader(op) => {
+                lane.read_ahead.is_blocked = true;
                 lane.add_request(tag);
                 let cx = &mut self.cx;
                 if let Err(error) = writes::check_caller(&request.caller, cx) {
@@ -108,7 +104,7 @@ impl Replica {
             Op::Local(LocalOp::Touch) => {
                 let request = request.with(LocalOp::Touch);
                 let is_unheard = !self.hear_keep_alive(&request);
-                self.cx.pipeline.enqueue(outbox, tag, request, Arrival { is_unheard, ..arrival });
+                self.enqueue(outbox, tag, request, Arrival { is_unheard, ..arrival });
             }
             Op::Local(op) if lane.is_idle() => {
                 lane.add_request(tag);
@@ -117,7 +113,7 @@ impl Replica {
             Op::Local(op) => {
                 // The request keeps its session alive from its arrival, even if the writes before it take long.
                 self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
-                self.cx.pipeline.enqueue(outbox, tag, request.with(op), arrival);
+                self.enqueue(outbox, tag, request.with(op), arrival);
             }
         }
     }
@@ -182,6 +178,8 @@ impl Replica {
             return self.cx.answer(outbox, tag, Err(error));
         }
         let bytes = message.len();
+        // The commit of this write confirms the keep-alives before it.
+        self.keep_alives.report(&mut self.cx);
         match self.cx.agreement.forward(message) {
             Ok(()) => {
                 // The leader extends the session's deadline. This server also extends its own copy, which shows
@@ -200,7 +198,7 @@ impl Replica {
                 code if self.may_be_admitted_soon(&request, code) => self.cx.hold(requester, request),
                 // If another server leads by now, it may have opened the session, or bound it to a tenant.
                 Code::SessionExpired | Code::AuthFailed => self.cx.answer_without_txn(requester, Err(error)),
-                _ => self.cx.answer_requester(requester, self.cx.tree.applied(), Err(error)),
+                _ => self.cx.refuse(requester, error),
             };
         }
         let must_wait = match &request.op {
@@ -286,7 +284,11 @@ impl Replica {
                 self.cx.agreement.propose(zxid, &txn);
             }
             Prepared::Answer(response) => self.cx.answer_without_txn(requester, response),
-            Prepared::Pending(zxid) => self.cx.unanswered.add_repeated(zxid, requester),
+            Prepared::Pending(zxid) => {
+                let txn = self.cx.agreement.pending_txn(zxid);
+                budget.charge_updates(updates_of(&txn));
+                self.cx.answer_without_txn(requester, Ok(quorate_tree::reply(zxid, &txn)));
+            }
         }
     }
 
@@ -375,7 +377,7 @@ impl Replica {
                             Error::new(Code::DeadlineExceeded, detail)
                         }
                     };
-                    self.cx.answer_requester(requester, self.cx.tree.applied(), Err(error));
+                    self.cx.refuse(requester, error);
                 }
                 Waiting::Local(LocalRequest { outbox, tag, request, .. }) => {
                     let error = match awaited {
@@ -396,213 +398,11 @@ impl Replica {
             }
         }
     }
-
-    // ---- Requests that this server answers -------------------------------------------------------------------------
-
-    /// Answers a local request, now or as soon as possible. The pipeline already waits for the reply.
-    pub(crate) fn handle_local(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival: Arrival) {
-        let wait_until_ms = request.deadline_ms.min(self.cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
-        self.try_answer(LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: false });
-    }
-
-    pub(crate) fn try_answer(&mut self, local: LocalRequest) {
-        let (outbox, tag) = (local.outbox, local.tag);
-        match self.answer_or_wait(local) {
-            Ok(None) => {}
-            Ok(Some((zxid, response))) => self.cx.answer_at(zxid, outbox, tag, response),
-            Err(error) => self.cx.answer(outbox, tag, Err(error)),
-        }
-    }
-
-    /// Returns the response and the zxid of its state; `None` if the request has to wait, or if the responsible
-    /// component answers it.
-    fn answer_or_wait(&mut self, mut local: LocalRequest) -> Result<Option<(Zxid, Response)>, Error> {
-        if local.request.deadline_ms <= self.cx.now_ms() {
-            return Err(deadline_exceeded());
-        }
-        if let Some(installation) = &self.installation
-            && !matches!(local.request.op, LocalOp::Status)
-        {
-            // The stand-in has the zxid of the old state, which the snapshot need not exceed.
-            let zxid = installation.zxid.max(Zxid(self.cx.tree.applied().0 + 1));
-            self.cx.wait(Awaits::Applied(zxid), Waiting::Local(local));
-            return Ok(None);
-        }
-        if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
-            (local.arrival, local.has_read_index) = (self.cx.arrival(), false);
-        }
-        if !timeline::is_current(&local.request, &self.cx.tree) {
-            return self.wait_for_timeline(local);
-        }
-        let request = &mut local.request;
-        if let (TimelineClaim::WithoutId, Some(current)) = (request.timeline, self.cx.tree.timeline()) {
-            // Without the id of the timeline, only old zxids are valid. The request is checked again after a wait, and
-            // its `min_zxid` may then be a read index, which is recent.
-            request.timeline = TimelineClaim::Id(current.id);
-        }
-        if let LocalOp::Watch(WatchOp::Create(StreamWatch { start: Some(start), .. })) = &request.op {
-            // A watch must not resume at a server that does not know the last change that its client has received.
-            request.min_zxid = request.min_zxid.max(start.zxid);
-        }
-        let session_check = self.sessions.validate(request, use_of_local(&request.op), &self.cx);
-        if !local.has_read_index {
-            // The session may have been opened at another server just before.
-            let is_session_unknown = session_check.as_ref().is_err_and(|error| error.code() == Code::SessionExpired);
-            let is_linearizable =
-                matches!(request.op, LocalOp::Sync) || request.consistency == Consistency::Linearizable;
-            let needs_read_index =
-                is_linearizable || is_session_unknown || self.staleness.is_too_old_for(request, &self.cx);
-            if needs_read_index {
-                local.has_read_index = true;
-                let Some(zxid) = self.cx.read_index_for(local.arrival) else {
-                    return Ok(self.wait_for_read_index(local));
-                };
-                request.min_zxid = request.min_zxid.max(zxid);
-            }
-        }
-        if self.cx.tree.applied() < request.min_zxid {
-            self.cx.agreement.check_min_zxid(request.min_zxid)?;
-            return Ok(self.wait_for_min_zxid(local));
-        }
-        takeover::check_local(request, &self.cx)?;
-        session_check?;
-        let Some(local) = self.long_lists.add_if_long(local, &self.cx) else { return Ok(None) };
-        Ok(self.execute(local.outbox, local.tag, local.request))
-    }
-
-    fn wait_for_min_zxid(&mut self, local: LocalRequest) -> Option<(Zxid, Response)> {
-        self.cx.wait(Awaits::Applied(local.request.min_zxid), Waiting::Local(local));
-        None
-    }
-
-    fn wait_for_read_index(&mut self, local: LocalRequest) -> Option<(Zxid, Response)> {
-        match local.request.op {
-            LocalOp::Touch => self.keep_alives.add_to_batch(local, &mut self.cx),
-            _ => self.cx.wait(Awaits::ReadIndex(self.cx.pipeline.turn), Waiting::Local(local)),
-        }
-        None
-    }
-
-    /// Handles a request whose zxids are from a timeline that this server does not know. Perhaps the server is only
-    /// behind, so the request is decided once everything that is committed now is applied.
-    fn wait_for_timeline(&mut self, local: LocalRequest) -> Result<Option<(Zxid, Response)>, Error> {
-        let is_up_to_date = local.has_read_index && self.cx.tree.applied() >= local.request.min_zxid;
-        if self.cx.agreement.is_standalone_leader() || is_up_to_date {
-            return Err(other_timeline());
-        }
-        if local.has_read_index {
-            return Ok(self.wait_for_min_zxid(local));
-        }
-        // The request's own `min_zxid` does not matter: it is either committed by now, or from another timeline.
-        let request = Request { min_zxid: Zxid::ZERO, ..local.request };
-        Ok(self.wait_for_read_index(LocalRequest { request, has_read_index: true, ..local }))
-    }
-
-    /// Answers a request from the current state. Returns `None` if the answer follows later.
-    fn execute(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>) -> Option<(Zxid, Response)> {
-        let session = request.session.map_or(SessionId::NONE, |(id, _)| id);
-        let cx = &mut self.cx;
-        let response = match request.op {
-            LocalOp::Read { op: ReadOp::CountDescendants { path }, .. } => {
-                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Descendants(path));
-                return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
-            }
-            LocalOp::Size(query) => {
-                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Size(query));
-                return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
-            }
-            LocalOp::Read { op, watch } => {
-                let response = reads::read(&cx.tree, &op, &request.caller, session, &mut cx.pipeline.budget);
-                let watch_result = match watch {
-                    true => self.watches.add_read_watch(&cx.tree, outbox, &request.caller, &op, &response),
-                    false => Ok(()),
-                };
-                watch_result.and(response)
-            }
-            LocalOp::MultiRead(read) => {
-                reads::multi_read(&cx.tree, &read, &request.caller, session, &mut cx.pipeline.budget)
-            }
-            LocalOp::Explain(query) => {
-                // A create adds the missing parents, and the check of a quota visits its subtree.
-                let path = query.path.as_str();
-                let visited = if path.starts_with("/zookeeper/") { limits::SLICE_ITEMS } else { 0 };
-                cx.pipeline.budget.charge_updates(path.matches('/').count() + visited);
-                cx.pending.explain(&cx.tree, &query, &request.caller).map(Reply::Verdicts)
-            }
-            LocalOp::Sync => Ok(Reply::Synced),
-            LocalOp::AttachSession { exclusive: true } if cx.tree.session(session).is_some() => {
-                self.sessions.claim(outbox, tag, request, cx);
-                return None;
-            }
-            LocalOp::AttachSession { .. } => self.sessions.attach(outbox, session, cx),
-            LocalOp::Touch if self.sessions.is_expiring(session, cx) => Err(session_expired()),
-            LocalOp::Touch => match cx.tree.session(session) {
-                // The leader has extended the session's deadline.
-                Some(session) => Ok(Reply::Touched { timeout_ms: session.timeout_ms }),
-                None => Err(crate::errors::session_required()),
-            },
-            LocalOp::Watch(op) => {
-                cx.pipeline.budget.charge_watch_op(&op);
-                let response =
-                    self.watches.operate(&mut cx.tree, outbox, &request.caller, &op, cx.now, &mut cx.effects);
-                // The answer to an operation on a streaming watch is an item of the watch. This reply only lets the
-                // later requests of the outbox continue.
-                response.unwrap_or(Ok(Reply::WatchDone))
-            }
-            LocalOp::StreamTree(wanted) => {
-                match self.watches.stream_tree(&mut cx.tree, outbox, tag, &request.caller, &wanted) {
-                    // The stream itself emits the reply, after the last znode.
-                    Ok(()) => return None,
-                    Err(error) => Err(error),
-                }
-            }
-            LocalOp::History(query) => {
-                let found = self.watches.history().changes_of(&query, &request.caller, &cx.tree);
-                let response = found.map(|(page, compared)| {
-                    cx.pipeline.budget.charge_changes(compared);
-                    Reply::History(Box::new(page))
-                });
-                cx.pipeline.budget.charge_response(&response);
-                response
-            }
-            LocalOp::Snapshot => match cx.tree.check_backup(&request.caller) {
-                Ok(()) => self.snapshots.request(outbox, tag, cx)?,
-                Err(error) => Err(error),
-            },
-            LocalOp::Status => Ok(Reply::Status(Box::new(self.status()))),
-            LocalOp::Inspect(inspection) => {
-                let response = inspect(inspection, &self.sessions, &self.watches, cx);
-                cx.pipeline.budget.charge_response(&response);
-                response
-            }
-            LocalOp::Tenants(query) => {
-                let response = cx.tree.read_tenants(&query, &request.caller);
-                cx.pipeline.budget.charge_response(&response);
-                response
-            }
-        };
-        Some((self.cx.tree.applied(), response))
-    }
 }
 
 fn use_of_write(op: &Proposal) -> SessionUse {
     match op {
         Proposal::Update(Update::BindSession) => SessionUse::Bind,
-        _ => SessionUse::Write,
-    }
-}
-
-/// A session may still send reads while its end is proposed and not applied.
-fn use_of_local(op: &LocalOp) -> SessionUse {
-    match op {
-        LocalOp::Read { .. }
-        | LocalOp::MultiRead(_)
-        | LocalOp::Sync
-        | LocalOp::Watch(_)
-        | LocalOp::History(_)
-        | LocalOp::Explain(_)
-        | LocalOp::Size(_) => SessionUse::Read,
-        LocalOp::Touch => SessionUse::KeepAlive,
         _ => SessionUse::Write,
     }
 }

@@ -138,8 +138,11 @@ impl Sessions {
 
     /// On a leader: lets sessions expire. Client requests of the last `backlog_ms` may still wait in the driver.
     /// Therefore a session expires only `backlog_ms` after its timeout.
-    pub(crate) fn find_expired(&mut self, backlog_ms: u64) {
-        self.table.find_expired(backlog_ms);
+    pub(crate) fn find_expired(&mut self, backlog_ms: u64, cx: &Context) {
+        // Without a quorum, this server may not hear the clients of others, and its own ones get no answers.
+        let silence_ms = cx.agreement.zab.silence_ms();
+        self.table.discount(if cx.agreement.zab.is_unusual_silence(silence_ms) { silence_ms } else { 0 });
+        self.table.find_expired(backlog_ms.max(silence_ms));
     }
 
     /// Proposes the end of some expired sessions. Call it once in each turn; `may_end` is whether this server decides
@@ -277,10 +280,13 @@ impl Sessions {
         self.expiring.extend(sessions.into_iter().map(|session| (session, through)));
     }
 
-    /// Whether a leader has proposed the expiry of the session, as far as this server knows. Once the state is beyond
-    /// that proposal and still has the session, the proposal was lost with its leader.
-    pub(crate) fn is_expiring(&self, id: SessionId, cx: &Context) -> bool {
-        self.expiring.get(&id).is_some_and(|through| *through > cx.tree.applied())
+    /// If this server knows that the end of an open session is proposed: a zxid that includes the proposal. Once the
+    /// state is beyond it and still has the session, the proposal was lost with its leader.
+    pub(crate) fn proposed_end(&self, id: SessionId, cx: &Context) -> Option<Zxid> {
+        cx.tree.session(id)?;
+        let is_closing = cx.agreement.is_established_leader() && self.table.is_closing(id);
+        let through = if is_closing { cx.agreement.zab.history().last() } else { *self.expiring.get(&id)? };
+        (through > cx.tree.applied()).then_some(through)
     }
 
     /// Disconnects the owners of sessions that the leader may expire soon, because it has not heard from this server for
@@ -398,9 +404,11 @@ impl Sessions {
             }
             Serving::Leading(_) => self.on_claim(Requester::Local(outbox, tag), session, cx),
             Serving::No => {
-                let wait_until_ms = request.deadline_ms.min(cx.now_ms() + limits::MIN_ZXID_WAIT_MS);
                 let arrival = cx.arrival();
-                let local = LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: true };
+                let local = LocalRequest {
+                    has_read_index: true,
+                    ..LocalRequest::new(outbox, tag, request, arrival, cx.now_ms())
+                };
                 cx.wait(Awaits::ReadIndex(arrival.turn), Waiting::Local(local));
             }
         }

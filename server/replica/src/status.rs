@@ -45,6 +45,12 @@ impl Replica {
         }
     }
 
+    /// For how long this server would now wait for a silent one.
+    #[must_use]
+    pub fn silence_limit_ms(&self) -> u64 {
+        self.cx.agreement.zab.silence_limit_ms()
+    }
+
     /// Returns the watches of a tenant or of all callers, and whether there are so many that these are only a sample.
     #[must_use]
     pub fn sample_watches(&self, tenant: Option<&TenantName>) -> (Vec<SampledWatch>, bool) {

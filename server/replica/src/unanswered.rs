@@ -3,7 +3,7 @@
 //!
 //! Not here: requests that only wait for earlier ones of the same client, whose order is that of [`crate::pipeline`].
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use quorate_types::{
@@ -89,6 +89,15 @@ pub(crate) struct LocalRequest {
     /// Set once this request has, or waits for, a read index. `min_zxid` of the request is then at least this index, as
     /// soon as the leader has confirmed it.
     pub(crate) has_read_index: bool,
+    /// A later write of the same ordered outbox is applied next, so the request cannot wait.
+    pub(crate) is_due: bool,
+}
+
+impl LocalRequest {
+    pub(crate) fn new(outbox: OutboxId, tag: Tag, request: Request<LocalOp>, arrival: Arrival, now_ms: u64) -> Self {
+        let wait_until_ms = request.deadline_ms.min(now_ms + limits::MIN_ZXID_WAIT_MS);
+        LocalRequest { outbox, tag, request, wait_until_ms, arrival, has_read_index: false, is_due: false }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -96,12 +105,14 @@ pub(crate) struct Unanswered {
     /// By what they wait for, then in the order of their arrival.
     entries: BTreeMap<(Awaits, u64), Waiting>,
     last_number: u64,
+    /// The keys of the entries of this server's clients.
+    keys: BTreeMap<(OutboxId, Tag), (Awaits, u64)>,
+    /// The keys of the answers for clients of learners, oldest first. Their entries may be gone.
+    remote_answers: VecDeque<(Awaits, u64)>,
     requests: Usage,
     /// The requests of each tenant.
     of_tenants: BTreeMap<TenantName, Usage>,
     answer_bytes: usize,
-    /// Clients that have repeated a write whose txn is pending, by the zxid of that txn.
-    repeated: BTreeMap<Zxid, Vec<Requester>>,
     /// Since when this server has no leader, while other servers may have one.
     leaderless_since_ms: Option<u64>,
 }
@@ -187,8 +198,47 @@ impl Unanswered {
         }
         self.answer_bytes += waiting.answer_bytes();
         self.last_number += 1;
-        self.entries.insert((awaits, self.last_number), waiting);
+        let key = (awaits, self.last_number);
+        match waiting.requester().and_then(Requester::local) {
+            Some(request) => _ = self.keys.insert(request, key),
+            None if matches!(waiting, Waiting::Answer { .. }) => self.remote_answers.push_back(key),
+            None => {}
+        }
+        self.entries.insert(key, waiting);
         Ok(())
+    }
+
+    pub(crate) fn get(&self, outbox: OutboxId, tag: Tag) -> Option<&Waiting> {
+        self.entries.get(self.keys.get(&(outbox, tag))?)
+    }
+
+    /// Takes a local request, or the answer to a write if the state at `applied` is sufficient for it.
+    pub(crate) fn take_of(&mut self, outbox: OutboxId, tag: Tag, applied: Zxid) -> Option<Waiting> {
+        match self.get(outbox, tag)? {
+            Waiting::Local(_) => {}
+            Waiting::Answer { barrier, .. } if *barrier <= applied => {}
+            _ => return None,
+        }
+        self.remove(self.keys[&(outbox, tag)])
+    }
+
+    /// On a leader: takes the next answer for a learner that was decided before the txn `commit` was proposed. That
+    /// commit confirms the leader as a read index would.
+    pub(crate) fn next_confirmed_answer(&mut self, commit: Zxid) -> Option<Waiting> {
+        loop {
+            let key = *self.remote_answers.front()?;
+            if matches!(self.entries.get(&key), Some(Waiting::Answer { barrier, .. }) if *barrier >= commit) {
+                return None;
+            }
+            self.remote_answers.pop_front();
+            if let Some(answer) = self.remove(key) {
+                return Some(answer);
+            }
+        }
+    }
+
+    fn remove(&mut self, key: (Awaits, u64)) -> Option<Waiting> {
+        self.entries.remove(&key).inspect(|waiting| self.on_taken(waiting))
     }
 
     /// Whether another request may wait. Tenants leave room for each other.
@@ -206,9 +256,7 @@ impl Unanswered {
 
     /// Whether no request or answer waits, and none is counted.
     pub(crate) fn is_idle(&self) -> bool {
-        (self.requests, self.answer_bytes) == (Usage::default(), 0)
-            && self.of_tenants.is_empty()
-            && self.repeated.is_empty()
+        (self.requests, self.answer_bytes) == (Usage::default(), 0) && self.of_tenants.is_empty()
     }
 
     /// Bytes of the answers that are not valid yet.
@@ -232,9 +280,7 @@ impl Unanswered {
 
     /// Takes the next entry for which the state at `applied` is sufficient.
     pub(crate) fn next_applied(&mut self, applied: Zxid) -> Option<Waiting> {
-        let waiting = self.first_applied(applied).and_then(|key| self.entries.remove(&key))?;
-        self.on_taken(&waiting);
-        Some(waiting)
+        self.remove(self.first_applied(applied)?)
     }
 
     fn first_applied(&self, applied: Zxid) -> Option<(Awaits, u64)> {
@@ -307,8 +353,6 @@ impl Unanswered {
     /// decided: none of them has taken effect. All other unanswered writes have an unknown outcome. Ordered outboxes with
     /// such requests are closed already.
     pub(crate) fn on_leader_lost(&mut self, is_open: impl Fn(OutboxId) -> bool) -> BTreeSet<(OutboxId, Tag)> {
-        // No txn is pending any more.
-        self.repeated.clear();
         let last = (Awaits::Applied(Zxid(u64::MAX)), u64::MAX);
         let ended = self.take_where((Awaits::Leader, 0), last, |waiting| match waiting {
             // Neither sent to a leader nor proposed. Learners answer their own clients.
@@ -322,15 +366,6 @@ impl Unanswered {
             _ => None,
         });
         refused.collect()
-    }
-
-    /// Adds a client that has repeated the write whose txn is pending at `zxid`.
-    pub(crate) fn add_repeated(&mut self, zxid: Zxid, requester: Requester) {
-        self.repeated.entry(zxid).or_default().push(requester);
-    }
-
-    pub(crate) fn take_repeated(&mut self, zxid: Zxid) -> Vec<Requester> {
-        self.repeated.remove(&zxid).unwrap_or_default()
     }
 
     fn take_where(
@@ -347,6 +382,9 @@ impl Unanswered {
 
     fn on_taken(&mut self, waiting: &Waiting) {
         self.answer_bytes -= waiting.answer_bytes();
+        if let Some(request) = waiting.requester().and_then(Requester::local) {
+            self.keys.remove(&request);
+        }
         let Some((tenant, bytes)) = waiting.request() else { return };
         self.requests.remove(bytes);
         if let Some(tenant) = tenant
@@ -425,6 +463,7 @@ mod tests {
             wait_until_ms,
             arrival: Arrival::in_turn(1),
             has_read_index: true,
+            is_due: false,
         })
     }
 
@@ -469,10 +508,9 @@ mod tests {
         unanswered.add(Awaits::Applied(Zxid(9)), answer(1, Err(error))).unwrap();
         unanswered.add(Awaits::ReadIndex(2), answer(2, Ok(quorate_types::Reply::Synced))).unwrap();
         unanswered.add(Awaits::ReadIndex(2), local(3, None)).unwrap();
-        unanswered.add_repeated(Zxid(9), client(4));
         assert!(unanswered.answer_bytes() > 0);
         assert_eq!(unanswered.on_leader_lost(|_| true), [(OutboxId(1), Tag(1))].into());
-        assert_eq!((unanswered.answer_bytes(), unanswered.take_repeated(Zxid(9)).len()), (0, 0));
+        assert_eq!(unanswered.answer_bytes(), 0);
         assert_eq!(tags(unanswered.take(Awaits::ReadIndex(2))), [3]);
     }
 

@@ -206,6 +206,7 @@ impl Driver {
         let refusal = Err(Error::new(Code::DeadlineExceeded, "expired before it was begun"));
         expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
         inbox.set_queued(self.scheduler.queues().operations());
+        self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
         self.handles.monitor.on_tick(&self.replica, &self.scheduler);
         if let Some(jump) = self.jumps.check(now) {
             jump.log();

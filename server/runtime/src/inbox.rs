@@ -126,6 +126,7 @@ impl ClientItem {
 /// An event of the transport between servers. The agreement protocol (`quorate_zab`) limits the number of these events.
 pub(crate) enum PeerItem {
     Input(quorate_zab::Input),
+    FasterLinks(Vec<ServerId>),
     /// Result of a [`quorate_replica::AddressCheck`].
     AddressChecked {
         number: u64,
@@ -298,6 +299,10 @@ impl Sink for Inbox {
 
     fn received(&self, connection: ConnectionId, snapshot: Received) {
         self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::Received(connection, Box::new(snapshot))));
+    }
+
+    fn found_faster_links(&self, servers: Vec<ServerId>) {
+        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::FasterLinks(servers)));
     }
 
     fn address_checked(&self, number: u64, server: ServerId, refusal: Option<String>) {

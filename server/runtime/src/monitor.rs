@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prost::Message;
+use quorate_peers::limits::FILLER_BYTES_MAX;
 use quorate_peers::{Peers, Queries, Unanswered};
 use quorate_proto::peer::v1::query_request::Question;
 use quorate_proto::peer::v1::{FiguresQuestion, LoadQuestion};
@@ -93,6 +94,7 @@ pub fn connect(handles: &Arc<Handles>, peers: &Peers) {
         Box::pin(async move {
             match question {
                 Question::Figures(question) => Some(figures::of(&handles, question.history_ms).encode_to_vec().into()),
+                Question::FillerBytes(bytes) => Some(vec![0; bytes.min(FILLER_BYTES_MAX) as usize].into()),
                 Question::Load(LoadQuestion { tenant }) => {
                     let tenant = (!tenant.is_empty()).then(|| TenantName::new(&tenant)).transpose().ok()?;
                     Some(load::of(&handles, tenant).await?.encode_to_vec().into())

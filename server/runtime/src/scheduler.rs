@@ -77,6 +77,8 @@ pub struct Scheduler {
     lagged: Vec<(OutboxId, WatchId)>,
     /// Outboxes of clients that read too slowly. The next turn closes them.
     lost: Vec<OutboxId>,
+    /// Outboxes whose clients may send nothing while the replica [defers many](Workload::defers_many) of their requests.
+    held: Vec<OutboxId>,
     /// The client items that are not begun.
     queues: TenantQueues,
     /// Number of client operations that the current turn may still process.
@@ -98,6 +100,7 @@ impl Scheduler {
             delivery_queues: HashMap::default(),
             lagged: Vec::new(),
             lost: Vec::new(),
+            held: Vec::new(),
             queues: TenantQueues::default(),
             operations_left: 0,
             ticks: 0,
@@ -280,7 +283,10 @@ impl Scheduler {
         if !batch.is_empty() {
             return Some(batch);
         }
-        delivery_queue.release();
+        match replica.workload().defers_many(outbox) {
+            true => self.held.push(outbox),
+            false => delivery_queue.release(),
+        }
         None
     }
 
@@ -326,6 +332,8 @@ impl Scheduler {
             }
         }
         drop(deliveries);
+        let released = self.held.extract_if(.., |outbox| !replica.workload().defers_many(*outbox));
+        released.filter_map(|outbox| self.delivery_queues.get(&outbox)).for_each(|queue| queue.release());
         let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());
         let full = replica.workload().waiting_readers().filter(is_full).collect();
         replica.step(Input::Control(Control::SuspendReads(full)), now);

@@ -176,7 +176,8 @@ fn check_writable(dir: &Path) -> Result<(), String> {
 fn exported_znodes(tree: &mut Tree) -> impl Iterator<Item = WalkItem> {
     let view = tree.open_view();
     let mut walk = tree.walk(view, "/").expect("the root always exists");
-    std::iter::from_fn(move || tree.walk_next(&mut walk)).filter(|znode| !is_own_znode(&znode.path))
+    let znodes = std::iter::from_fn(move || tree.walk_next(&mut walk)).filter(|znode| !is_own_znode(&znode.path));
+    znodes.map(|znode| WalkItem { kind: znode.kind.effective(znode.stat.data_length > 0), ..znode })
 }
 
 /// Counts the znodes. Also returns their distinct ACLs, except the open one.

@@ -72,13 +72,16 @@ impl Deadlines {
 
     fn set(&mut self, id: ZnodeId, znode: &Znode, owner: impl FnOnce(Owner) -> Owner) -> bool {
         let (since, lifetime_ms) = match znode.kind() {
+            NodeKind::DIRECTORY if !znode.bytes().is_empty() => (znode.pzxid(), None),
+            NodeKind::Container | NodeKind::DIRECTORY => {
+                (znode.pzxid(), (znode.creations() > 0).then_some(CONTAINER_GRACE_MS))
+            }
             NodeKind::Ttl { ttl_ms } => (znode.mzxid, Some(ttl_ms)),
-            NodeKind::Container => (znode.pzxid(), (znode.creations() > 0).then_some(CONTAINER_GRACE_MS)),
             NodeKind::Persistent | NodeKind::Ephemeral(_) => return false,
         };
         let known = self.take(id);
         let owner = owner(known.map_or(Owner::NONE, |lifetime| lifetime.queue.owner));
-        let queue = Queue { owner, has_containers: znode.kind() == NodeKind::Container };
+        let queue = Queue { owner, has_containers: matches!(znode.kind(), NodeKind::Container | NodeKind::DIRECTORY) };
         // Times that are computed from the ages are imprecise, so a known time is kept.
         let known = known.filter(|lifetime| lifetime.since == since);
         let since_ms = known.map_or_else(|| self.ages.created_ms(since), |lifetime| lifetime.since_ms);

@@ -4,9 +4,10 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use quorate_types::contender::Contender;
 use quorate_types::limits::{CHILD_NAMES_BYTES_MAX, CHILDREN_PAGE_MAX, PAGE_BYTES_MAX};
 use quorate_types::reply::Child;
-use quorate_types::{Caller, Code, Error, Path, Perms, ReadOp, Reply, Response, SessionId, Stat};
+use quorate_types::{Caller, Code, Error, NodeKind, Path, Perms, ReadOp, Reply, Response, SessionId, Stat};
 
 use crate::scope_check::usable_permissions;
 use crate::znode::ZnodeId;
@@ -17,8 +18,11 @@ const STAT_BYTES: usize = quorate_types::codec::STAT_BYTES;
 /// Maximum number of znodes that a count visits within a read. [`Tree::begin_count`] counts larger subtrees.
 const COUNT_AT_ONCE_MAX: usize = CHILDREN_PAGE_MAX as usize;
 
+/// Maximum number of children that a read searches for a blocker: a few milliseconds of work.
+const CONTENDERS_MAX: u32 = 32 * 1024;
+
 /// The requested part of a list of children.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Page<'a> {
     after: &'a str,
     limit: u32,
@@ -59,14 +63,20 @@ impl Tree {
                 })?;
                 Ok(Reply::ChildNames { names, stat: self.shown_stat(id) })
             }
+            ReadOp::Blocker { path, contender } => {
+                let id = self.readable(path, caller, Perms::READ)?;
+                Ok(self.read_blocker(id, contender).unwrap_or_else(|| self.read_children(id, Page::default(), caller)))
+            }
             ReadOp::GetAcl { path } => {
                 let id = self.readable(path, caller, Perms::READ.union(Perms::ADMIN))?;
                 Ok(Reply::Acl { acl: acl::masked_entries(self.acl_of(id), caller), stat: self.shown_stat(id) })
             }
             ReadOp::Access { path } => {
                 // Needs no permission, because the errors of other operations reveal the same.
-                let (granted, entries) = acl::granted_permissions(self.acl_of(self.existing(path)?), caller);
-                Ok(Reply::Access { perms: granted.intersection(usable_permissions(caller)), entries })
+                let id = self.existing(path)?;
+                let (granted, entries) = acl::granted_permissions(self.acl_of(id), caller);
+                let is_directory = self.slab[id].kind() == NodeKind::DIRECTORY;
+                Ok(Reply::Access { perms: granted.intersection(usable_permissions(caller)), entries, is_directory })
             }
             ReadOp::Ephemerals { prefix } => self.read_ephemerals(prefix, session),
             ReadOp::CountDescendants { path } => {
@@ -92,6 +102,18 @@ impl Tree {
 
     fn existing(&self, path: &Path) -> Result<ZnodeId, Error> {
         self.lookup(path.as_str()).ok_or_else(|| Error::at(Code::NoNode, path.as_str(), "there is no such znode"))
+    }
+
+    fn read_blocker(&self, id: ZnodeId, contender: &str) -> Option<Reply> {
+        let own = Contender::parse(contender)?;
+        let list = self.slab[id].children().filter(|list| list.len() <= CONTENDERS_MAX)?;
+        let queue = list.iter().filter_map(|child| Contender::parse(self.slab[child].name_str()));
+        let blocker = queue.filter(|other| other.blocks(&own)).max().map(|blocker| blocker.name);
+        let exists = list.iter().any(|child| self.slab[child].name() == contender.as_bytes());
+        let mut names = [blocker, exists.then_some(contender)];
+        names.sort_unstable();
+        let children = names.into_iter().flatten().map(|name| Child { name: name.into(), stat: None, data: None });
+        Some(Reply::Children { children: children.collect(), stat: self.shown_stat(id), more: false })
     }
 
     fn read_children(&self, id: ZnodeId, page: Page<'_>, caller: &Caller) -> Reply {

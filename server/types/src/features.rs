@@ -67,6 +67,13 @@ impl Features {
     /// A leader extends a session when a client claims it, so a learner need not vouch for that client.
     pub const EXTENDING_CLAIMS: Features = Features(1 << 17);
 
+    /// A leader answers a write without a txn before it reports the commit of any write that it has decided later. The
+    /// barrier is the last txn before the write, or zero if the answer does not depend on znodes.
+    pub const ORDERED_ANSWERS: Features = Features(1 << 18);
+
+    /// A server sends filler on request, and a leader accepts the report that other links are faster than its own.
+    pub const LINK_COMPARISONS: Features = Features(1 << 19);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -84,6 +91,8 @@ impl Features {
             | Features::EXPIRY_NOTICES.0
             | Features::MANY_ROLES.0
             | Features::EXTENDING_CLAIMS.0
+            | Features::ORDERED_ANSWERS.0
+            | Features::LINK_COMPARISONS.0
             | Features::LOG_LOANS.0,
     );
 

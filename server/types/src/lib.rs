@@ -16,6 +16,7 @@ extern crate std;
 pub mod acl;
 pub mod code;
 pub mod codec;
+pub mod contender;
 pub mod ensemble;
 pub mod event;
 pub mod explanation;

@@ -137,7 +137,9 @@ fn read_op_bytes(op: &ReadOp) -> usize {
         | ReadOp::GetAcl { path }
         | ReadOp::Access { path }
         | ReadOp::CountDescendants { path } => path.as_str().len(),
-        ReadOp::Children { path, after, .. } => path.as_str().len() + after.len(),
+        ReadOp::Children { path, after, .. } | ReadOp::Blocker { path, contender: after } => {
+            path.as_str().len() + after.len()
+        }
         ReadOp::Ephemerals { prefix } => prefix.len(),
     }
 }

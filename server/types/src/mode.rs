@@ -2,6 +2,9 @@
 
 use crate::SessionId;
 
+/// See [`NodeKind::DIRECTORY`]. About 32 years.
+const DIRECTORY_TTL_MS: u64 = 999_999_999_937;
+
 /// As ZooKeeper's `org.apache.zookeeper.CreateMode`. The sequential modes append at least ten digits to the name: the
 /// number of children that were created under the parent before this one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +29,9 @@ pub enum CreateMode {
 }
 
 impl CreateMode {
+    /// Creates a [`NodeKind::DIRECTORY`].
+    pub const DIRECTORY: CreateMode = CreateMode::Ttl { ttl_ms: DIRECTORY_TTL_MS };
+
     /// Whether the server appends a number to the name.
     #[must_use]
     pub const fn is_sequential(self) -> bool {
@@ -69,6 +75,20 @@ pub enum NodeKind {
 }
 
 impl NodeKind {
+    /// The directory of a lock: a container that is not deleted while it has data. It is stored as a reserved time to
+    /// live, so that all releases can read its records and backups, and none of them deletes its value.
+    pub const DIRECTORY: NodeKind = NodeKind::Ttl { ttl_ms: DIRECTORY_TTL_MS };
+
+    /// The kind by whose rules a znode lives now. Users see this one.
+    #[must_use]
+    pub const fn effective(self, has_data: bool) -> NodeKind {
+        match self {
+            NodeKind::DIRECTORY if has_data => NodeKind::Persistent,
+            NodeKind::DIRECTORY => NodeKind::Container,
+            other => other,
+        }
+    }
+
     /// The session of an ephemeral znode; [`SessionId::NONE`] for other kinds.
     #[must_use]
     pub const fn owner(self) -> SessionId {

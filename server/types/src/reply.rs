@@ -67,6 +67,8 @@ pub enum Reply {
         /// The ACL entries that grant these permissions; empty if the caller passes every check. Digests are masked for
         /// callers who may not change the ACL.
         entries: Vec<AclEntry>,
+        /// Whether the znode is a [`NodeKind::DIRECTORY`].
+        is_directory: bool,
     },
     /// Paths, sorted by their bytes.
     Ephemerals(Vec<String>),

@@ -446,6 +446,12 @@ pub enum ReadOp {
     ChildNames {
         path: Path,
     },
+    /// The children that a contender for a lock has to know: itself, and the nearest one that blocks it. If there are
+    /// too many children to search, the first page of all.
+    Blocker {
+        path: Path,
+        contender: String,
+    },
     GetAcl {
         path: Path,
     },
@@ -473,6 +479,7 @@ impl ReadOp {
             | ReadOp::Children { path, .. }
             | ReadOp::ChildNames { path }
             | ReadOp::GetAcl { path }
+            | ReadOp::Blocker { path, .. }
             | ReadOp::Access { path }
             | ReadOp::CountDescendants { path } => Some(path),
             ReadOp::Ephemerals { .. } => None,

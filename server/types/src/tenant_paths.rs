@@ -87,6 +87,7 @@ impl TenantName {
             | ReadOp::Children { path, .. }
             | ReadOp::ChildNames { path }
             | ReadOp::GetAcl { path }
+            | ReadOp::Blocker { path, .. }
             | ReadOp::Access { path }
             | ReadOp::CountDescendants { path } => self.enter_path(path),
             ReadOp::Ephemerals { prefix } => {

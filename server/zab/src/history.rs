@@ -281,6 +281,12 @@ impl History {
         Some(self.frames[found].chain())
     }
 
+    /// A record that is in memory, as all are until they are delivered.
+    #[must_use]
+    pub fn get(&self, zxid: Zxid) -> Option<&Frame> {
+        self.frames.get(self.frames.binary_search_by_key(&zxid, Frame::zxid).ok()?)
+    }
+
     /// The first records in `(after, through]`, in order: at most `records_max`, and at most `bytes_max` unless the
     /// first record alone is larger. `None` if some of them are no longer in memory.
     pub(crate) fn read(&self, after: Zxid, through: Zxid, records_max: usize, bytes_max: usize) -> Option<Vec<Frame>> {

@@ -10,6 +10,7 @@
 //! | `read_index` | the zxid that a linearizable read has to wait for |
 //! | `reconfig` | changes of the ensemble |
 //! | `slow_disk` | when a leader gives way to a server with a faster disk |
+//! | `thin_link` | when a leader gives way to servers with faster links |
 //! | `transfer` | transfers of leadership |
 //! | `loan` | how a leader whose log is behind gets a later one |
 //! | `lag` | how long a learner has lacked a committed record, and the round trip times of pings |
@@ -25,6 +26,7 @@ pub(crate) mod reconfig;
 mod slow_disk;
 mod supervision;
 mod synchronization;
+mod thin_link;
 pub(crate) mod transfer;
 mod view;
 
@@ -75,6 +77,8 @@ pub(crate) struct Leader {
     reads: PendingReads,
     transfer: Option<Transfer>,
     slow_disk: SlowDisk,
+    /// When each follower has last reported that it has faster links to a quorum than to this server.
+    faster_links_ms: BTreeMap<ServerId, u64>,
 }
 
 /// The leader disconnects learners that report a promise of this epoch or a later one: only a faulty server reports
@@ -121,6 +125,7 @@ impl Leader {
             reads: PendingReads::default(),
             transfer: None,
             slow_disk: SlowDisk::default(),
+            faster_links_ms: BTreeMap::new(),
         };
         let mut transition = None;
         for (connection, server, info) in local.links.take_parked(u64::MAX) {

@@ -2,6 +2,9 @@
 //! because the new connection or election meets the same network. So limits follow what was measured: they grow with the
 //! round trip, with silences that ended well and with failed attempts, and shrink again when those are long ago.
 //!
+//! But waiting is worth no more than the election that it may save. That costs round trips, and the transfer that it
+//! interrupts. On a local network both are short, so no history makes a server wait long there.
+//!
 //! On a quiet local network nothing is added, and the limit of silence is [`Timing::sync_limit_ms`].
 
 use alloc::collections::BTreeMap;
@@ -21,17 +24,28 @@ const SILENCE_HALF_LIFE_MS: u64 = 60_000;
 /// A silence of more than this many limits was an outage. Waiting for its end would not have been better.
 const OUTAGE_LIMITS: u64 = 4;
 
+/// Round trips of an election, up to the first commit.
+const ELECTION_ROUND_TRIPS: u64 = 20;
+
+/// Time after which a long transfer counts half.
+const TRANSFER_HALF_LIFE_MS: u64 = 10_000;
+
+/// A longer time between two contacts is a stall, and says nothing about the rate of the link.
+const TRANSFER_GAP_MS: u64 = 250;
+
 /// The last sign of life of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Contact {
     pub(crate) at_ms: u64,
     /// Pings or their answers wait behind other data. Such a link is full, and likely to lose packets.
     pub(crate) is_congested: bool,
+    /// For how long such data have kept arriving.
+    transfer_ms: u64,
 }
 
 impl Contact {
     pub(crate) fn at(at_ms: u64) -> Contact {
-        Contact { at_ms, is_congested: false }
+        Contact { at_ms, is_congested: false, transfer_ms: 0 }
     }
 }
 
@@ -45,6 +59,8 @@ pub(crate) struct Patience {
     resumes_ms: u64,
     /// The last round trip to each server, and the longest recent one.
     round_trips: BTreeMap<ServerId, (u64, Peak)>,
+    /// The longest recent time for which data have filled the link with each server.
+    transfers: BTreeMap<ServerId, Peak>,
     /// By how much twice the longest recent silence of a server that was alive exceeds the shortest limit.
     addition: Peak,
     /// Attempts to lead or to follow that have run out of time since this server last had a leader.
@@ -74,8 +90,17 @@ impl Peak {
 
 impl Patience {
     pub(crate) fn new(timing: Timing) -> Patience {
-        let (round_trips, addition) = (BTreeMap::new(), Peak::default());
-        Patience { timing, tick_ms: 0, heard_until_ms: 0, resumes_ms: 0, round_trips, addition, failed_attempts: 0 }
+        let (round_trips, transfers, addition) = Default::default();
+        Patience {
+            timing,
+            tick_ms: 0,
+            heard_until_ms: 0,
+            resumes_ms: 0,
+            round_trips,
+            transfers,
+            addition,
+            failed_attempts: 0,
+        }
     }
 
     pub(crate) fn tick(&mut self, now_ms: u64) {
@@ -95,6 +120,17 @@ impl Patience {
         peak.observe(ms, now_ms, ROUND_TRIP_HALF_LIFE_MS);
     }
 
+    /// Returns the contact with `peer` that follows `last`.
+    pub(crate) fn next_contact(&mut self, peer: ServerId, last: Contact, is_congested: bool, now_ms: u64) -> Contact {
+        if !is_congested {
+            return Contact::at(now_ms);
+        }
+        let gap_ms = now_ms - last.at_ms;
+        let transfer_ms = last.transfer_ms + if last.is_congested && gap_ms <= TRANSFER_GAP_MS { gap_ms } else { 0 };
+        self.transfers.entry(peer).or_default().observe(transfer_ms, now_ms, TRANSFER_HALF_LIFE_MS);
+        Contact { at_ms: now_ms, is_congested, transfer_ms }
+    }
+
     /// Notes that `peer` is alive, which had been silent since `since_ms`. This at most doubles the limit.
     pub(crate) fn record_silence(&mut self, peer: ServerId, since_ms: u64) {
         let silence_ms = self.silence_ms(since_ms);
@@ -102,7 +138,7 @@ impl Patience {
             return;
         }
         let limit_ms = self.limit_ms(peer);
-        if silence_ms <= OUTAGE_LIMITS * limit_ms {
+        if silence_ms <= (OUTAGE_LIMITS * limit_ms).min(2 * self.worthwhile_ms(peer)) {
             let addition_ms = 2 * silence_ms.min(limit_ms) - self.timing.sync_limit_ms;
             self.addition.observe(addition_ms, self.tick_ms, SILENCE_HALF_LIFE_MS);
         }
@@ -121,20 +157,32 @@ impl Patience {
         self.heard_until_ms.saturating_sub(since_ms)
     }
 
-    /// The limit of silence of a connection with `peer`.
-    pub(crate) fn limit_ms(&self, peer: ServerId) -> u64 {
+    fn round_trip_ms(&self, peer: ServerId) -> u64 {
         let recent_ms =
             |(last_ms, peak): &(u64, Peak)| peak.value_ms(self.tick_ms, ROUND_TRIP_HALF_LIFE_MS).max(*last_ms);
-        let round_trip_ms = self.round_trips.get(&peer).map_or(0, recent_ms);
+        self.round_trips.get(&peer).map_or(0, recent_ms)
+    }
+
+    /// The longest wait for `peer` that is better than an election. Even a free one fails the writes in flight.
+    fn worthwhile_ms(&self, peer: ServerId) -> u64 {
+        let transfer_ms =
+            self.transfers.get(&peer).map_or(0, |peak| peak.value_ms(self.tick_ms, TRANSFER_HALF_LIFE_MS));
+        let distance_ms = ELECTION_ROUND_TRIPS * self.round_trip_ms(peer).min(self.timing.patience_ms);
+        self.timing.sync_limit_ms * 5 / 2 + distance_ms + transfer_ms
+    }
+
+    /// The limit of silence of a connection with `peer`.
+    pub(crate) fn limit_ms(&self, peer: ServerId) -> u64 {
+        let round_trip_ms = self.round_trip_ms(peer);
         let Timing { sync_limit_ms, patience_ms, .. } = self.timing;
         let by_distance_ms = sync_limit_ms.saturating_add(ROUND_TRIPS.saturating_mul(round_trip_ms));
         let by_silence_ms = sync_limit_ms + self.addition.value_ms(self.tick_ms, SILENCE_HALF_LIFE_MS);
-        by_distance_ms.max(by_silence_ms).min(sync_limit_ms + patience_ms)
+        by_distance_ms.max(by_silence_ms).min(sync_limit_ms + patience_ms).min(self.worthwhile_ms(peer))
     }
 
     /// When `peer` counts as lost, unless there is another contact.
     pub(crate) fn deadline_ms(&self, peer: ServerId, last: Contact) -> u64 {
-        last.at_ms + (self.limit_ms(peer) << u8::from(last.is_congested))
+        last.at_ms + (self.limit_ms(peer) << u8::from(last.is_congested)).min(self.worthwhile_ms(peer))
     }
 
     /// Whether a deadline has passed. That needs two ticks, so that what has arrived meanwhile is handled first.
@@ -187,8 +235,21 @@ mod tests {
             patience.limit_ms(NEAR)
         };
         assert_eq!([(1_000, 200), (9_000, 5_000)].map(|(at, ms)| limit_after(at, ms)), [500, 500]);
-        assert_eq!([20_000, 30_000, 80_000].map(|at_ms| limit_after(at_ms, 1_500)), [1_000, 2_000, 3_000]);
-        assert_eq!([130_000, 140_000, 200_000, 260_000].map(|at_ms| limit_after(at_ms, 0)), [3_000, 1_750, 1_125, 812]);
+        assert_eq!([20_000, 30_000, 80_000].map(|at_ms| limit_after(at_ms, 1_500)), [1_000, 1_250, 1_250]);
+        assert_eq!([130_000, 140_000, 200_000, 260_000].map(|at_ms| limit_after(at_ms, 0)), [1_250, 1_250, 1_000, 750]);
+    }
+
+    #[test]
+    fn long_transfer_is_worth_more_patience_but_a_stalled_one_is_not() {
+        let mut patience = Patience::new(Timing::default());
+        listen_until(&mut patience, 1_000);
+        patience.record_silence(NEAR, 0);
+        let waits_ms = [(NEAR, 1_000), (FAR, 50)].map(|(peer, gap_ms)| {
+            let arrive = |last, now_ms| patience.next_contact(peer, last, true, now_ms);
+            let last = (0..4_000).step_by(gap_ms).fold(Contact::at(0), arrive);
+            patience.deadline_ms(peer, last) - last.at_ms
+        });
+        assert_eq!(waits_ms, [1_250, 2_000]);
     }
 
     #[test]

@@ -51,6 +51,13 @@ impl Zab {
         leader.begin_epoch_above(epoch, &mut self.local, out);
     }
 
+    /// On a leader: notes that the follower `server` receives much faster from each of `faster` than from this server.
+    pub fn on_faster_links(&mut self, server: ServerId, faster: &[ServerId]) {
+        if let State::Leading(leader) = &mut self.state {
+            leader.on_faster_links(server, faster, &self.local);
+        }
+    }
+
     /// Proposes a txn. `zxid` is the last result of [`Zab::next_zxid`].
     ///
     /// # Panics

@@ -102,6 +102,18 @@ impl Zab {
         }
     }
 
+    /// Whether pings, or their answers, are missing in a silence of this length.
+    #[must_use]
+    pub fn is_unusual_silence(&self, silence_ms: u64) -> bool {
+        silence_ms > 2 * self.local.config.timing.ping_ms
+    }
+
+    /// The longest present limit of silence for any voter.
+    #[must_use]
+    pub fn silence_limit_ms(&self) -> u64 {
+        self.local.configs.voters().map(|voter| self.local.patience.limit_ms(voter)).max().unwrap_or(0)
+    }
+
     /// Whether a quorum has agreed on a history since this process started. That history has every record that was
     /// committed before the start.
     #[must_use]

@@ -115,6 +115,7 @@ impl Zab {
             has_leader: false,
             last_silence_ms: 0,
             failed_as_leader_ms: None,
+            abstains_until_ms: 0,
             has_met_quorum: false,
             failures: None,
             avoided_leader: None,

@@ -98,7 +98,9 @@ impl Beliefs {
                     belief.on_line_of_library(&line)
                 }
                 assert!(
-                    !belief.has_ended || !belief.has_worked || matches!(belief.kind, "watch" | "lock"),
+                    !belief.has_ended
+                        || !belief.has_worked
+                        || matches!(belief.kind, "watch" | "lock" | "worker" | "reader"),
                     "it has given up: {belief:?}"
                 );
             }

@@ -97,6 +97,19 @@ impl Reporter {
                 self.write("ended", error.reason_name());
                 sleep(Duration::from_secs(15)).await;
             }
+            "worker" | "reader" => {
+                let seconds = self.path.split('/').nth(1).unwrap().parse().unwrap();
+                let session = client.open_session(Duration::from_secs(seconds)).await?;
+                let guard = Lock::new(&session, &self.path).acquire().await?;
+                self.write("shows", "held");
+                if self.kind == "reader" {
+                    session.acquire_lock("/busy").wait(Duration::MAX).await?;
+                }
+                while guard.is_held() {
+                    sleep(Duration::from_millis(50)).await;
+                }
+                self.write("ended", "LOST");
+            }
             _ => {
                 let instance = PersistentEphemeral::start(client, &self.path, "", Duration::from_secs(10));
                 self.report(&instance.health());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use quorate_tests::harness::CertificateAuthority;
@@ -11,6 +12,7 @@ use tokio::sync::watch;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::{Accept, TlsAcceptor};
+use tokio_util::io::{InspectReader, InspectWriter};
 
 #[derive(Clone, Debug)]
 pub(super) enum Mode {
@@ -29,6 +31,15 @@ pub(super) struct Front {
     pub(super) address: String,
     pub(super) mode: watch::Sender<Mode>,
     pub(super) authority: CertificateAuthority,
+    pub(super) traffic: Arc<Traffic>,
+}
+
+/// What was passed on.
+#[derive(Default)]
+pub(super) struct Traffic {
+    pub(super) connections: AtomicUsize,
+    /// In both directions, without TLS.
+    pub(super) bytes: AtomicUsize,
 }
 
 impl Front {
@@ -37,14 +48,16 @@ impl Front {
         let (address, (mode, modes)) = (listener.local_addr().unwrap().to_string(), watch::channel(Mode::Down));
         let authority = CertificateAuthority::new();
         let (trusted, untrusted) = (acceptor(&authority), acceptor(&CertificateAuthority::new()));
+        let front = Front { address, mode, authority, traffic: Arc::default() };
+        let traffic = Arc::clone(&front.traffic);
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 let acceptor = if matches!(*modes.borrow(), Mode::Untrusted) { &untrusted } else { &trusted };
                 client.set_nodelay(true).unwrap();
-                tokio::spawn(serve(client, acceptor.clone(), modes.clone()));
+                tokio::spawn(serve(client, acceptor.clone(), modes.clone(), Arc::clone(&traffic)));
             }
         });
-        Front { address, mode, authority }
+        front
     }
 }
 
@@ -56,10 +69,11 @@ fn acceptor(authority: &CertificateAuthority) -> TlsAcceptor {
     TlsAcceptor::from(Arc::new(config))
 }
 
-async fn serve(mut client: TcpStream, acceptor: TlsAcceptor, mut modes: watch::Receiver<Mode>) {
+async fn serve(mut client: TcpStream, acceptor: TlsAcceptor, mut modes: watch::Receiver<Mode>, traffic: Arc<Traffic>) {
     let mode = modes.borrow_and_update().clone();
+    let mut serving = std::pin::pin!(serve_in(&mode, acceptor.accept(&mut client), &traffic));
     tokio::select! {
-        _ = serve_in(&mode, acceptor.accept(&mut client)) => {}
+        _ = &mut serving => {}
         _ = modes.changed() => {}
     }
     if matches!(mode, Mode::Silent) || matches!(*modes.borrow(), Mode::Silent) {
@@ -67,11 +81,14 @@ async fn serve(mut client: TcpStream, acceptor: TlsAcceptor, mut modes: watch::R
     }
 }
 
-async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>) -> Option<()> {
+async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>, traffic: &Traffic) -> Option<()> {
     match mode {
         Mode::PassTo(server) => {
-            let mut server = TcpStream::connect(server).await.ok()?;
+            let server = TcpStream::connect(server).await.ok()?;
             server.set_nodelay(true).ok()?;
+            traffic.connections.fetch_add(1, Ordering::Relaxed);
+            let count = |bytes: &[u8]| _ = traffic.bytes.fetch_add(bytes.len(), Ordering::Relaxed);
+            let mut server = InspectReader::new(InspectWriter::new(server, count), count);
             copy_bidirectional(&mut client.await.ok()?, &mut server).await.ok().map(drop)
         }
         Mode::Untrusted => client.await.ok().map(drop),

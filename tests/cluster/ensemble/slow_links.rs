@@ -135,10 +135,10 @@ async fn large_writes_and_catching_up_take_the_time_of_the_link_and_no_election(
         let read = ensemble.client(&[lagging]).build().get("/1").consistency(Consistency::Local).await.unwrap();
         assert!(read.data.unwrap() == noise(1), "{step}: the data differs");
     }
-    let Link { round_trip, mbit_per_second, loss, .. } = cell.link;
+    let Link { round_trip, kbit_per_second, loss, .. } = cell.link;
     let (tls, loss) = (if cell.has_tls { ", TLS" } else { "" }, if loss > 0.0 { ", lossy" } else { "" });
     let times = times.join(", ");
-    report::note(&format!("slow links, {round_trip:?}, {mbit_per_second} Mbit/s{tls}{loss}, {writes} MB: {times}"));
+    report::note(&format!("slow links, {round_trip:?}, {kbit_per_second} kbit/s{tls}{loss}, {writes} MB: {times}"));
     assert!(late.is_empty(), "{late:?}");
 }
 
@@ -190,4 +190,21 @@ async fn repeated_standstills_soon_cause_no_more_elections() {
     }
     report::note(&format!("{count} standstills of {standstill:?}: elections in {with_election:?}"));
     assert!(with_election.len() <= 2, "{with_election:?}");
+}
+
+#[tokio::test]
+async fn leader_with_a_thin_link_gives_way() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let wan = Arc::new(Wan::new(3, Link::LAN));
+    let ensemble = Ensemble::start_with(options_on(&wan));
+    ensemble.wait_until_converged().await;
+    let leader = ensemble.leader().await;
+    let others = ensemble.others(leader);
+    let thin = Link { kbit_per_second: 128, queue: Duration::from_secs(1), ..Link::LAN };
+    wan.set_links(|from, _| Some(if from == leader { thin } else { Link::LAN }));
+    let (client, began) = (ensemble.client(&others).request_timeout(3 * WAIT_MAX).build(), Instant::now());
+    client.create("/large", noise(0)[..500_000].to_vec()).await.unwrap();
+    report::note(&format!("500 kB while the leader can send 256 kbit/s: written after {:.1?}", began.elapsed()));
+    assert!(began.elapsed() < Duration::from_secs(10) + tolerance());
+    assert_ne!(ensemble.leader_among(&others).await, leader);
 }

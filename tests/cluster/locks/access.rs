@@ -60,6 +60,18 @@ async fn missing_right_is_named_and_audited_and_leaves_nothing_behind() {
 }
 
 #[tokio::test]
+async fn recipe_releases_its_lock_without_the_permission_to_delete() {
+    let server = Server::start();
+    let caller = Caller::at(&server);
+    create(&caller, "/lock", acl(&[("world", "anyone", Perms::CREATE.union(Perms::READ).union(Perms::WRITE))])).await;
+    let session = caller.client.open_session(super::WAIT_MAX).await.unwrap();
+    let guard = quorate_client::recipes::Lock::new(&session, "/lock").acquire().await.unwrap();
+    assert_eq!(caller.client.delete(guard.fence().path()).await.unwrap_err().reason(), Reason::NoAuth);
+    guard.release().await.unwrap();
+    assert!(session.ephemerals().await.unwrap().paths.is_empty());
+}
+
+#[tokio::test]
 async fn data_of_a_private_lock_is_private_and_cannot_be_changed() {
     let server = Server::start();
     let stranger = Caller::at(&server);

@@ -2,12 +2,17 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_proto::v1::AcquireRequest;
+use quorate_proto::v1::lock_service_client::LockServiceClient;
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, enter_own_network};
 use socket2::{SockFilter, SockRef};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
+
+use crate::cluster::locks::{Caller, LOCK, one_call};
 
 const EVENT_STREAMS: &str = "quorate_gateway_event_streams";
 
@@ -73,4 +78,37 @@ async fn streams_of_vanished_hosts_end_within_about_a_minute() {
         wait_for_metric(&rest, EVENT_STREAMS, 0, vanished + Duration::from_secs(75)).await;
     }
     report::note(&format!("event streams of vanished hosts ended after {} s", vanished.elapsed().as_secs()));
+}
+
+#[tokio::test]
+async fn wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answers() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let server = Server::start();
+    let (caller, gateway) = (Caller::at(&server), Gateway::start(&[server.address("grpc")], &[]));
+    caller.acquire(one_call()).await.unwrap();
+    let mut streams = Vec::new();
+    for address in [server.address("http"), server.address("http"), gateway.address()] {
+        let mut stream = TcpStream::connect(address).await.unwrap();
+        let request = format!("POST /v1/locks{LOCK}?wait=60s&timeout_ms=4000 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.unwrap();
+        streams.push(stream);
+    }
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = tonic::transport::Channel::from_shared(format!("http://{}", relay.local_addr().unwrap())).unwrap();
+    let mut locks = LockServiceClient::new(endpoint.connect_lazy());
+    tokio::spawn(
+        async move { locks.acquire(AcquireRequest { wait_ms: 60_000, timeout_ms: 4_000, ..one_call() }).await },
+    );
+    let (mut near, mut far) =
+        (relay.accept().await.unwrap().0, TcpStream::connect(server.address("grpc")).await.unwrap());
+    timeout(Duration::from_secs(5), copy_bidirectional(&mut near, &mut far)).await.unwrap_err();
+    caller.wait_for_length(5).await;
+    streams[1..].iter().chain([&far]).for_each(vanish);
+    let vanished = Instant::now();
+    caller.wait_for_length(2).await;
+    report::note(&format!(
+        "bare calls with sessions of 4 s have left the queue {:.1?} after their host",
+        vanished.elapsed()
+    ));
+    assert!(vanished.elapsed() < Duration::from_secs(4 + 1 + 15));
 }

@@ -33,7 +33,7 @@ const IPPROTO_TCP: u8 = 6;
 pub struct Link {
     /// Twice the time that a packet travels.
     pub round_trip: Duration,
-    pub mbit_per_second: u32,
+    pub kbit_per_second: u32,
     /// A packet vanishes if it would wait longer than this for earlier ones.
     pub queue: Duration,
     /// The share of packets that vanish at random.
@@ -59,13 +59,13 @@ impl Link {
     #[must_use]
     pub const fn new(round_trip_ms: u64, mbit_per_second: u32) -> Link {
         let (round_trip, queue) = (Duration::from_millis(round_trip_ms), Duration::from_millis(100));
-        Link { round_trip, mbit_per_second, queue, loss: 0.0, mtu: PACKET_BYTES_MAX }
+        Link { round_trip, kbit_per_second: 1_000 * mbit_per_second, queue, loss: 0.0, mtu: PACKET_BYTES_MAX }
     }
 
     /// The time for which the link is busy with these bytes.
     #[must_use]
     pub fn time_to_send(&self, bytes: usize) -> Duration {
-        Duration::from_micros(8 * bytes as u64) / self.mbit_per_second
+        Duration::from_millis(8 * bytes as u64) / self.kbit_per_second
     }
 }
 

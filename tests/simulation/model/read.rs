@@ -38,6 +38,7 @@ impl Model {
                     stat: self.readable_stat(path.as_str()),
                 })
             }
+            ReadOp::Blocker { .. } => unreachable!("no step reads the queue of a lock"),
             ReadOp::GetAcl { path } => {
                 let znode = self.znodes.get(path.as_str()).ok_or_else(|| error(Code::NoNode))?;
                 self.check_permission(path.as_str(), caller, Perms::READ.union(Perms::ADMIN))?;
@@ -48,7 +49,7 @@ impl Model {
             ReadOp::Access { path } => {
                 let znode = self.znodes.get(path.as_str()).ok_or_else(|| error(Code::NoNode))?;
                 let (perms, entries) = access::granted(&znode.acl, caller);
-                Ok(Reply::Access { perms, entries })
+                Ok(Reply::Access { perms, entries, is_directory: false })
             }
             ReadOp::Ephemerals { prefix } => {
                 self.require_session(session)?;

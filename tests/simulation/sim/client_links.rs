@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    fn deliver_to_server(&mut self, connection: Connection, tag: Tag, request: Request) {
+    pub(crate) fn deliver_to_server(&mut self, connection: Connection, tag: Tag, request: Request) {
         let Connection { server, incarnation, outbox } = connection;
         if self.servers[server.0].incarnation != incarnation {
             return;

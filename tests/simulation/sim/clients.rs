@@ -582,6 +582,7 @@ impl Client {
                 zxid > at_least,
                 "RealTime: a write was sent after {at_least:?} was acknowledged, but has {zxid:?}"
             );
+            assert!(zxid > self.seen, "SessionFifo: a request before the write of {zxid:?} has shown {:?}", self.seen);
         } else {
             let invariant = if zxid < self.seen { "ClientZxid" } else { "SyncFresh" };
             assert!(zxid >= at_least, "{invariant}: a reply shows {zxid:?}, which is before {at_least:?}");

@@ -291,7 +291,7 @@ impl World {
         self.check_all_links();
     }
 
-    fn isolate(&mut self, id: Id) {
+    pub(crate) fn isolate(&mut self, id: Id) {
         for other in self.ids().into_iter().filter(|other| *other != id) {
             self.network.block_both_ways(id, other);
         }

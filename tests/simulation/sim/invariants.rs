@@ -9,7 +9,7 @@
 //! | SessionPromise, OneHolder, NotApplied | `promises`, by what the contenders for a lock are told |
 //! | ReadYourWrites, MonotonicReads | `reads`, against every value that a znode had |
 //! | Timeliness | `timeliness`, at every reply to an anonymous reader |
-//! | SessionFifo | `order` |
+//! | SessionFifo | `order`, `pipelines`, and the clients themselves |
 //! | SessionFence | the clients themselves, when their session moves |
 //! | ClientZxid, SyncFresh, RealTime | the clients themselves, at every reply |
 //! | LifetimeTruth, TxnTimes | `lifetimes`; `quiescence` checks that znodes are deleted after their lifetime |
@@ -166,7 +166,6 @@ impl Checker {
         {
             let txn = Txn::decode(frame.payload()).expect("the server has encoded it in this turn");
             self.lifetimes.on_propose(&txn, now_us);
-            self.sessions.on_propose(&txn);
         }
     }
 }

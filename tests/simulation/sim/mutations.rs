@@ -47,6 +47,7 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("pending-executed-again", "a write that is repeated while it is pending is executed again"),
     ("read-before-apply", "a server serves reads when it has received the newest zxid, before it has applied the txn"),
     ("read-index-of-earlier-turn", "a linearizable read uses a ReadIndex that was requested before the read arrived"),
+    ("read-shows-later-write", "a write is applied while an earlier read of its connection waits"),
     ("read-without-read-index", "a linearizable read is served without a ReadIndex from the leader"),
     ("reads-of-any-staleness", "a disconnected server serves reads of any staleness"),
     ("refusal-ends-doubt", "a client reports a refused repetition as not applied, although an earlier copy may be"),
@@ -85,11 +86,13 @@ const TAKEOVER_MUTATIONS: &[(&str, &str)] = &[
 /// Errors that the checks of progress find.
 const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
     ("arriving-bytes-ignored", "only whole messages count as contact"),
+    ("expiry-without-quorum", "time in which a leader hears no quorum counts against sessions"),
     ("failed-leader-stands-first", "a leader that has lost its quorum wins the next election"),
     ("follows-only-seen-quorum", "a server follows a leader only if it reaches that leader's quorum itself"),
     ("limit-ignores-distance", "limits do not include the round trip"),
     ("limit-never-grows", "a false alarm does not prolong the limit of silence"),
     ("never-borrows", "a leader whose log is behind steps down, even if no other server reaches a quorum"),
+    ("patience-without-price", "false alarms make a server wait for seconds, even on a local network"),
     ("rejoining-keeps-leader", "learners that connect again and again keep a leader whose records never arrive"),
     ("stands-without-quorum", "a server that reaches no quorum keeps the votes of those that it reaches"),
 ];

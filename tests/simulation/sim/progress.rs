@@ -3,6 +3,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use quorate_replica::Input;
 use quorate_simulation::report;
 use quorate_storage::sim::Rng;
 
@@ -25,7 +26,7 @@ const PROBE_MS: u64 = 200;
 
 impl World {
     /// An ensemble with a leader, and one client for each server.
-    fn serving(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
+    pub(crate) fn serving(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::with(seed, |swarm| {
             let mut swarm = swarm.without_faults();
             (swarm.voters, swarm.has_tenants, swarm.chaos_ms, swarm.network.is_like_tcp) =
@@ -66,6 +67,14 @@ impl World {
         during(self);
         let after = (self.count_of("leaders established"), self.leader());
         assert_eq!(before, after, "NoElection: the leader has changed: {:#?}", self.states());
+    }
+
+    /// No message between servers arrives for `still_us`. Then the network is well for `well_us`.
+    fn stand_still(&mut self, still_us: u64, well_us: u64) {
+        for from in self.ids() {
+            self.ids().into_iter().for_each(|to| self.network.clog(from, to, self.now_us + still_us));
+        }
+        self.advance_by(still_us + well_us);
     }
 
     fn reaches_quorum(&self, id: Id) -> bool {
@@ -146,18 +155,64 @@ fn slow_links(seed: u64, rng: &mut Rng) -> World {
 /// The whole network stands still again and again. Only the first times cause an election.
 fn standstills(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, 3, |_| ());
-    let still_us = 600_000 + rng.below(900_000);
-    let stand_still = |world: &mut World, times| {
-        for _ in 0..times {
-            for (from, to) in world.ids().into_iter().flat_map(|from| (0..3).map(move |to| (from, Id(to)))) {
-                world.network.clog(from, to, world.now_us + still_us);
-            }
-            world.advance_by(still_us + 3_000_000);
-        }
-    };
+    let still_us = 600_000 + rng.below(500_000);
+    let stand_still = |world: &mut World, times| (0..times).for_each(|_| world.stand_still(still_us, 3_000_000));
     stand_still(&mut world, 3);
     world.expect_no_election(|world| stand_still(world, 4));
     world.expect_write(PROBE_MS);
+    world
+}
+
+/// The leader falls silent after any history of standstills and pauses.
+fn silence_after_stalls(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |_| ());
+    for _ in 0..rng.below(8) {
+        let (stall_us, well_us) = (300_000 + rng.below(2_700_000), 100_000 + rng.below(1_000_000));
+        if rng.below(3) > 0 {
+            world.stand_still(stall_us, well_us);
+        } else {
+            let id = world.random_server();
+            world.server(id).paused_until_us = world.now_us + stall_us;
+            world.advance_by(stall_us + well_us);
+        }
+    }
+    world.expect_write(RESUME_MS);
+    world.advance_by(100_000);
+    let leader = world.leader().expect("a write has succeeded");
+    world.isolate(leader);
+    world.expect_write(2_000);
+    world
+}
+
+/// The leader stays in office through a standstill that is longer than the timeout of sessions at its followers.
+fn silent_quorum(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, 3, |swarm| {
+        (swarm.timing.sync_limit_ms, swarm.clients.timeout_ms) = (8_000, 3_000);
+        (swarm.clients.first_client_interval, swarm.clients.moves) = (1, Default::default());
+    });
+    let expired = world.checker.sessions.expired;
+    world.expect_no_election(|world| world.stand_still(5_000_000 + rng.below(2_000_000), 0));
+    assert_eq!(world.checker.sessions.expired, expired, "NoEarlyExpiry: a leader without a quorum expires a session");
+    world
+}
+
+/// The followers find that they are better connected with each other than with their leader.
+fn thin_leader(seed: u64, rng: &mut Rng) -> World {
+    let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |_| ());
+    let leader = world.leader().expect("the ensemble has formed");
+    let followers: Vec<Id> = world.ids().into_iter().filter(|id| *id != leader).collect();
+    let report = |world: &mut World, id: Id| {
+        let faster = followers.iter().filter(|other| **other != id).map(|other| other.server_id()).collect();
+        world.server(id).process.as_mut().expect("all run").arrivals.push_peer_event(Input::FasterLinks(faster));
+        world.wake(id);
+        world.advance_by(300_000);
+    };
+    let (minority, others) = followers.split_at(followers.len() / 2);
+    world.expect_no_election(|world| minority.iter().for_each(|id| report(world, *id)));
+    report(&mut world, others[0]);
+    world.expect_write(RESUME_MS);
+    assert_ne!(world.leader(), Some(leader), "Progress: a leader with thin links is not passed over");
+    world.expect_no_election(|world| world.advance_by(STABLE_US));
     world
 }
 
@@ -166,6 +221,9 @@ fn run(seed: u64) -> World {
         0 => hole_at_leader,
         1 => slow_links,
         2 => standstills,
+        3 => silence_after_stalls,
+        4 if seed % 20 == 4 => silent_quorum,
+        4 => thin_leader,
         _ => partial_partition,
     };
     let mut world = condition(seed, &mut Rng::new(!seed.rotate_left(8)));

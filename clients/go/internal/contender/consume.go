@@ -24,17 +24,32 @@ func (c *contender) consume(ctx context.Context, kind, path string) error {
 	names := strings.Split(path, "/")
 	services := c.client.Services("/" + names[1])
 	switch kind {
-	case "lock":
-		session, err := c.client.OpenSession(ctx, 30*time.Second)
+	case "lock", "worker", "reader":
+		timeout, err := time.ParseDuration(names[1] + "s")
+		if err != nil {
+			timeout = 30 * time.Second
+		}
+		session, err := c.client.OpenSession(ctx, timeout)
 		if err != nil {
 			return err
 		}
+		go func() {
+			for state := range session.States(ctx) {
+				if kind == "worker" && state == quorate.StateSuspended {
+					c.write(map[string]any{"path": path, "stale": "SUSPENDED"})
+				}
+			}
+		}()
 		defer time.AfterFunc(15*time.Second, func() { session.Close() })
 		lock, err := session.Lock(ctx, path)
 		if err != nil {
 			return err
 		}
 		show("held")
+		if kind == "reader" {
+			_, err := session.SharedLock(ctx, "/busy")
+			return err
+		}
 		<-lock.Context().Done()
 		return context.Cause(lock.Context())
 	case "watch":

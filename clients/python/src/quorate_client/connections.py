@@ -184,7 +184,9 @@ class Connections:
 
     def record_failure(self, connection: Connection, error: QuorateError) -> None:
         """Leaves the server if the failure shows that it cannot serve."""
-        if error.reason in ("CONNECTION_LOST", "TIMEOUT", "DEADLINE_EXCEEDED"):
+        if error.reason == "CONNECTION_LOST" and error.is_from_proxy:
+            self._record_looking(connection)  # the proxy may pass the next stream to another server
+        elif error.reason in ("CONNECTION_LOST", "TIMEOUT", "DEADLINE_EXCEEDED"):
             self.retire(connection)
         elif error.reason == "UNAVAILABLE":
             # Usually the server has no leader. A status does not show its role.

@@ -107,6 +107,8 @@ class QuorateError(Exception):
         self.name = name
         self.stated_maybe_applied: bool | None = None
         """What the server states about `maybe_applied`, or `False` if the call was not sent; otherwise `None`."""
+        self.is_from_proxy = False
+        """Whether a proxy has answered in place of a server."""
 
     def __str__(self) -> str:
         subject = f"{self.name or self.reason} {self.path}" if self.path else self.name or self.reason
@@ -195,6 +197,7 @@ def from_status(status: Status, observed: ObservedState) -> QuorateError:
         retry_after=details.retry_after,
         name=metadata.get("name"),
     )
+    error.is_from_proxy = status.is_from_proxy
     if status.is_unsent:
         error.stated_maybe_applied = False
     elif "maybe_applied" in metadata:

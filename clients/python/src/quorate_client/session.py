@@ -22,7 +22,7 @@ from quorate_client.resource import Opening
 from quorate_client.retry import Attempts
 from quorate_client.session_state import SessionState, State, now
 from quorate_client.signals import Signal
-from quorate_client.stream import Stream
+from quorate_client.stream import GoneAwayError, Stream
 from quorate_client.znodes import Znodes
 
 RESUME_DELAY_MAX = 0.5
@@ -242,7 +242,7 @@ class Session(Znodes):
                     if error.reason in ("SESSION_EXPIRED", "SESSION_MOVED", "CLOSED"):
                         self._end(error)
                         context.sessions.discard(self)
-                    else:
+                    elif failures or not isinstance(error, GoneAwayError):
                         backoff = retry.RETRY if error.is_retryable or self._state.remaining else retry.REJECTED
                         self._state.on_break()
                         self._changed.notify()

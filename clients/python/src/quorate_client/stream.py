@@ -17,6 +17,10 @@ class EndOfStreamError(QuorateError):
     """The server has ended the stream without an error."""
 
 
+class GoneAwayError(QuorateError):
+    """The stream still worked, but the other end has asked for a new connection."""
+
+
 class Stream:
     """Closed when it is dropped."""
 
@@ -66,7 +70,8 @@ class Stream:
         if self._message.is_done:
             return await self._take_message(self._message)
         if any(future.is_done for future in retired):
-            raise await self.fail(QuorateError("CONNECTION_LOST", "the client has left the server"))
+            kind = GoneAwayError if self._connection.has_gone_away else QuorateError
+            raise await self.fail(kind("CONNECTION_LOST", "the client has left the server"))
         return None
 
     async def receive_within(self, timeout: float, deadline: float = math.inf) -> Message:
@@ -102,9 +107,9 @@ class Stream:
             return QuorateError("CONNECTION_LOST", f"the server rejected a token of the stream: {error}")
         # The server has already waited for a leader, and a session has no time to wait again.
         lacks_leader = error.reason == "UNAVAILABLE" and self._method in (WATCH, KEEP_ALIVE)
-        if error.reason in ("CONNECTION_LOST", "TIMEOUT") or lacks_leader:
+        if lacks_leader:
             self._context.connections.retire(self._connection)
-        elif error.reason == "UNAVAILABLE":
+        elif error.reason in ("CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE"):
             self._context.connections.record_failure(self._connection, error)
         return error
 

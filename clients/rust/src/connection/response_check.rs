@@ -1,10 +1,11 @@
 //! `ResponseCheck`: recognizes responses that are not from the gRPC API, but from a proxy or another API.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::http::header::CONTENT_TYPE;
+use tonic::codegen::http::header::{CONTENT_TYPE, SERVER};
 use tonic::codegen::http::{Response, StatusCode};
 
 use crate::Error;
@@ -17,6 +18,8 @@ const REFUSAL: &str = "quorate-grpc-refused";
 pub(crate) struct ResponseCheck {
     /// Set when a response shows that the address is not that of the gRPC API: a message for users.
     wrong_address: Arc<OnceLock<String>>,
+    /// Number of calls that a proxy has failed by itself, and that no caller has asked about.
+    proxy_failures: Arc<AtomicUsize>,
 }
 
 impl ResponseCheck {
@@ -31,10 +34,19 @@ impl ResponseCheck {
         self.wrong_address() == Some(error.message())
     }
 
+    /// Whether the failure of a call is explained by the answer of a proxy that could not reach a server.
+    pub(crate) fn take_proxy_failure(&self) -> bool {
+        self.proxy_failures.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1)).is_ok()
+    }
+
     /// Returns a response of the gRPC API unchanged. Replaces any other response by the gRPC status of a failed call.
     pub(crate) fn convert(&self, response: Response<Body>) -> Response<Body> {
         let (headers, code) = (response.headers(), response.status());
         let sent_status = Status::from_header_map(headers);
+        let is_bare = |status: &Status| status.code() == tonic::Code::Unavailable && status.details().is_empty();
+        if headers.contains_key(SERVER) && sent_status.as_ref().map_or(code.is_server_error(), is_bare) {
+            self.proxy_failures.fetch_add(1, Ordering::Relaxed);
+        }
         let wrong_address = match sent_status {
             Some(status) if headers.contains_key(REFUSAL) => status.message().to_owned(),
             Some(_) => return response,

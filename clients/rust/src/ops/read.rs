@@ -103,6 +103,12 @@ impl Call<ListChildren> {
         self
     }
 
+    /// Lets the server leave out the children that this contender for a lock does not wait for.
+    pub(crate) fn for_contender(mut self, name: &str) -> Self {
+        name.clone_into(&mut self.operation.0.contender);
+        self
+    }
+
     /// Sets the maximum number of children; 0 stands for the upper limit, 10,000.
     pub fn limit(mut self, limit: u32) -> Self {
         self.operation.0.limit = limit;

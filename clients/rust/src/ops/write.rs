@@ -76,6 +76,12 @@ impl Call<Create> {
         self
     }
 
+    /// Makes the znode a container that is not deleted while it has data.
+    pub(crate) fn directory(mut self) -> Self {
+        self.operation.0.keep_value = true;
+        self.mode(CreateMode::Container)
+    }
+
     /// Creates missing ancestors, as persistent znodes with null data and, outside of protected subtrees, the same ACL.
     pub fn parents(mut self) -> Self {
         self.operation.0.create_parents = true;

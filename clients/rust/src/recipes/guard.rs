@@ -1,11 +1,32 @@
 //! `Guard`: a lock, permit or leadership that a session holds.
 
 use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Notify, Semaphore, watch};
 
 use super::changes::wait_until_gone;
 use super::fence::Fence;
+use super::retry::Retry;
 use super::wait_queue::{Contender, QueueEntry};
+use crate::session::SessionHandle;
 use crate::{Error, Reason};
+
+/// Time after which a guard begins to watch its znode. Many are released sooner, and need no watch.
+const WATCH_DELAY: Duration = Duration::from_millis(20);
+
+/// Streams are limited, so only this many guards of a process watch their znodes unasked. The others look for theirs
+/// when they are checked, at most once in [`LOOK_INTERVAL`].
+static WATCHES: Semaphore = Semaphore::const_new(32);
+const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How the owner of a guard asks about its loss.
+#[derive(Debug, Default)]
+struct Interest {
+    checks: Notify,
+    waits: Notify,
+}
 
 /// A held lock, permit or leadership. [`Guard::release`] releases it, and so does dropping the guard.
 ///
@@ -23,11 +44,24 @@ use crate::{Error, Reason};
 pub struct Guard {
     contender: Contender,
     entry: QueueEntry,
+    /// Why the znode is not being watched.
+    failure: watch::Receiver<Option<Error>>,
+    interest: Arc<Interest>,
 }
 
 impl Guard {
     pub(super) fn new(contender: Contender, entry: QueueEntry) -> Guard {
-        Guard { contender, entry }
+        let (session, path, (sender, failure)) =
+            (contender.queue.session.clone(), entry.path.clone(), watch::channel(None));
+        let guard = Guard { contender, entry, failure, interest: Arc::default() };
+        let interest = Arc::clone(&guard.interest);
+        tokio::spawn(async move {
+            tokio::select! {
+                () = sender.closed() => {}
+                () = watch_znode(&session, &path, &interest, &sender) => {}
+            }
+        });
+        guard
     }
 
     /// Fencing token: see [`Fence::token`].
@@ -42,30 +76,26 @@ impl Guard {
         Fence::new(self.contender.queue.session.client.clone(), self.entry.path.clone(), self.entry.czxid)
     }
 
-    /// Whether the session is known to be alive now. This check is local: it does not notice that the guard's znode was
-    /// deleted.
+    /// Whether the session is known to be alive now, and the guard's znode has not been seen to go. Never waits.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.ensure_held().is_ok()
     }
 
     pub(super) fn ensure_held(&self) -> Result<(), Error> {
-        self.contender.queue.session.ensure_alive()
+        self.contender.queue.session.ensure_alive()?;
+        self.interest.checks.notify_one();
+        self.failure.borrow().clone().filter(is_loss).map_or(Ok(()), Err)
     }
 
-    /// Returns when the guard is lost, with the reason. Until then, watches the guard's znode.
+    /// Returns when the guard is lost, with the reason.
     pub async fn lost(&self) -> Error {
-        let session = &self.contender.queue.session;
-        let deleted = async {
-            match wait_until_gone(&session.client, &self.entry.path).await {
-                Ok(()) => Error::new(Reason::NoNode, "the guard's znode was deleted"),
-                Err(error) => error,
-            }
-        };
+        self.interest.waits.notify_one();
+        let mut failure = self.failure.clone();
         tokio::select! {
             biased;
-            error = session.lost() => error,
-            error = deleted => error,
+            error = self.contender.queue.session.lost() => error,
+            Some(error) = async { failure.wait_for(Option::is_some).await.ok()?.clone() } => error,
         }
     }
 
@@ -89,5 +119,38 @@ impl Guard {
     /// example because of a full disk, the release is retried in the background until it succeeds.
     pub async fn release(self) -> Result<(), Error> {
         self.contender.leave().await.map(|_| ())
+    }
+}
+
+/// A holder that may not see its znode cannot count on it.
+fn is_loss(error: &Error) -> bool {
+    matches!(error.reason(), Reason::NoNode | Reason::NoAuth)
+}
+
+async fn watch_znode(session: &SessionHandle, path: &str, interest: &Interest, failure: &watch::Sender<Option<Error>>) {
+    tokio::time::sleep(WATCH_DELAY).await;
+    let permit = WATCHES.try_acquire();
+    if permit.is_err() {
+        let missed = async {
+            interest.checks.notified().await;
+            while !session.client.exists(path).await.is_ok_and(|found| found.stat.is_none()) {
+                tokio::join!(tokio::time::sleep(LOOK_INTERVAL), interest.checks.notified());
+            }
+        };
+        tokio::select! {
+            () = interest.waits.notified() => {}
+            () = missed => {}
+        }
+    }
+    let mut retries = Retry::default();
+    loop {
+        let error = wait_until_gone(&session.client, path).await.err();
+        let error = error.unwrap_or_else(|| Error::new(Reason::NoNode, "the guard's znode was deleted"));
+        failure.send_replace(Some(error.clone()));
+        if is_loss(&error) || session.has_ended() {
+            return;
+        }
+        retries.wait(&error).await;
+        failure.send_replace(None);
     }
 }

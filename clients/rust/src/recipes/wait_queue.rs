@@ -16,7 +16,7 @@ use super::changes::wait_until_gone;
 use super::names::{ContenderKind, ContenderName, Guid};
 use super::paths::join_path;
 use super::retry::{Retry, retry};
-use super::znodes::{delete, ensure_directory, list_names, list_with_data, settle_earlier_writes};
+use super::znodes::{delete, ensure_directory, list_all_pages, list_names, list_with_data, settle_earlier_writes};
 use crate::core::backoff::Backoff;
 use crate::session::SessionHandle;
 use crate::{CreateMode, Data, Error, Reason, Session};
@@ -44,10 +44,12 @@ impl WaitQueue {
         WaitQueue { session: session.handle(), directory: directory.into() }
     }
 
-    /// Lists the names of all contenders, in their order.
-    pub(super) async fn contender_names(&self) -> Result<Vec<ContenderName>, Error> {
-        let children = list_names(&self.session.client, &self.directory).await?;
-        let mut names: Vec<ContenderName> = children.iter().filter_map(|name| ContenderName::parse(name)).collect();
+    /// Lists contenders in their order: at least the one at `path`, and the nearest one that blocks it.
+    async fn names_up_to(&self, path: &str) -> Result<Vec<ContenderName>, Error> {
+        let own = path.rsplit('/').next().unwrap_or(path);
+        let children = list_all_pages(self.session.client.children(&*self.directory).for_contender(own)).await?;
+        let mut names: Vec<ContenderName> =
+            children.iter().filter_map(|child| ContenderName::parse(&child.name)).collect();
         names.sort_unstable_by_key(|name| name.number);
         Ok(names)
     }
@@ -130,7 +132,7 @@ impl Contender {
         }
     }
 
-    /// Waits for this contender's turn. `select_blocker` selects the contender to wait for, from all earlier contenders
+    /// Waits for this contender's turn. `select_blocker` selects the contender to wait for, from earlier contenders
     /// in their order.
     pub(super) async fn wait_for_turn(
         &self,
@@ -150,7 +152,7 @@ impl Contender {
         &self,
         select_blocker: impl Fn(&[ContenderName]) -> Option<&ContenderName>,
     ) -> Result<Option<String>, Error> {
-        let contenders = self.queue.contender_names().await?;
+        let contenders = self.queue.names_up_to(self.entry.as_ref().map_or("", |entry| &entry.path)).await?;
         let own_index = contenders.iter().position(|contender| self.guid.owns(&contender.name));
         let Some(own_index) = own_index else {
             return Err(Error::new(Reason::NoNode, "the contender's znode was deleted"));

@@ -36,7 +36,7 @@ pub(super) async fn list_with_data(client: &Client, path: &str) -> Result<Vec<Ch
     list_all_pages(client.children(path).with_data()).await
 }
 
-async fn list_all_pages(first_page: Call<ListChildren>) -> Result<Vec<Child>, Error> {
+pub(super) async fn list_all_pages(first_page: Call<ListChildren>) -> Result<Vec<Child>, Error> {
     let mut all: Vec<Child> = Vec::new();
     loop {
         let after = all.last().map_or("", |last| last.name.as_str());
@@ -98,9 +98,9 @@ pub(super) async fn settle_earlier_writes(client: &Client, path: &str) -> Result
 }
 
 /// Creates a directory if it does not exist. It is a container: the ensemble deletes it some seconds after its last
-/// child was deleted.
+/// child was deleted, unless it has data.
 pub(super) async fn ensure_directory(client: &Client, path: &str) -> Result<(), Error> {
-    match retry(|| client.create(path, Data::null()).mode(CreateMode::Container).parents().send()).await {
+    match retry(|| client.create(path, Data::null()).directory().parents().send()).await {
         Ok(_) => Ok(()),
         Err(error) if error.reason() == Reason::NodeExists => Ok(()),
         Err(error) => Err(error),

@@ -318,7 +318,7 @@ impl WatchStream {
         let is_unavailable = matches!(error.reason(), Reason::ConnectionLost | Reason::Timeout | Reason::Unavailable);
         let may_be_broken = is_unavailable || self.failures > 1;
         if may_be_broken && !self.connections.check_health_for_other_callers(connection).await {
-            self.connections.retire(connection);
+            self.connections.retire_unless_proxy_works(connection, error);
         }
         for index in 0..self.watches.len() {
             if let Some(event) = self.watches[index].on_break() {

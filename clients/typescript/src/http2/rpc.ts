@@ -118,7 +118,14 @@ export class Rpc {
     Object.assign(this.headers, headers);
     const status = headers[":status"]!;
     if (status === 200 || headers["grpc-status"] !== undefined) return;
-    this.#reject(new ConnectError(`HTTP status ${status}`, CODES_BY_HTTP_STATUS[status] ?? Code.Unavailable));
+    this.#reject(
+      new ConnectError(`HTTP status ${status}`, CODES_BY_HTTP_STATUS[status] ?? Code.Unavailable, this.#metadata),
+    );
+  }
+
+  /** Only proxies send the header `server`. */
+  get #metadata(): Record<string, string> {
+    return this.headers.server === undefined ? {} : { server: "proxy" };
   }
 
   /** Returns undefined if the server has ended the call with the status `OK`. */
@@ -130,7 +137,7 @@ export class Rpc {
     }
     if (status === "0") return undefined;
     const code = Number(status);
-    const error = new ConnectError(decodePercent(String(message)), code in Code ? code : Code.Unknown);
+    const error = new ConnectError(decodePercent(String(message)), code in Code ? code : Code.Unknown, this.#metadata);
     try {
       if (details) error.details = readStatusDetails(Buffer.from(String(details), "base64"));
       return error;

@@ -58,7 +58,7 @@ export class Contender {
   /** Waits until no earlier contender is left. */
   async awaitTurn(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const names = await listNames(this.session, this.directory, signal);
+      const names = await listNames(this.session, this.directory, signal, this.#path?.split("/").pop());
       const numbers = names.map((name) => ({ name, number: contenderNumber(name) ?? -1n }));
       const queue = numbers.filter(({ number }) => number >= 0n).sort((a, b) => (a.number < b.number ? -1 : 1));
       const place = queue.findIndex(({ name }) => name.startsWith(this.#prefix));

@@ -64,7 +64,7 @@ export class LockAttempt {
     const mayHaveJoinedBefore = this.#mayHaveJoined;
     this.#mayHaveJoined = true;
     try {
-      return await this.#call(LockService.method.acquire, request, signal, waitMs);
+      return await this.#call(LockService.method.acquire, { ...request, ownKeepAlives: true }, signal, waitMs);
     } catch (error) {
       if (signal.aborted || !(error instanceof QuorateError)) throw error;
       // LOCK_LOST: an earlier call, whose reply was lost, has found the lock held and has left the queue.

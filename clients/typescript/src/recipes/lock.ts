@@ -75,6 +75,7 @@ export class Lock {
     try {
       await deleteIfExists(this.#session, this.path);
     } catch (error) {
+      this.#session.calls.core.logger?.warn(`the lock ${this.path} is not released yet:`, error);
       void this.#contender.leave();
       throw error;
     }

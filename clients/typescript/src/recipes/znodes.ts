@@ -4,14 +4,17 @@
 import type { ZnodeClient } from "../client.js";
 import { hasReason } from "../errors.js";
 import { Upkeep } from "../health.js";
+import { ZnodeService } from "../proto/quorate/v1/znode_pb.js";
 import { persist } from "../retry.js";
+import { createRequest } from "../transaction.js";
 import { Watch } from "../watch.js";
 import { parentOf } from "./paths.js";
 
-/** Creates a container if it does not exist. The ensemble deletes it some seconds after its last child was deleted. */
+/** Creates a container if it does not exist. Without children and data, it is deleted after some seconds. */
 export async function ensureContainer(client: ZnodeClient, path: string, signal: AbortSignal): Promise<void> {
   try {
-    await persist(() => client.create(path, null, { mode: "container", parents: true, signal }), signal);
+    const request = { ...createRequest(path, null, { mode: "container" }), createParents: true, keepValue: true };
+    await persist(() => client.calls.write(ZnodeService.method.create, request, { signal }), signal);
   } catch (error) {
     if (!hasReason(error, "NODE_EXISTS")) throw error;
   }
@@ -26,9 +29,16 @@ export async function deleteIfExists(client: ZnodeClient, path: string, signal?:
   }
 }
 
-/** Lists the names of all children; none if the znode does not exist. */
-export async function listNames(client: ZnodeClient, path: string, signal: AbortSignal): Promise<string[]> {
+/** Lists the names of all children, or at least of those that a `contender` has to know; none without the znode. */
+export async function listNames(
+  client: ZnodeClient,
+  path: string,
+  signal: AbortSignal,
+  contender?: string,
+): Promise<string[]> {
   const list = async () => {
+    const page = await client.calls.read(ZnodeService.method.listChildren, { path, contender }, { signal });
+    if (!page.more) return page.children.map(({ name }) => name);
     const names: string[] = [];
     for await (const { name } of client.children(path, { signal })) names.push(name);
     return names;
@@ -43,9 +53,14 @@ export async function listNames(client: ZnodeClient, path: string, signal: Abort
 
 /** Waits until a znode does not exist, or has not existed at some moment since the call. */
 export async function untilGone(client: ZnodeClient, path: string, signal: AbortSignal): Promise<void> {
+  if (await persist(() => watchUntilGone(client, path, path, signal), signal)) return;
+  try {
+    if (!(await persist(() => client.exists(path, { signal }), signal))) return;
+  } catch (error) {
+    if (!hasReason(error, "NO_AUTH")) throw error;
+  }
   // A znode that the client may not read appears only in a watch of its parent's children.
-  const wasSeen = await persist(() => watchUntilGone(client, path, path, signal), signal);
-  if (!wasSeen) await persist(() => watchUntilGone(client, parentOf(path), path, signal), signal);
+  await persist(() => watchUntilGone(client, parentOf(path), path, signal), signal);
 }
 
 /** Waits until the path does not show the znode with this `czxid`. */

@@ -131,7 +131,10 @@ fn exists_op(request: v1::ExistsRequest) -> Result<OpAndOptions, Refusal> {
 }
 
 fn list_children_op(request: v1::ListChildrenRequest) -> Result<OpAndOptions, Refusal> {
-    let v1::ListChildrenRequest { path, after, limit, with_stat, with_data, options } = request;
+    let v1::ListChildrenRequest { path, after, limit, with_stat, with_data, contender, options } = request;
+    if !contender.is_empty() && after.is_empty() && limit == 0 && !with_stat && !with_data {
+        return Ok((ReadOp::Blocker { path: parse_path(path)?, contender }, options));
+    }
     if limit > CHILDREN_PAGE_MAX {
         return Err(Refusal::bad("limit", format!("must be at most {CHILDREN_PAGE_MAX}")));
     }

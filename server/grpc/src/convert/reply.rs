@@ -177,7 +177,7 @@ pub(crate) mod response {
     }
 
     pub(crate) fn check_access(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::CheckAccessResponse> {
-        let Reply::Access { perms, entries } = reply else { return None };
+        let Reply::Access { perms, entries, .. } = reply else { return None };
         Some(v1::CheckAccessResponse { header, perms: perms.0, entries: wire_acl(entries).entries })
     }
 

@@ -67,8 +67,12 @@ fn write_op(operation: v1::MultiOperation) -> Result<WriteOp, Refusal> {
 type OpAndOptions = (WriteOp, Option<v1::RequestOptions>);
 
 fn create_op(request: v1::CreateRequest) -> Result<OpAndOptions, Refusal> {
-    let v1::CreateRequest { path, data, mode, ttl_ms, acl, create_parents, options } = request;
-    let mode = create_mode(mode, ttl_ms)?;
+    let v1::CreateRequest { path, data, mode, ttl_ms, acl, create_parents, keep_value, options } = request;
+    let mode = match create_mode(mode, ttl_ms)? {
+        CreateMode::Container if keep_value => CreateMode::DIRECTORY,
+        _ if keep_value => return Err(Refusal::bad("keep_value", "only allowed with the mode CONTAINER")),
+        mode => mode,
+    };
     let path = if mode.is_sequential() {
         Path::new_sequential_prefix(path).map_err(|error| Refusal::new("path", Code::InvalidPath, error.to_string()))?
     } else {

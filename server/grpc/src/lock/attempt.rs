@@ -8,18 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_proto::v1::LockMode;
 use quorate_runtime::inbox::tenant_traffic::TenantTraffic;
+use quorate_types::contender::{self, Contender, LockMode};
 use quorate_types::{
     Acl, AclEntry, Child, Code, Consistency, CreateMode, Error, LocalOp, Path, Perms, Precondition, ReadOp, Reply,
-    Request, RequestId, Response, Scopes, SessionId, Stat, SubtreeEntry, TimelineClaim, Update, WatchScope, WriteOp,
-    Zxid, path,
+    Request, RequestId, Response, Scopes, SessionId, SubtreeEntry, TimelineClaim, Update, WatchScope, WriteOp, Zxid,
+    path,
 };
 use tokio::time::{Instant, timeout_at};
 
 use super::Failure;
 use super::directory::{Directory, child_of, ignoring_acls, names_in};
-use super::names::{self, Contender};
 use crate::convert::unexpected_reply;
 use crate::options::{Call, Credential};
 use crate::route::Router;
@@ -41,6 +40,7 @@ pub(super) struct Wish {
     pub(super) acl: Option<Vec<AclEntry>>,
     pub(super) wait_until: Instant,
     pub(super) keeps_place: bool,
+    pub(super) has_own_keep_alives: bool,
     pub(super) min_zxid: Zxid,
     pub(super) timeline: TimelineClaim,
     /// Of the caller's tenant, which pays for the written bytes.
@@ -51,7 +51,7 @@ impl Wish {
     /// The creation of the contender. The readers of the directory may read it. No caller may change it, because the
     /// holder's check compares its mzxid.
     fn create(&self, directory: &Path, prefix: &str, acl: &[AclEntry]) -> Result<WriteOp, Error> {
-        let path = Path::new_sequential_prefix(path::join(directory.as_str(), prefix) + names::marker(self.mode));
+        let path = Path::new_sequential_prefix(path::join(directory.as_str(), prefix) + contender::marker(self.mode));
         let path = path.map_err(|_| Error::new(Code::InvalidPath, "path: too long for the names of contenders"))?;
         let read_only = |entry: &AclEntry| AclEntry { perms: entry.perms.intersection(Perms::READ), ..entry.clone() };
         // With the entry of a protected subtree, no caller could delete the contender.
@@ -88,12 +88,20 @@ pub(super) struct Attempt {
     id: RequestId,
     /// Of the name of its znode.
     prefix: String,
+    /// Set once this call no longer extends the session: its timeout, and until when it was last extended.
+    last_touch: Option<(Duration, Instant)>,
 }
 
 impl Attempt {
     pub(super) fn new(router: &Router, call: &Call, path: Path, session: Credential, id: RequestId) -> Attempt {
         let directory = Directory::open(router, Call { session: Some(session), ..call.clone() }, path);
-        Attempt { directory, session: session.0, id, prefix: names::prefix(session.0, id.sequence) }
+        Attempt {
+            directory,
+            session: session.0,
+            id,
+            prefix: contender::prefix(session.0, id.sequence),
+            last_touch: None,
+        }
     }
 
     pub(super) fn directory(&mut self) -> &mut Directory {
@@ -102,6 +110,17 @@ impl Attempt {
 
     pub(super) async fn acquire(mut self, wish: &Wish) -> Result<Held, Failure> {
         self.join(wish).await?;
+        let session = self.directory.call.session;
+        let acquired = self.wait_for_turn(wish).await;
+        if self.last_touch.is_some() && matches!(acquired, Err(Failure::Lost(_))) {
+            // The end of the session is the better explanation.
+            self.directory.call.session = session;
+            self.directory.call(LocalOp::Sync).await?;
+        }
+        acquired
+    }
+
+    async fn wait_for_turn(&mut self, wish: &Wish) -> Result<Held, Failure> {
         loop {
             let place = self.find_place().await?;
             if place.mode != wish.mode {
@@ -109,6 +128,11 @@ impl Attempt {
                 return Err(self.error(Code::RequestIdReused, detail).into());
             }
             let Some(blocker) = &place.blocker else { return Ok(place.held) };
+            if wish.has_own_keep_alives && Instant::now() < wish.wait_until {
+                // Any request in the session would extend it, although the caller may have vanished.
+                self.directory.call.session = None;
+                self.last_touch = Some((place.session_timeout, place.held.valid_until));
+            }
             let failure = match self.wait(&place, blocker, wish.wait_until).await {
                 Ok(true) => continue,
                 Ok(false) => self.held_by_another(),
@@ -169,8 +193,8 @@ impl Attempt {
         let path = self.directory.path.clone();
         let mut ops = Vec::new();
         let (acl, is_permitted) = match self.read_directory().await {
-            Ok((perms, acl, stat)) => {
-                if stat.data_length > 0 && perms.intersects(Perms::READ) {
+            Ok((perms, acl, is_value)) => {
+                if is_value && perms.intersects(Perms::READ) {
                     let detail = "this znode has a value, so it is no lock: choose a path of its own for the lock";
                     return Err(self.error(Code::BadArguments, detail));
                 }
@@ -183,7 +207,7 @@ impl Attempt {
                 let inheriting = [acl.as_slice(), &[SubtreeEntry::Inherit.with(Perms::ALL)]].concat();
                 let parents = parents.into_iter().rev();
                 ops.extend(parents.map(|parent| create(parent, CreateMode::Persistent, inheriting.clone())));
-                ops.push(create(path.clone(), CreateMode::Container, acl.clone()));
+                ops.push(create(path.clone(), CreateMode::DIRECTORY, acl.clone()));
                 // The directory is open, or has the ACL of the znode that exists above it.
                 (acl, wish.acl.is_none() && perms.intersection(NEEDED) == NEEDED)
             }
@@ -198,16 +222,16 @@ impl Attempt {
         Ok(ops)
     }
 
-    /// Returns the caller's permissions on the directory, its ACL and its stat.
-    async fn read_directory(&mut self) -> Result<(Perms, Vec<AclEntry>, Stat), Error> {
+    /// Returns the caller's permissions on the directory, its ACL, and whether it has a value and was not made for a lock.
+    async fn read_directory(&mut self) -> Result<(Perms, Vec<AclEntry>, bool), Error> {
         let path = self.directory.path.clone();
         let access = self.directory.read(ReadOp::Access { path: path.clone() })?;
         let [access] = self.directory.call_all([access]).await?;
-        let Reply::Access { perms, .. } = access.response? else { return Err(unexpected_reply()) };
+        let Reply::Access { perms, is_directory, .. } = access.response? else { return Err(unexpected_reply()) };
         // For the caller, digests would be masked. They only get into the contender's ACL, where they are masked for all.
         let [acl] = self.directory.call_all([ignoring_acls(self.directory.read(ReadOp::GetAcl { path })?)]).await?;
         let Reply::Acl { acl, stat } = acl.response? else { return Err(unexpected_reply()) };
-        Ok((perms, acl, stat))
+        Ok((perms, acl, stat.data_length > 0 && !is_directory))
     }
 
     /// Returns the missing parents, the nearest one first, and the caller's permissions on the znode above them.
@@ -230,22 +254,28 @@ impl Attempt {
     /// Keeps the session alive, and finds the contender in a state that the leader has confirmed.
     async fn find_place(&mut self) -> Result<Place, Failure> {
         let sent = Instant::now();
-        let requests = [self.directory.request(LocalOp::Touch)?, self.read_znode()?, self.directory.list()?];
+        let first = if self.last_touch.is_some() { LocalOp::Sync } else { LocalOp::Touch };
+        let requests = [self.directory.request(first)?, self.read_znode()?, self.directory.list()?];
         let [touched, znode, listed] = self.directory.call_all(requests).await?;
-        let Reply::Touched { timeout_ms } = touched.response? else { return Err(unexpected_reply().into()) };
+        let (session_timeout, valid_until) = match touched.response? {
+            Reply::Touched { timeout_ms } => {
+                let timeout = Duration::from_millis(timeout_ms.into());
+                (timeout, sent + timeout)
+            }
+            _ => self.last_touch.ok_or_else(unexpected_reply)?,
+        };
         let (znode, names) = (self.znode_in(znode.response)?, names_in(listed.response)?);
         let Some(Child { name, stat, .. }) = znode else { return Err(self.lost()) };
         let stat = stat.ok_or_else(|| self.error(Code::NoAuth, "you may no longer read the znode of this attempt"))?;
         let is_in_queue = stat.ephemeral_owner == self.session && names.iter().any(|listed| listed == name);
         let own = Contender::parse(&name).filter(|_| is_in_queue).ok_or_else(|| self.lost())?;
         let blocker = names.iter().filter_map(Contender::parse).filter(|other| other.blocks(&own)).max();
-        let session_timeout = Duration::from_millis(timeout_ms.into());
         Ok(Place {
             zxid: listed.zxid,
             mode: own.mode,
             blocker: blocker.map(|blocker| self.directory.child(blocker.name)).transpose()?,
             session_timeout,
-            held: Held { znode: self.directory.child(&name)?, token: stat.czxid, valid_until: sent + session_timeout },
+            held: Held { znode: self.directory.child(&name)?, token: stat.czxid, valid_until },
         })
     }
 
@@ -260,6 +290,7 @@ impl Attempt {
             match timeout_at(touch_at.min(until), self.directory.changed()).await {
                 Ok(changed) => return changed.map(|()| true),
                 Err(_) if touch_at >= until => return Ok(false),
+                Err(_) if self.last_touch.is_some() => {}
                 Err(_) => _ = self.directory.call(LocalOp::Touch).await?,
             }
         }

@@ -22,7 +22,7 @@ const WATCH: Tag = Tag(0);
 
 pub(super) struct Directory {
     pub(super) path: Path,
-    call: Call,
+    pub(super) call: Call,
     sender: RequestSender,
     receiver: DeliveryReceiver,
     next_tag: u64,

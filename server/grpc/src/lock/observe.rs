@@ -7,12 +7,12 @@ use futures_util::{Stream, stream};
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::OpenStream;
+use quorate_types::contender::{Contender, LockMode};
 use quorate_types::{Code, Consistency, Error, LocalOp, Names, ReadOp, Reply, Request, Stat, WatchScope, Zxid};
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use super::directory::{Directory, names_in};
-use super::names::Contender;
 use super::{Failure, ended};
 use crate::convert::{self, ParsedRequest, unexpected_reply};
 use crate::error::Idempotency;
@@ -138,7 +138,7 @@ impl Observer {
             };
             holders.push(v1::Holder {
                 path: path.into_string(),
-                mode: holder.mode.into(),
+                mode: wire_mode(holder.mode).into(),
                 token: stat.czxid.0,
                 data: if let Ok(Reply::Data { data, .. }) = value { data } else { None },
                 session_id: stat.ephemeral_owner.0,
@@ -155,4 +155,12 @@ fn holders_among(names: &Names) -> (Vec<Contender<'_>>, u32) {
     let holding = queue.iter().take_while(|contender| !queue[0].blocks(contender)).count();
     let waiting = queue.drain(holding..).len() as u32;
     (queue, waiting)
+}
+
+fn wire_mode(mode: LockMode) -> v1::LockMode {
+    match mode {
+        LockMode::Exclusive => v1::LockMode::Exclusive,
+        LockMode::Read => v1::LockMode::Read,
+        LockMode::Write => v1::LockMode::Write,
+    }
 }

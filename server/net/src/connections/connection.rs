@@ -9,18 +9,25 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::probed::Prober;
+
 /// Clones share the token.
 #[derive(Clone, Debug)]
 pub struct Connection {
     peer: Option<SocketAddr>,
     abort: Arc<CancellationToken>,
+    prober: Prober,
 }
 
 impl Connection {
     /// `peer` is the client's address, `None` for a client in the same process. Cancelling `abort_all` closes this
     /// connection, too.
     pub fn new(peer: Option<SocketAddr>, abort_all: &CancellationToken) -> Connection {
-        Connection { peer, abort: Arc::new(abort_all.child_token()) }
+        Connection { peer, abort: Arc::new(abort_all.child_token()), prober: Prober::default() }
+    }
+
+    pub fn prober(&self) -> &Prober {
+        &self.prober
     }
 
     /// Returns the client's address, `None` for a client in the same process.

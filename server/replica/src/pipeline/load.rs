@@ -80,7 +80,7 @@ struct TenantLoad {
 pub(crate) struct WriteLoad {
     /// Boxed, because it would enlarge the slots of all clients.
     tenant: Option<Box<TenantName>>,
-    bytes: u32,
+    pub(super) bytes: u32,
 }
 
 impl Load {

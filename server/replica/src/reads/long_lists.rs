@@ -2,7 +2,7 @@
 //! names, in one slice per flush. Then they are answered like any other read, from the present state, so that the order
 //! of their replies, watches and events is the usual one. Clients that list the same znode share the work.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 
 use quorate_tree::Tree;
 use quorate_types::{LocalOp, OutboxId, Path, ReadOp, Request, Tag};
@@ -19,8 +19,6 @@ const SLICES_PER_DOUBLING: usize = 4;
 #[derive(Debug, Default)]
 pub(crate) struct LongLists {
     waiting: VecDeque<(Path, LocalRequest)>,
-    /// The ordered outboxes of these requests. Each has one.
-    ordered: BTreeSet<OutboxId>,
     /// Number of slices for the first request so far.
     slices: usize,
     /// The request that was taken last, which does not wait again.
@@ -38,9 +36,6 @@ impl LongLists {
         if self.taken.take() == Some((local.outbox, local.tag)) {
             return Some(local);
         }
-        if cx.pipeline.is_ordered(local.outbox) {
-            self.ordered.insert(local.outbox);
-        }
         self.waiting.push_back((path.clone(), local));
         None
     }
@@ -48,7 +43,7 @@ impl LongLists {
     /// Collects one slice of names for the first request. Returns the request if it can be answered now.
     pub(crate) fn next(&mut self, cx: &mut Context) -> Option<LocalRequest> {
         while self.waiting.front().is_some_and(|(_, local)| !cx.pipeline.contains(local.outbox)) {
-            self.take(0);
+            self.take_first();
         }
         let Some((path, _)) = self.waiting.front() else {
             cx.tree.forget_child_names();
@@ -58,17 +53,9 @@ impl LongLists {
         let doublings = self.slices.saturating_sub(2 * children / SLICE_NAMES) / SLICES_PER_DOUBLING;
         self.slices += 1;
         match cx.tree.collect_child_names(path, SLICE_NAMES << doublings.min(15)) {
-            true => self.take(0),
+            true => self.take_first(),
             false => None,
         }
-    }
-
-    /// Takes the request of an ordered outbox, whether or not its names are collected.
-    pub(crate) fn take_of(&mut self, outbox: OutboxId) -> Option<LocalRequest> {
-        if !self.ordered.contains(&outbox) {
-            return None;
-        }
-        self.take(self.waiting.iter().position(|(_, local)| local.outbox == outbox)?)
     }
 
     /// Interleaves the waiting requests of tenants. The first one stays first.
@@ -76,12 +63,9 @@ impl LongLists {
         interleave(&mut self.waiting, |(_, local)| local.request.caller.tenant.clone());
     }
 
-    fn take(&mut self, at: usize) -> Option<LocalRequest> {
-        let (_, local) = self.waiting.remove(at)?;
-        if at == 0 {
-            self.slices = 0;
-        }
-        self.ordered.remove(&local.outbox);
+    fn take_first(&mut self) -> Option<LocalRequest> {
+        let (_, local) = self.waiting.pop_front()?;
+        self.slices = 0;
         self.taken = Some((local.outbox, local.tag));
         Some(local)
     }

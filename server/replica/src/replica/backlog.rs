@@ -1,7 +1,5 @@
 //! The work that a [`Replica`] spreads over several turns. Each flush does one slice of every kind.
 
-use quorate_types::OutboxId;
-
 use super::Replica;
 use crate::input::SpaceLevel;
 use crate::takeover;
@@ -21,27 +19,12 @@ impl Replica {
             self.counts.work(&mut self.cx);
         }
         self.resume_applied();
+        self.begin_deferred();
         self.settle();
         // Last, because a long list spends the budget, which the other answers would have to wait for.
         if let Some(local) = self.long_lists.next(&mut self.cx) {
             self.try_answer(local);
         }
-    }
-
-    /// Answers the postponed reads of an ordered outbox, because they must not show its write that is applied next.
-    /// They get one budget, however much other clients have spent, and count as work for that txn.
-    pub(crate) fn answer_earlier_reads(&mut self, outbox: OutboxId) {
-        let of_turn = core::mem::take(&mut self.cx.pipeline.budget);
-        while !self.cx.pipeline.budget.is_spent() {
-            if let Some(local) = self.long_lists.take_of(outbox) {
-                self.try_answer(local);
-            } else if let Some((tag, request, arrival)) = self.cx.pipeline.next_local_of(outbox) {
-                self.handle_local(outbox, tag, request, arrival);
-            } else {
-                break;
-            }
-        }
-        self.apply_budget.charge(core::mem::replace(&mut self.cx.pipeline.budget, of_turn));
     }
 
     /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn
@@ -73,6 +56,7 @@ impl Replica {
 
     pub(super) fn has_backlog(&self) -> bool {
         self.cx.pipeline.has_ready()
+            || self.cx.pipeline.has_continuing() && self.has_room_for_deferred()
             || self.counts.has_work() && self.installation.is_none()
             || self.long_lists.has_work()
             || !self.learner_requests.is_empty()

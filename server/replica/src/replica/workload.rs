@@ -48,6 +48,11 @@ impl Workload<'_> {
 
     /// Whether the writes in flight or the waiting bytes have reached `factor` times their limit.
     fn has_reached_limits(self, factor: usize) -> bool {
+        let waiting_bytes = self.0.cx.pipeline.waiting_bytes() + self.0.cx.unanswered.answer_bytes();
+        self.has_reached_write_limits(factor) || waiting_bytes >= factor * limits::WAITING_BYTES_MAX
+    }
+
+    pub(crate) fn has_reached_write_limits(self, factor: usize) -> bool {
         let (last, applied) = (self.0.cx.agreement.zab.history().last(), self.0.cx.tree.applied());
         // The difference of two zxids is a number of records only within one epoch.
         let records = last.0.saturating_sub(applied.0);
@@ -55,8 +60,12 @@ impl Workload<'_> {
         bytes >= (factor * limits::IN_FLIGHT_BYTES_MAX) as u64
             || (last.epoch() == applied.epoch() && records >= (factor * limits::IN_FLIGHT_RECORDS_MAX) as u64)
             || self.0.cx.forwarded.bytes() >= factor * limits::FORWARDED_BYTES_MAX
-            || self.0.cx.pipeline.waiting_bytes() + self.0.cx.unanswered.answer_bytes()
-                >= factor * limits::WAITING_BYTES_MAX
+    }
+
+    /// Whether so many requests of an outbox wait for its earlier ones that its client may send no more.
+    #[must_use]
+    pub fn defers_many(self, outbox: OutboxId) -> bool {
+        self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.deferred_bytes() > limits::DEFERRED_BYTES_MAX)
     }
 
     /// Whether the driver has to start the next turn without waiting for input.

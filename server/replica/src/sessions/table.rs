@@ -4,7 +4,8 @@
 //! The tree contains the open sessions as replicated state. Their deadlines are not replicated: a new leader restarts
 //! every timeout (`org.apache.zookeeper.server.SessionTrackerImpl`).
 //!
-//! Invariant: no session expires before its timeout has passed on a clock that stops while this server is suspended.
+//! Invariant: no session expires before its timeout has passed on a clock that stops while this server is suspended,
+//! or leads without hearing from a quorum.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -53,6 +54,10 @@ pub(crate) struct SessionTable {
     expired_ms: u64,
     /// The monotonic time of the last [`SessionTable::advance`].
     last_advance_ms: Option<u64>,
+    /// Time that the clock has counted in error. It makes up for that by standing still.
+    ahead_ms: u64,
+    /// The last argument of [`SessionTable::discount`].
+    discounted_ms: u64,
 }
 
 impl SessionTable {
@@ -63,14 +68,22 @@ impl SessionTable {
             clock_ms: 0,
             expired_ms: 0,
             last_advance_ms: None,
+            ahead_ms: 0,
+            discounted_ms: 0,
         }
     }
 
     /// Advances the clock, by at most [`STALL_MS`]. Call it before anything else in a step.
     pub(crate) fn advance(&mut self, monotonic_ms: u64) {
         let passed = monotonic_ms - self.last_advance_ms.unwrap_or(monotonic_ms).min(monotonic_ms);
-        self.clock_ms += passed.min(STALL_MS);
+        self.clock_ms += passed.min(STALL_MS).saturating_sub(self.ahead_ms);
+        self.ahead_ms = self.ahead_ms.saturating_sub(passed);
         self.last_advance_ms = Some(monotonic_ms);
+    }
+
+    /// Takes the present silence of the quorum off the clock, which has lasted for `silence_ms` so far.
+    pub(crate) fn discount(&mut self, silence_ms: u64) {
+        self.ahead_ms += silence_ms.saturating_sub(core::mem::replace(&mut self.discounted_ms, silence_ms));
     }
 
     /// Starts the timeout of a new session, or of any session when this server begins to lead.
@@ -138,7 +151,7 @@ impl SessionTable {
     /// Lets the sessions expire whose deadline passed at least `backlog_ms` ago. Client requests of the last
     /// `backlog_ms` may still wait in the driver.
     pub(crate) fn find_expired(&mut self, backlog_ms: u64) {
-        self.expired_ms = self.clock_ms.saturating_sub(backlog_ms);
+        self.expired_ms = self.clock_ms.saturating_sub(backlog_ms.max(self.ahead_ms));
     }
 
     /// Whether [`SessionTable::next_expired`] has deadlines to check.

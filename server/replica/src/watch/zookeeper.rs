@@ -114,6 +114,7 @@ impl ZooKeeperWatches {
             | ReadOp::Children { .. }
             | ReadOp::ChildNames { .. }
             | ReadOp::GetAcl { .. }
+            | ReadOp::Blocker { .. }
             | ReadOp::Access { .. }
             | ReadOp::Ephemerals { .. }
             | ReadOp::CountDescendants { .. } => return Ok(()),

@@ -68,6 +68,7 @@ impl Peering {
 pub(crate) fn step(item: PeerItem, replica: &mut Replica, disk: &Disk, now: Now) {
     match item {
         PeerItem::Input(input) => replica.step(Input::Peer(input), now),
+        PeerItem::FasterLinks(servers) => replica.step(Input::FasterLinks(servers), now),
         PeerItem::AddressChecked { number, server, refusal } => {
             replica.step(Input::AddressChecked { number, server, refusal }, now);
         }

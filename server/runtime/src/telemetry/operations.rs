@@ -75,7 +75,9 @@ pub(crate) fn op_index(op: &Op) -> usize {
         Op::Local(op) => match op {
             LocalOp::Read { op: ReadOp::Get { .. }, .. } => 7,
             LocalOp::Read { op: ReadOp::Exists { .. }, .. } => 8,
-            LocalOp::Read { op: ReadOp::Children { .. } | ReadOp::ChildNames { .. }, .. } => 9,
+            LocalOp::Read {
+                op: ReadOp::Children { .. } | ReadOp::Blocker { .. } | ReadOp::ChildNames { .. }, ..
+            } => 9,
             LocalOp::Read { op: ReadOp::GetAcl { .. }, .. } => 10,
             LocalOp::Read { op: ReadOp::Ephemerals { .. }, .. } => 11,
             LocalOp::Read { op: ReadOp::CountDescendants { .. }, .. } => 12,

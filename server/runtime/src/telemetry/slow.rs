@@ -49,6 +49,7 @@ pub(crate) fn path_of(op: &Op) -> Option<&Path> {
             | ReadOp::Children { path, .. }
             | ReadOp::ChildNames { path }
             | ReadOp::GetAcl { path }
+            | ReadOp::Blocker { path, .. }
             | ReadOp::Access { path }
             | ReadOp::CountDescendants { path } => Some(path),
             ReadOp::Ephemerals { .. } => None,

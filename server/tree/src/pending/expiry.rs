@@ -37,7 +37,7 @@ impl Pending {
             return false;
         }
         let Some(state) = self.overlay.znode(tree, &expired.path) else { return false };
-        let has_lifetime = match state.kind {
+        let has_lifetime = match state.kind.effective(state.stat.data_length > 0) {
             NodeKind::Container => state.creations > 0,
             NodeKind::Ttl { .. } => true,
             NodeKind::Persistent | NodeKind::Ephemeral(_) => false,

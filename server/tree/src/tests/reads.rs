@@ -90,7 +90,7 @@ fn access_returns_permissions_and_the_entries_that_grant_them() {
         let entries = entries.iter().map(|entry| (*entry).clone()).collect();
         assert_eq!(
             ensemble.read(&ReadOp::Access { path: to_path("/r") }),
-            Ok(Reply::Access { perms, entries }),
+            Ok(Reply::Access { perms, entries, is_directory: false }),
             "{ids:?}"
         );
         // The result must agree with the permission checks.
@@ -106,7 +106,8 @@ fn access_returns_permissions_and_the_entries_that_grant_them() {
     check(&["ann:p", "bob:p"], Perms::ALL, &[&world, &ann, &bob]);
     check(&[""], Perms::ALL, &[]);
     ensemble.caller = Caller::anonymous();
-    let open = Reply::Access { perms: Perms::ALL, entries: vec![entry(Perms::ALL, "world", "anyone")] };
+    let open =
+        Reply::Access { perms: Perms::ALL, entries: vec![entry(Perms::ALL, "world", "anyone")], is_directory: false };
     assert_eq!(ensemble.read(&ReadOp::Access { path: to_path("/a") }), Ok(open));
 }
 

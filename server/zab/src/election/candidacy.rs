@@ -37,6 +37,9 @@ impl Election {
     /// large packets vanish. It often has the longest log, and would win again. So it stands only after the others have
     /// had the time to elect someone else.
     fn reluctant_until_ms(&self, local: &Local) -> Option<u64> {
+        if local.now_ms < local.abstains_until_ms {
+            return Some(local.abstains_until_ms);
+        }
         local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
         // An older release that wins steps down again if a server with a later log follows it.
         let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_LOANS));

@@ -10,7 +10,6 @@ use super::{Follower, Stage};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, Notification};
 use crate::output::{Output, PeerOutput};
-use crate::patience::Contact;
 use crate::zab::Transition;
 
 impl Follower {
@@ -26,7 +25,7 @@ impl Follower {
         if self.expects_pings() {
             local.patience.record_silence(self.leader, self.contact.at_ms);
         }
-        self.contact = Contact { at_ms: local.now_ms, is_congested };
+        self.contact = local.patience.next_contact(self.leader, self.contact, is_congested, local.now_ms);
     }
 
     /// Tells the leader that its data arrive, if no ping has arrived between them for some time.

@@ -11,7 +11,6 @@ use super::{Leader, Stage};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, Notification, VotingStatus};
 use crate::output::Output;
-use crate::patience::Contact;
 use crate::zab::{Phase, Transition};
 
 /// The number of new epochs that may begin in quick succession because learners need them. After that, one may begin in
@@ -27,7 +26,7 @@ impl Leader {
         if has_failed {
             self.record_failure(local);
         }
-        if has_failed || self.is_hopeless(local) {
+        if has_failed || self.is_hopeless(local) || self.gives_way_to_faster_links(local) {
             return Some(Transition::Look);
         }
         self.drop_lost_learners(local, out);
@@ -70,7 +69,7 @@ impl Leader {
         local: &mut Local,
     ) {
         let Some(learner) = self.learners.get_mut(&connection) else { return };
-        let contact = Contact { at_ms: local.now_ms, is_congested };
+        let contact = local.patience.next_contact(learner.server, learner.contact, is_congested, local.now_ms);
         let before = core::mem::replace(&mut learner.contact, contact);
         if learner.voting_status == VotingStatus::Voter && (is_through || self.stage != Stage::Broadcast) {
             self.contacts.insert(learner.server, contact);

@@ -51,8 +51,6 @@ struct Touches {
 pub(crate) struct Sessions {
     sessions: BTreeMap<SessionId, Session>,
     servers: Vec<Touches>,
-    /// Sessions whose end a leader has proposed.
-    ending: BTreeSet<SessionId>,
     pub(crate) expired: u64,
     /// Requests for a session whose client has left before the reply. Each may leave a session that has to expire.
     pub(crate) unanswered_opens: u64,
@@ -61,18 +59,12 @@ pub(crate) struct Sessions {
 impl Sessions {
     pub(crate) fn new(servers: usize) -> Sessions {
         let servers = (0..servers).map(|_| Touches::default()).collect();
-        Sessions { sessions: BTreeMap::new(), servers, ending: BTreeSet::new(), expired: 0, unanswered_opens: 0 }
+        Sessions { sessions: BTreeMap::new(), servers, expired: 0, unanswered_opens: 0 }
     }
 
-    pub(crate) fn on_propose(&mut self, txn: &Txn) {
-        if let TxnBody::CloseSession { id, .. } = txn.body {
-            self.ending.insert(id);
-        }
-    }
-
-    /// SessionTruth: a client is notified of the end of its session only after the end was proposed or committed.
+    /// SessionTruth: a client is notified of the end of its session only after the end was committed.
     pub(crate) fn check_reported_end(&self, id: SessionId) {
-        let is_open = self.sessions.get(&id).is_some_and(Session::is_open) && !self.ending.contains(&id);
+        let is_open = self.sessions.get(&id).is_some_and(Session::is_open);
         assert!(!is_open, "SessionTruth: {id} is open, but its client was notified of its end");
     }
 

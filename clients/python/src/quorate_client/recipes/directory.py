@@ -1,10 +1,12 @@
-"""The directories of recipes: containers, which the ensemble deletes some seconds after their last child."""
+"""The directories of recipes: containers, which the ensemble deletes some seconds after their last child, unless they
+have data."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from quorate_client import messages, requests
 from quorate_client.errors import NodeExists, QuorateError
 from quorate_client.model import Mode, Znode
 
@@ -24,4 +26,5 @@ async def create_in_directory(znodes: Znodes, path: str, data: bytes | None, mod
             if error.reason != "NO_PARENT" or (error.maybe_applied and mode.endswith("sequential")):
                 raise
         with suppress(NodeExists):
-            await znodes.create(path.rpartition("/")[0], mode="container", parents=True)
+            request = requests.create(path.rpartition("/")[0], None, "container", None, None)
+            await znodes._calls.write(messages.CREATE, **request, create_parents=True, keep_value=True)

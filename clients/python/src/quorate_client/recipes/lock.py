@@ -6,10 +6,14 @@ Each contender is an ephemeral sequential znode in a directory. It waits for the
 from __future__ import annotations
 
 import logging
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
+from quorate_client import messages, retry
 from quorate_client.errors import NodeExists, NoNode, QuorateError, Timeout
+from quorate_client.future import Future
 from quorate_client.model import Znode
 from quorate_client.recipes.directory import create_in_directory
 from quorate_client.recipes.names import contender_number, contender_prefix
@@ -20,6 +24,7 @@ if TYPE_CHECKING:
     from types import TracebackType
 
     from quorate_client.recipes.reader import Reader
+    from quorate_client.runtime import Task
     from quorate_client.session import Session
 
 LEAVE_TIMEOUT = 1.0
@@ -27,6 +32,17 @@ LEAVE_TIMEOUT = 1.0
 
 RELEASE_TIMEOUT = 2.0
 """Time in seconds after which a release continues in the background, so that a process can end in time."""
+
+WATCH_DELAY = 0.02
+"""Time in seconds after which a lock begins to watch its znode. Many are released sooner, and need no watch."""
+
+WATCHES_MAX = 32
+"""Streams and threads are limited, so only this many locks of a process watch their znodes unasked."""
+
+LOOK_INTERVAL = 5.0
+"""The other locks look for their znodes when they are checked, at most once in this many seconds."""
+
+watching_locks: WeakSet[Lock] = WeakSet()
 
 log = logging.getLogger("quorate_client")
 
@@ -67,28 +83,70 @@ class Lock(Resource):
         """The znode that holds the lock."""
         self.token = token
         """The fencing token: greater than those of all earlier holders."""
+        self._is_gone = False
+        self._failure: Future[QuorateError] = Future()  # of the present attempt to watch the znode
+        self._watching: Task[None] | None = None
+        self._next_look = 0.0
+        if len(watching_locks) < WATCHES_MAX:
+            self._start_watching()
+
+    def _start_watching(self) -> None:
+        if self._watching is None and not self._is_released:
+            watching_locks.add(self)
+            self._watching = self._session.runtime.spawn(self._watch())
+
+    async def _look(self) -> None:
+        with suppress(QuorateError):
+            self._is_gone |= await self._session.exists(self.path) is None
+
+    async def _watch(self) -> None:
+        wait, failures = WATCH_DELAY, 0
+        while not (failures and self._is_gone) and not self._session.has_ended:
+            await self._session.runtime.wait_any(timeout=wait)
+            if failures:
+                self._failure = Future()
+            try:
+                await wait_until_gone(self._session, self.path)
+                error = QuorateError("NO_NODE", "the lock is lost: its znode was deleted", path=self.path)
+            except QuorateError as refusal:
+                error = refusal
+            # A holder that may not see its znode cannot count on it.
+            self._is_gone = error.reason in ("NO_NODE", "NO_AUTH")
+            self._failure.set_result(error)
+            failures += 1
+            wait = retry.REJECTED.random_wait(failures)
 
     @property
     def is_held(self) -> bool:
-        """Whether the lock is not released and the session is alive, by the clock of this machine.
-
-        Does not notice that the znode was deleted.
-        """
-        return not self._is_released and self._session.state != "LOST"
+        """Whether the lock is neither released nor lost, as far as this client knows. Never waits."""
+        if self._watching is None and not self._is_released and time.monotonic() >= self._next_look:
+            look = self._look()
+            try:
+                self._session.runtime.spawn(look)
+                self._next_look = time.monotonic() + LOOK_INTERVAL
+            except RuntimeError:  # outside of the event loop
+                look.close()
+        return not self._is_released and not self._is_gone and self._session.state != "LOST"
 
     async def wait_until_lost(self) -> QuorateError:
         """Returns when the lock is lost, with the reason."""
+        self._start_watching()
+        failure = self._failure
         try:
-            await self._session.while_alive(wait_until_gone(self._session, self.path))
+            await self._session.while_alive(self._session.runtime.wait_any(failure))
         except QuorateError as error:
             return error
-        return QuorateError("NO_NODE", "the lock is lost: its znode was deleted", path=self.path)
+        return failure.result()
 
     async def release(self) -> None:
         """Releases the lock. Raises the reason if it was lost before. After 2 s, continues in the background."""
         if self._is_released:
             return
         self._is_released = True
+        watching_locks.discard(self)
+        if self._watching is not None:
+            self._watching.cancel()
+        self._failure.set_result(QuorateError("NO_NODE", "the lock is released", path=self.path))
         try:
             self._session.ensure_alive()
             await self._session.delete(self.path, timeout=RELEASE_TIMEOUT)
@@ -163,7 +221,9 @@ class Contender:
     async def _find_blocker(self, znode: Znode) -> str | None:
         """Returns the znode with the next lower number."""
         numbers = {}
-        for name in await self._list():
+        path, own_name = self._directory or "/", znode.path.rpartition("/")[2]
+        page = await self._session._calls.read(messages.LIST_CHILDREN, path=path, contender=own_name)
+        for name in await self._list() if page.more else [child.name for child in page.children]:
             number = contender_number(name)
             if number is not None:
                 numbers[number] = f"{self._directory}/{name}"

@@ -25,7 +25,9 @@ class Reader:
     def __init__(self, calls: Calls, directory: str) -> None:
         self._calls = calls
         self._context = calls.context
-        self._request = ACQUIRE.request(path=directory.rstrip("/") or directory, mode="LOCK_MODE_READ")
+        self._request = ACQUIRE.request(
+            path=directory.rstrip("/") or directory, mode="LOCK_MODE_READ", own_keep_alives=True
+        )
         self._may_have_place = False
 
     async def acquire(self, data: bytes | None, *, can_wait: bool) -> tuple[str, int]:

@@ -27,6 +27,8 @@ class Connection:
         """Done when the client has left the server. The streams then continue on another connection."""
         self.is_usable = True
         """False when the first link has broken, or the server is closing it."""
+        self.has_gone_away = False
+        """Whether the connection took no more streams before the client left it."""
         self.looking_since: float | None = None
         self._reactor = reactor
         self._route = route
@@ -94,6 +96,7 @@ class Connection:
             link.drain()
 
     def _on_drain(self) -> None:
+        self.has_gone_away |= not self.retired.is_done
         self.is_usable = False
         for lane in self._lanes.values():
             lane.advance()

@@ -67,6 +67,8 @@ class Status:
     """The server has certainly processed nothing of the stream."""
     is_disconnected: bool = False
     """The stream has ended because its connection has, or because the connection takes no more streams."""
+    is_from_proxy: bool = False
+    """A proxy has answered in place of a server."""
     is_violation: bool = False
     """The client has ended the stream, because the response violates the protocol."""
 
@@ -76,11 +78,12 @@ class Status:
         if b"grpc-status" not in headers:
             http_status = headers.get(b":status", b"200")
             text = f"the response has no gRPC status, and the HTTP status {http_status.decode(errors='replace')}"
-            return cls(_CODES_BY_HTTP_STATUS.get(http_status, Code.UNKNOWN), text)
+            return cls(_CODES_BY_HTTP_STATUS.get(http_status, Code.UNKNOWN), text, is_from_proxy=b"server" in headers)
         code, details = _CODES.get(headers[b"grpc-status"], Code.UNKNOWN), StatusDetails()
         with suppress(ValueError, DecodeError):  # the code is still of use
             details = status_details.parse(base64.b64decode(headers.get(b"grpc-status-details-bin", b"") + b"=="))
-        return cls(code, unquote(headers.get(b"grpc-message", b"").decode(errors="replace")) or code.name, details)
+        text = unquote(headers.get(b"grpc-message", b"").decode(errors="replace")) or code.name
+        return cls(code, text, details, is_from_proxy=b"server" in headers and details.reason is None)
 
     @classmethod
     def of_reset(cls, error_code: int) -> Status:

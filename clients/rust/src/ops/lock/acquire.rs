@@ -12,7 +12,7 @@ use super::{Hold, LockMode};
 use crate::core::TIMEOUT_MAX;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
-use crate::session::SessionHandle;
+use crate::session::{SessionHandle, clock};
 use crate::transport::CallTransport;
 use crate::transport::unary::request;
 use crate::{Acl, CallOptions, Client, Data, Error, Reason, SessionCredential};
@@ -128,6 +128,7 @@ impl AcquireLock {
         };
         self.options.session = Some(transport.credential.clone());
         let session = SessionHandle::new(self.client.clone(), &transport);
+        self.message.own_keep_alives = true;
         let is_managed = self.options.request_id.is_none() && !self.message.keep_place;
         let Some(ids) = transport.ids.as_ref().filter(|_| is_managed) else {
             return session.while_alive(self.call(started, self.wait)).await;
@@ -199,12 +200,18 @@ impl AcquireLock {
             return Err(Error::unexpected_reply().of_sent_write());
         };
         let session = SessionCredential { session_id: session.session_id, secret: session.secret };
+        let mut valid = delay + Duration::from_millis(response.valid_ms.into());
+        if let CallTransport::Session(own) = &client.transport
+            && message.own_keep_alives
+        {
+            valid = valid.max(started.elapsed() + (*own.alive_until.borrow() - clock::now()));
+        }
         Ok(Acquired {
             zxid,
             hold: Hold { path: message.path.clone(), session, sequence, owns_session },
             token: response.token,
             znode: client.root.to_client(check.path),
-            valid: delay + Duration::from_millis(response.valid_ms.into()),
+            valid,
         })
     }
 }

@@ -36,7 +36,7 @@ async fn contenders_hold_the_lock_in_order_and_watch_their_predecessor() {
     assert_eq!(contenders.iter().map(|contender| contender.number).collect::<Vec<_>>(), [0, 1, 2]);
     assert!(contenders.iter().all(|contender| contender.data.as_deref() == Some(b"me")));
     let watched: Vec<_> = fake.state.lock().watches.iter().map(|(_, watch)| watch.path.clone()).collect();
-    assert_eq!(watched, [contenders[0].path.clone(), contenders[1].path.clone()]);
+    assert_eq!(watched, [0, 0, 1].map(|at| contenders[at].path.clone()), "the holder watches its own znode");
     let token = held.token();
     held.release().await.expect("released");
     let next = waiting.await.expect("acquired");

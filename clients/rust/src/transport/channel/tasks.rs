@@ -101,7 +101,10 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
             shared.set_session_state(SessionState::Suspended);
         }
         if may_be_broken(&end, has_received) && !shared.connections.check_health_for_other_callers(&connection).await {
-            shared.connections.retire(&connection);
+            match &end {
+                StreamEnd::Lost(error) => shared.connections.retire_unless_proxy_works(&connection, error),
+                _ => shared.connections.retire(&connection),
+            }
         }
         is_refused = failures > 1 && matches!(&end, StreamEnd::Refused(error) if !error.is_retryable());
         handle_stream_end(shared, end);

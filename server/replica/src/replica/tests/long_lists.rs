@@ -80,6 +80,9 @@ fn long_list_does_not_show_a_later_write_of_its_client() {
     let mut server = server_with_long_list();
     server.send_in_turn(1, 1, list(false));
     server.send(1, 2, delete(&child(0)));
+    while server.replica.workload().has_work() {
+        server.flush();
+    }
     server.sync_all();
     assert_eq!(take_lists(&mut server).iter().map(Names::len).collect::<Vec<_>>(), [CHILDREN]);
     assert_eq!(server.replica.tree().stat(&child(0)), None);

@@ -130,8 +130,7 @@ fn large_count_is_exact_at_one_zxid_and_delays_no_other_client() {
         server.send_in_turn(outbox, 10 * outbox + 1, count("/"));
     }
     let began = server.replica.tree().applied();
-    server.send_in_turn(2, 22, delete("/large/00000"));
-    server.send_in_turn(4, 40, get("/large"));
+    server.send_in_turn(4, 40, delete("/large/00000"));
     server.step(Input::Client(ClientInput::Closed { outbox: OutboxId(3) }));
     server.sync_all();
     assert_eq!(server.take_replies(), [(40, None)], "the other clients' replies wait for their own counts");
@@ -143,7 +142,7 @@ fn large_count_is_exact_at_one_zxid_and_delays_no_other_client() {
         for delivery in server.take_deliveries() {
             match delivery {
                 Delivery::Reply { tag, zxid, response: Ok(Reply::Count(found)) } => counts.push((tag.0, zxid, found)),
-                other => assert!(matches!(other, Delivery::Reply { response: Ok(Reply::Deleted), .. }), "{other:?}"),
+                other => panic!("{other:?}"),
             }
         }
     }
@@ -218,5 +217,10 @@ fn write_behind_many_large_reads_does_not_get_them_answered_in_one_turn() {
     server.send(1, 40, delete("/a"));
     server.sync_all();
     let replies = server.take_replies();
-    assert!(replies.len() <= 12 && server.replica.tree().stat("/a").is_none(), "{replies:?}");
+    assert!(replies.len() <= 12 && server.replica.tree().stat("/a").is_some(), "{replies:?}");
+    while server.replica.workload().has_work() {
+        server.flush();
+    }
+    server.sync_all();
+    assert_eq!(server.take_replies().last(), Some(&(40, None)));
 }

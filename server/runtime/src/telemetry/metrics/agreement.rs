@@ -1,5 +1,6 @@
 //! `AgreementMetrics`: metrics of elections, leadership and commits.
 
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -8,7 +9,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Registry, Unit};
 use quorate_types::Role;
 
 use super::histogram_of_seconds;
@@ -31,6 +32,7 @@ pub struct AgreementMetrics {
     election_seconds: Histogram,
     terms_led: Counter,
     commit_seconds: Histogram,
+    pub(crate) silence_limit_seconds: Gauge<f64, AtomicU64>,
     /// Start of the current leadership; `None` if this server does not lead.
     leads_since: Mutex<Option<Instant>>,
 }
@@ -42,7 +44,10 @@ impl AgreementMetrics {
         let (elections, terms_led) = (Counter::default(), Counter::default());
         registry.register("elections", "Elections that this server has started", elections.clone());
         registry.register("terms_led", "Epochs in which this server became leader", terms_led.clone());
+        let (help, silence_limit_seconds) = ("Time after which a silent server counts as lost", Gauge::default());
+        registry.register_with_unit("silence_limit", help, Unit::Seconds, silence_limit_seconds.clone());
         AgreementMetrics {
+            silence_limit_seconds,
             roles: ROLES.map(|(_, role)| roles.get_or_create(&RoleLabel { role }).clone()),
             elections,
             election_seconds: histogram_of_seconds(

@@ -113,8 +113,9 @@ final class Contender {
 
   /** Returns the name of the contender before this one. */
   private Optional<String> previous(Limits limits, Created znode) {
+    String name = znode.path().substring(znode.path().lastIndexOf('/') + 1);
     List<ContenderName> queue =
-        directory.children(limits).stream()
+        directory.children(limits, Options.RequestFields.of("contender", name)).stream()
             .flatMap(child -> ContenderName.parse(child.name()).stream())
             .toList();
     ContenderName own =

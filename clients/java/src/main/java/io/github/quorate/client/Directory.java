@@ -3,13 +3,15 @@ package io.github.quorate.client;
 import static io.github.quorate.client.Options.mode;
 import static io.github.quorate.client.Options.withParents;
 
+import io.github.quorate.client.Options.ChildrenOption;
+import io.github.quorate.client.Options.RequestFields;
 import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A znode whose children belong to a recipe. It is created on demand, and is a container: the
- * ensemble deletes it when its last child is gone.
+ * ensemble deletes it when its last child is gone, unless it has data.
  */
 record Directory(AsyncZnodeOperations znodes, String path) {
   /** Null data. Its type selects the overload of {@code create} for bytes. */
@@ -61,7 +63,14 @@ record Directory(AsyncZnodeOperations znodes, String path) {
 
   private void create(Limits limits) {
     try {
-      limits.retry(() -> znodes.create(path, NULL, mode(CreateMode.CONTAINER), withParents()));
+      limits.retry(
+          () ->
+              znodes.create(
+                  path,
+                  NULL,
+                  mode(CreateMode.CONTAINER),
+                  withParents(),
+                  RequestFields.of("keep_value", true)));
     } catch (NodeExistsException e) {
       // Another client has created it.
     }
@@ -84,9 +93,9 @@ record Directory(AsyncZnodeOperations znodes, String path) {
   }
 
   /** Lists the children; none if the directory does not exist. */
-  List<Child> children(Limits limits) {
+  List<Child> children(Limits limits, ChildrenOption... options) {
     try {
-      return limits.retry(() -> znodes.children(path));
+      return limits.retry(() -> znodes.children(path, options));
     } catch (NoNodeException e) {
       return List.of();
     }

@@ -1,6 +1,10 @@
 package io.github.quorate.client;
 
+import io.github.quorate.client.internal.Backoff;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -21,6 +25,17 @@ import org.slf4j.LoggerFactory;
 public final class Lock implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(Lock.class);
 
+  /** Time after which a lock begins to watch its znode. Many are released sooner. */
+  private static final Duration WATCH_DELAY = Duration.ofMillis(20);
+
+  /**
+   * Streams are limited, so only this many locks of a process watch their znodes unasked. The
+   * others look for theirs when they are checked, at most once in {@link #LOOK_INTERVAL}.
+   */
+  private static final Semaphore WATCHES = new Semaphore(32);
+
+  private static final Duration LOOK_INTERVAL = Duration.ofSeconds(5);
+
   private final Session session;
   private final Runnable leaveInBackground;
   private final String path;
@@ -29,6 +44,9 @@ public final class Lock implements AutoCloseable {
   private @Nullable CompletableFuture<Void> deletion;
   private @Nullable CompletableFuture<QuorateException> lost;
   private boolean isReleased;
+  private volatile boolean isGone;
+  private int watches;
+  private long nextLook = System.nanoTime() + WATCH_DELAY.toNanos();
 
   Lock(
       Session session,
@@ -41,6 +59,38 @@ public final class Lock implements AutoCloseable {
     this.path = path;
     this.token = token;
     this.sessionLoss = sessionLoss;
+    watchAfter(WATCH_DELAY);
+  }
+
+  private void watchAfter(Duration delay) {
+    CompletableFuture.delayedExecutor(
+            delay.toNanos(), TimeUnit.NANOSECONDS, session.transport().executor())
+        .execute(this::watchIfHeld);
+  }
+
+  private synchronized void watchIfHeld() {
+    if (!isReleased && !isGone && !sessionLoss.isDone() && WATCHES.tryAcquire()) {
+      watch().whenComplete((done, failure) -> WATCHES.release());
+    }
+  }
+
+  /** Returns the deletion of the znode. Starts a watch unless there is one. */
+  private synchronized CompletableFuture<Void> watch() {
+    if (deletion != null && (isGone || !deletion.isCompletedExceptionally())) {
+      return deletion;
+    }
+    Duration pause = Backoff.REJECTION.delay(++watches);
+    deletion = Deletion.of(session.transport(), path);
+    deletion.whenComplete(
+        (done, failure) -> {
+          // A holder that may not see its znode cannot count on it.
+          if (failure == null || failure instanceof NoAuthException) {
+            isGone = true;
+          } else if (failure instanceof QuorateException) {
+            watchAfter(pause);
+          }
+        });
+    return deletion;
   }
 
   static Lock acquire(Session session, String path, Limits limits) {
@@ -70,12 +120,26 @@ public final class Lock implements AutoCloseable {
     return path;
   }
 
-  /**
-   * Whether the lock was not released, and the session is alive. Does not notice that the lock's
-   * znode was deleted.
-   */
+  /** Whether the lock is neither released nor lost, as far as this client knows. Never waits. */
   public synchronized boolean isHeld() {
-    return !isReleased && session.state() != ConnectionState.LOST && !sessionLoss.isDone();
+    if ((deletion == null || deletion.isDone())
+        && !isReleased
+        && System.nanoTime() - nextLook >= 0) {
+      nextLook = System.nanoTime() + LOOK_INTERVAL.toNanos();
+      session
+          .async()
+          .exists(path)
+          .thenAccept(
+              stat -> {
+                if (stat.isEmpty()) {
+                  isGone = true;
+                }
+              });
+    }
+    return !isReleased
+        && !isGone
+        && session.state() != ConnectionState.LOST
+        && !sessionLoss.isDone();
   }
 
   /**
@@ -88,7 +152,7 @@ public final class Lock implements AutoCloseable {
     }
     var reason = new CompletableFuture<QuorateException>();
     if (!isReleased) {
-      CompletableFuture<Void> deleted = Deletion.of(session.transport(), path);
+      CompletableFuture<Void> deleted = watch();
       CompletableFuture.anyOf(sessionLoss, deleted)
           .whenCompleteAsync(
               (done, failure) -> {
@@ -97,7 +161,6 @@ public final class Lock implements AutoCloseable {
                 }
               },
               session.transport().executor());
-      deletion = deleted;
     }
     lost = reason;
     return reason;

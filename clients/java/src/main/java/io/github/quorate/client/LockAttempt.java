@@ -68,10 +68,10 @@ final class LockAttempt {
 
   /** Joins the queue, and waits for the lock. */
   Lock take(Limits limits) {
-    request.setKeepPlace(true);
+    request.setKeepPlace(true).setOwnKeepAlives(true);
     Optional<Lock> lock = join(limits);
     id = id.toBuilder().clearAcknowledgedThrough().build();
-    // A waiting call keeps the session alive, even if this process is suspended.
+    // At older servers, a waiting call keeps the session alive, even if this process is suspended.
     request.setWaitMs((int) Math.min(session.timeout().toMillis(), WAIT_MAX_MILLIS));
     while (lock.isEmpty()) {
       lock = acquire(limits);

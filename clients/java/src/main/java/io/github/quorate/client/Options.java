@@ -49,7 +49,7 @@ public final class Options {
   record RequestFields(Map<String, Object> values)
       implements AclOption, Condition, AclCondition, DataOption {
 
-    private static RequestFields of(String name, Object value) {
+    static RequestFields of(String name, Object value) {
       return new RequestFields(Map.of(name, value));
     }
   }

@@ -25,6 +25,18 @@ record Consumption(String path, Consumer<JsonObject> output) {
     try {
       switch (kind) {
         case "lock" -> hold(client);
+        case "worker", "reader" -> {
+          var session = client.openSession(Duration.ofSeconds(Long.parseLong(names[1])));
+          var lock = session.lock(path);
+          write("shows", "held");
+          if (kind.equals("reader")) {
+            session.sharedLock("/busy").close();
+          }
+          while (lock.isHeld()) {
+            LockSupport.parkNanos(50_000_000);
+          }
+          write("ended", "LOST");
+        }
         case "watch" -> {
           var watch = client.watch(path, initial(), withData());
           report(watch.health());

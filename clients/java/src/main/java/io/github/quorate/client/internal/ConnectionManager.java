@@ -170,7 +170,14 @@ final class ConnectionManager {
    */
   void onFailure(Connection connection, Reason reason, boolean hasStalled) {
     switch (reason) {
-      case CONNECTION_LOST -> leave(connection);
+      case CONNECTION_LOST -> {
+        if (!hasStalled && connection.channel().isProxy() && connection.isOpen()) {
+          // The proxy may pass the next stream to another server.
+          onUnavailable(connection);
+        } else {
+          leave(connection);
+        }
+      }
       case UNAVAILABLE -> onUnavailable(connection);
       case TIMEOUT, DEADLINE_EXCEEDED -> {
         if (hasStalled) {

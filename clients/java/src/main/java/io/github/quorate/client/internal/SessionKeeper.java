@@ -154,7 +154,8 @@ public final class SessionKeeper implements AutoCloseable {
         // The server has already waited for a leader, and the session has no time to wait again.
         connections.leave(connection);
       } else {
-        connections.onFailure(connection, e.reason(), /* hasStalled= */ true);
+        connections.onFailure(
+            connection, e.reason(), /* hasStalled= */ e.reason() != Reason.CONNECTION_LOST);
       }
       throw e;
     }

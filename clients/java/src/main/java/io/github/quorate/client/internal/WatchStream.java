@@ -298,11 +298,13 @@ public final class WatchStream implements AutoCloseable {
     lastFailure = failure;
     boolean mustLeaveServer =
         switch (failure.reason()) {
-          case CONNECTION_LOST, TIMEOUT, UNAVAILABLE -> true;
+          case TIMEOUT, UNAVAILABLE -> true;
           // A busy server is left only after the second failure in a row.
           default -> failures > 0;
         };
-    if (mustLeaveServer) {
+    if (failure.reason() == Reason.CONNECTION_LOST) {
+      connections.onFailure(sender.connection(), failure.reason(), /* hasStalled= */ false);
+    } else if (mustLeaveServer) {
       connections.leave(sender.connection());
     }
     // A rejected token that has a successor is no refusal.

@@ -141,6 +141,9 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
     if (isInformational) {
       return;
     }
+    if (headers.containsKey("server")) {
+      connection.markAsProxy();
+    }
     if (isEnd || hasHeaders || !GrpcHeaders.isGrpc(headers)) {
       Status last = GrpcHeaders.status(headers);
       Metadata details = GrpcHeaders.metadata(headers);

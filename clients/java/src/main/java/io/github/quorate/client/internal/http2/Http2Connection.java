@@ -58,6 +58,7 @@ public final class Http2Connection extends Channel {
   private boolean isSocketFull;
 
   private volatile boolean hasWriteFailed;
+  private volatile boolean isProxy;
 
   /** Received bytes for which the window of the connection was not enlarged again. */
   private int unconfirmedBytes;
@@ -105,6 +106,15 @@ public final class Http2Connection extends Channel {
   /** Whether the connection takes new streams. */
   public boolean isOpen() {
     return !retired.isDone();
+  }
+
+  /** Whether a response had the header {@code server}, which Quorate's servers do not send. */
+  public boolean isProxy() {
+    return isProxy;
+  }
+
+  void markAsProxy() {
+    isProxy = true;
   }
 
   /** Runs a task in a thread of the executor when the connection takes no new streams any more. */
