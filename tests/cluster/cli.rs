@@ -4,6 +4,7 @@ mod backups;
 mod bench;
 mod changes;
 mod control_characters;
+mod daemons;
 mod ensembles;
 mod exports;
 mod failures;

@@ -6,6 +6,7 @@
 //! with its changes, and these systems can reject old tokens.
 
 mod child_process;
+mod lease;
 mod run_with_parent;
 mod supervisor;
 
@@ -15,13 +16,17 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::FutureExt as _;
+use futures_util::future::OptionFuture;
 use quorate_client::recipes::{Guard, Lock, RwLock};
 use quorate_client::{Client, Error, Reason, Session, Znode};
 use quorate_json::Timestamp;
 use serde::Serialize;
 
 pub(crate) use self::child_process::ChildProcess;
+use self::lease::Lease;
 pub(crate) use self::run_with_parent::{CANNOT_START, NOT_FOUND, RunWithParent};
+pub(crate) use self::supervisor::exit_code;
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
@@ -54,7 +59,8 @@ the command, too.
 
 On Linux, the processes that the command starts end when the lock is lost, also
 after kill -9 of this program. To keep one running, start it with setsid. If the
-command exits by itself, its background processes continue without the lock.";
+command exits by itself, its background processes continue without the lock.
+After SIGTERM, SIGINT or SIGQUIT, the lock is kept until all of them have ended.";
 
 /// Arguments that `lock` and `elect` share.
 #[derive(Args, Debug)]
@@ -77,11 +83,16 @@ pub(crate) struct GuardedCommand {
 
     /// Time until another client can take over when this program or its machine fails: 1s to 300s
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
-    pub(crate) session_timeout: Duration,
+    session_timeout: Duration,
 
     /// Time between SIGTERM and SIGKILL when the lock or leadership is lost
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     grace: Duration,
+
+    /// End the command before another client can take over: SIGTERM when no server has answered for half of the session
+    /// timeout, and SIGKILL shortly before its end, even within --grace
+    #[arg(long, requires = "exec")]
+    no_overlap: bool,
 
     /// Description of the holder, which other clients can read [default: host name and process id]
     #[arg(long, value_name = "TEXT")]
@@ -92,9 +103,14 @@ pub(crate) struct GuardedCommand {
 pub(crate) enum Outcome {
     /// Released: the command has ended with this exit code, or there was no command. `is_interrupted` is set if a
     /// signal asked this program to stop.
-    Done { code: u8, is_interrupted: bool },
-    /// Lost, for this reason.
-    Lost(Error),
+    Done {
+        code: u8,
+        is_interrupted: bool,
+    },
+    Lost {
+        reason: String,
+        is_interrupted: bool,
+    },
 }
 
 /// The holder's znode and its fencing token, as JSON.
@@ -105,6 +121,13 @@ struct GuardDocument<'a> {
 }
 
 impl GuardedCommand {
+    pub(crate) async fn open_session(&self, client: &Client) -> Result<Session, Error> {
+        match self.no_overlap {
+            true => client.open_eager_session(self.session_timeout).await,
+            false => client.open_session(self.session_timeout).await,
+        }
+    }
+
     /// Data of the holder's znode.
     fn data(&self) -> String {
         self.data.clone().unwrap_or_else(|| {
@@ -159,48 +182,68 @@ impl GuardedCommand {
         &self,
         what: &str,
         guard: Guard,
-        client: &Client,
+        session: &Session,
         signals: &mut Signals,
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
         let held = async {
             match self.command.is_empty() {
                 true => hold(what, &guard, signals, printer).await,
-                false => self.run(what, &guard, client, signals).await,
+                false => self.run(what, &guard, session, signals).await,
             }
         };
         // The command does not wait for the warning, because the lock could be lost meanwhile.
         let fence = guard.fence();
-        tokio::join!(held, warn_if_open(client, fence.path())).0
+        tokio::join!(held, warn_if_open(session, fence.path())).0
     }
 
-    async fn run(&self, what: &str, guard: &Guard, client: &Client, signals: &mut Signals) -> Result<Outcome, Failure> {
+    async fn run(
+        &self,
+        what: &str,
+        guard: &Guard,
+        session: &Session,
+        signals: &mut Signals,
+    ) -> Result<Outcome, Failure> {
         let fence = guard.fence();
         // The command does not know the chroot.
-        let (_, path) = client.outside_chroot(fence.path());
+        let (_, path) = session.outside_chroot(fence.path());
         let token = fence.token().to_string();
         let variables = [("QUORATE_FENCING_TOKEN", &*token), ("QUORATE_FENCING_PATH", &*path)];
-        let mut child = ChildProcess::start(&self.command, &variables, self.grace)?;
-        let mut lost = pin!(guard.lost());
+        let mut lost = pin!(guard.lost().map(|error| error.message().to_owned()));
+        let mut lease = tokio::select! {
+            biased;
+            lease = OptionFuture::from(self.no_overlap.then(|| Lease::begin(session))) => lease,
+            reason = &mut lost => return Ok(Outcome::Lost { reason, is_interrupted: false }),
+        };
+        let mut child =
+            ChildProcess::start(&self.command, &variables, self.grace, lease.as_ref().map(Lease::duration))?;
         let mut is_interrupted = false;
-        loop {
+        let reason = loop {
             tokio::select! {
                 biased;
+                Some(is_renewed) = OptionFuture::from(lease.as_mut().map(Lease::renew)) => match is_renewed {
+                    true => child.signal(supervisor::RENEW),
+                    false => break "no server has confirmed the session in time (--no-overlap)".to_owned(),
+                },
                 code = child.wait() => return Ok(Outcome::Done { code: code?, is_interrupted }),
                 signal = signals.next() => {
                     is_interrupted |= signals::asks_to_end(signal);
                     child.signal(signal);
                 }
-                error = &mut lost => {
-                    // A full pipe or a paused terminal can block the message. The command must end nevertheless.
-                    let message = format!("quorate: lost {what}: stopping the command");
-                    let printed = tokio::task::spawn_blocking(move || print_message(message));
-                    child.stop().await?;
-                    let _ = printed.await;
-                    return Ok(Outcome::Lost(error));
-                }
+                reason = &mut lost => break reason,
             }
+        };
+        // A full pipe or a paused terminal can block the message. The command must end nevertheless.
+        let message = format!("quorate: lost {what}: stopping the command");
+        let printed = tokio::task::spawn_blocking(move || print_message(message));
+        tokio::select! {
+            stopped = child.stop() => stopped?,
+            // Another client may have the lock already.
+            false = guard.lost().map(|_| guard.is_held()), if self.no_overlap => child.kill(),
         }
+        child.wait().await?;
+        let _ = printed.await;
+        Ok(Outcome::Lost { reason, is_interrupted })
     }
 }
 
@@ -237,7 +280,7 @@ async fn hold(what: &str, guard: &Guard, signals: &mut Signals, printer: &mut Pr
     print_message(format_args!("holding {what} until interrupted"));
     tokio::select! {
         _ = signals.interrupted() => Ok(Outcome::Done { code: 0, is_interrupted: true }),
-        error = guard.lost() => Ok(Outcome::Lost(error)),
+        error = guard.lost() => Ok(Outcome::Lost { reason: error.message().to_owned(), is_interrupted: false }),
     }
 }
 
@@ -247,7 +290,7 @@ impl Outcome {
         match self {
             Outcome::Done { code: 0, .. } => Ok(()),
             Outcome::Done { code, .. } => Err(Failure::Ended { code, message: None }),
-            Outcome::Lost(error) => Err(Failure::Lost(format!("{what} was lost: {}", error.message()))),
+            Outcome::Lost { reason, .. } => Err(Failure::Lost(format!("{what} was lost: {reason}"))),
         }
     }
 }

@@ -20,6 +20,7 @@ mod exposure;
 mod global;
 mod guarded_command;
 mod hidden_znodes;
+mod init;
 mod input;
 mod member_spec;
 mod outage;

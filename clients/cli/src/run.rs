@@ -9,10 +9,17 @@ use crate::exit::Failure;
 use crate::global::{Freshness, Global};
 use crate::printer::Printer;
 use crate::report::{explain, report};
-use crate::shell;
+use crate::{init, shell};
 
 /// Runs a command, prints its results or its failure, and returns the exit code.
 pub async fn run(command: Command, mut global: Global) -> ExitCode {
+    if matches!(
+        command,
+        Command::Watch(_) | Command::AddWatch(_) | Command::Elect(_) | Command::Lock(_) | Command::Register(_)
+    ) && let Some(code) = init::run_in_child().await
+    {
+        return code;
+    }
     global.keeps_trying = match &command {
         Command::Watch(watch) => watch.exec,
         Command::Elect(elect) => elect.observe,

@@ -60,19 +60,26 @@ impl Signals {
 /// Whether this process ignores SIGHUP, for example because `nohup` has started it. Always false on systems other than
 /// Linux, and after a handler was set.
 pub fn ignores_hangup() -> bool {
-    is_hangup_ignored(&fs::read_to_string("/proc/self/status").unwrap_or_default())
+    is_ignored(Signal::HUP, &fs::read_to_string("/proc/self/status").unwrap_or_default())
 }
 
-/// Whether a process with this `/proc/PID/status` ignores SIGHUP.
-fn is_hangup_ignored(status: &str) -> bool {
+/// Whether a process with this `/proc/PID/status` ignores the signal.
+pub(crate) fn is_ignored(signal: Signal, status: &str) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     // The lowest bit stands for signal 1, SIGHUP.
-    ignored.and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok()).is_some_and(|bits| bits & 1 == 1)
+    ignored
+        .and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok())
+        .is_some_and(|bits| (bits >> (signal.as_raw() - 1)) & 1 == 1)
 }
 
 /// Whether a signal asks this program to end.
 pub(crate) fn asks_to_end(signal: Signal) -> bool {
     ![Signal::USR1, Signal::USR2].contains(&signal)
+}
+
+/// Whether a terminal sends this signal, which then reaches the whole process group.
+pub(crate) fn is_of_terminal(signal: Signal) -> bool {
+    [Signal::INT, Signal::QUIT, Signal::HUP].contains(&signal)
 }
 
 /// Exit code of a process that a signal has ended, as in shells.
@@ -87,7 +94,9 @@ mod tests {
 
     #[test]
     fn nohup_is_recognized() {
-        assert!(is_hangup_ignored("Name:\tquorate\nSigIgn:\t0000000000001001\n"));
-        assert!(!is_hangup_ignored("Name:\tquorate\nSigIgn:\t0000000000001000\n") && !is_hangup_ignored(""));
+        assert!(is_ignored(Signal::HUP, "Name:\tquorate\nSigIgn:\t0000000000001001\n"));
+        assert!(
+            !is_ignored(Signal::HUP, "Name:\tquorate\nSigIgn:\t0000000000001000\n") && !is_ignored(Signal::HUP, "")
+        );
     }
 }

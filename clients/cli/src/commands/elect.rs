@@ -18,7 +18,7 @@ use crate::text::data_on_a_line;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate elect /leaders/cron --exec -- ./scheduler
+  quorate elect /leaders/cron --no-overlap --exec -- ./scheduler
   quorate elect /leaders/cron --repeat --exec -- ./scheduler   whenever elected
   quorate elect /leaders/cron --data host-7                    until interrupted
   quorate elect /leaders/cron --observe                        print each leader
@@ -74,7 +74,7 @@ impl Elect {
                     format!("the command ended with exit code {code}")
                 }
                 // The reason was already printed.
-                Ok(Outcome::Lost(_)) if self.repeat => "leadership was lost".to_owned(),
+                Ok(Outcome::Lost { is_interrupted: false, .. }) if self.repeat => "leadership was lost".to_owned(),
                 Err(Failure::Client(error)) if self.repeat && allows_next_election(&error) => error.to_string(),
                 outcome => return outcome?.into_result(&what),
             };
@@ -115,10 +115,10 @@ impl Elect {
         signals: &mut Signals,
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
-        let session = client.open_session(self.guarded_command.session_timeout).await?;
+        let session = self.guarded_command.open_session(client).await?;
         let shared = false;
         let outcome = match self.guarded_command.acquire(what, &session, &self.path, shared, signals).await {
-            Ok(guard) => self.guarded_command.run_while_held(what, guard, client, signals, printer).await,
+            Ok(guard) => self.guarded_command.run_while_held(what, guard, &session, signals, printer).await,
             Err(failure) => Err(failure),
         };
         guarded_command::close_session(session).await;

@@ -10,7 +10,7 @@ use crate::signals::Signals;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate lock /locks/deploy --exec -- make deploy
+  quorate lock /locks/deploy --no-overlap --exec -- make deploy
   quorate lock /locks/report --wait 1s --exec -- ./report   give up after 1 s
   quorate lock /locks/report --try --exec -- ./report       only if it is free
   quorate lock /locks/data -s --exec -- ./read              shared with readers
@@ -38,9 +38,9 @@ impl Lock {
         let Lock { path, shared, guarded_command: command } = self;
         let what = format!("the lock {path}");
         let mut signals = Signals::new()?;
-        let session = client.open_session(command.session_timeout).await?;
+        let session = command.open_session(client).await?;
         let outcome = match command.acquire(&what, &session, &path, shared, &mut signals).await {
-            Ok(guard) => command.run_while_held(&what, guard, client, &mut signals, printer).await,
+            Ok(guard) => command.run_while_held(&what, guard, &session, &mut signals, printer).await,
             Err(failure) => Err(failure),
         };
         guarded_command::close_session(session).await;

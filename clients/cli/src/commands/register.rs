@@ -60,6 +60,10 @@ pub struct Register {
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     grace: Duration,
 
+    /// Time between the withdrawal and the signal to the command, in which callers learn that the instance is gone
+    #[arg(long, value_name = "TIME", value_parser = duration::parse_or_zero, requires = "exec")]
+    drain: Option<Duration>,
+
     /// Go on when the servers refuse the instance, for example because a token has expired
     #[arg(long)]
     keep_trying: bool,
@@ -87,13 +91,17 @@ impl Register {
     pub(crate) async fn run(self, client: &Client) -> Result<(), Failure> {
         self.check_path(client).await?;
         let mut signals = Signals::new()?;
-        let mut child = self.exec.then(|| ChildProcess::start(&self.command, &[], self.grace)).transpose()?;
+        let mut child = self.exec.then(|| ChildProcess::start(&self.command, &[], self.grace, None)).transpose()?;
         let mut instance = None;
         let mut end = tokio::select! {
             end = wait_for_end(&mut child, &mut signals) => end,
             error = self.maintain(client, &mut instance) => End::Failed(error.into()),
         };
         withdraw(&mut instance).await;
+        if let (End::Interrupted(_), Some(drain)) = (&end, self.drain) {
+            // Another signal ends the wait.
+            end = timeout(drain, wait_for_end(&mut child, &mut signals)).await.unwrap_or(end);
+        }
         loop {
             match (end, &mut child) {
                 (End::Exited(code), _) => return result_of(code),

@@ -5,12 +5,14 @@ mod state_file;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use futures_util::StreamExt as _;
 use quorate_client::{Client, Event, EventKind, WatchEvent, WatchKind};
 
 use crate::document::{EventDocument, hex, parse_id};
+use crate::duration;
 use crate::exit::Failure;
 use crate::outage;
 use crate::printer::Printer;
@@ -75,6 +77,10 @@ pub struct Watch {
     /// Keep the last state in this file, and start the command with it if no server answers
     #[arg(long, value_name = "FILE", requires = "exec")]
     state_file: Option<PathBuf>,
+
+    /// Time after which the command is killed, so that it cannot hold up later changes [default: no limit]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse, requires = "exec")]
+    exec_timeout: Option<Duration>,
 
     #[arg(skip)]
     pub(crate) may_be_old: bool,

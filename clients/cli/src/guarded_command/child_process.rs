@@ -19,12 +19,15 @@ pub(crate) struct ChildProcess(Child);
 
 impl ChildProcess {
     /// Starts the command with these further environment variables. `grace` is the time between SIGTERM and SIGKILL.
+    /// With a `lease`, the command is killed unless it gets [`supervisor::RENEW`] within each such time.
     pub(crate) fn start(
         command: &[OsString],
         variables: &[(&str, &str)],
         grace: Duration,
+        lease: Option<Duration>,
     ) -> Result<ChildProcess, Failure> {
         ChildProcess::spawn(command, grace, |run| {
+            run.args(lease.map(|lease| format!("--lease={}", lease.as_millis())));
             run.envs(variables.iter().copied());
             // The supervisor has to survive a signal to the group of this program.
             if !io::stdin().is_terminal() {
@@ -69,6 +72,11 @@ impl ChildProcess {
         self.wait().await.map(drop)
     }
 
+    /// Ends the command and its processes at once.
+    pub(crate) fn kill(&self) {
+        self.signal(KILL_ALL);
+    }
+
     /// Sends a signal to the supervisor, which forwards those that this program handles.
     pub(crate) fn signal(&self, signal: Signal) {
         // There is no id once the process is reaped, so it cannot be that of another process.
@@ -81,6 +89,6 @@ impl ChildProcess {
 
 impl Drop for ChildProcess {
     fn drop(&mut self) {
-        self.signal(KILL_ALL);
+        self.kill();
     }
 }

@@ -29,6 +29,10 @@ pub struct RunWithParent {
     #[arg(long, value_name = "MILLISECONDS")]
     supervise: Option<u64>,
 
+    /// Kill the command if the parent does not renew it within this time
+    #[arg(long, value_name = "MILLISECONDS")]
+    lease: Option<u64>,
+
     /// Command and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -58,7 +62,8 @@ impl RunWithParent {
             return Ok(CANNOT_START);
         }
         if let Some(grace_ms) = self.supervise {
-            return Ok(Supervisor::start(&self.command, Duration::from_millis(grace_ms))?.run().await);
+            let (grace, lease) = (Duration::from_millis(grace_ms), self.lease.map(Duration::from_millis));
+            return Ok(Supervisor::start(&self.command, grace, lease)?.run().await);
         }
         let Some((program, arguments)) = self.command.split_first() else { return Ok(CANNOT_START) };
         let error = Command::new(program).args(arguments).exec();

@@ -3,7 +3,8 @@
 //!
 //! On Linux the supervisor adopts orphans, so all processes of the command stay its descendants, in any process group.
 //! Daemons, which have a session of their own, are left alone. So are the processes of a command that exits by
-//! itself: scripts start services in the background under a lock.
+//! itself: scripts start services in the background under a lock. If the command was asked to end, the supervisor waits
+//! for all of them: a start script ends at once, while its service still works.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -13,16 +14,25 @@ use std::os::unix::process::CommandExt as _;
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process, wait};
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpgrp, getpid, kill_process, kill_process_group, test_kill_process, wait,
+};
 
 use super::run_with_parent;
-use crate::signals::Signals;
+use crate::report::print_message;
+use crate::signals::{self, Signals};
 
 /// Tells the supervisor that the lock is lost: all processes get SIGTERM, and SIGKILL after the grace period.
 pub(super) const STOP_ALL: Signal = Signal::ALARM;
 
 /// Tells the supervisor that the holder of the lock is gone: all processes get SIGKILL.
 pub(super) const KILL_ALL: Signal = Signal::VTALARM;
+
+/// Tells the supervisor that the command may run for another lease. Harmless before the supervisor handles signals.
+pub(super) const RENEW: Signal = Signal::URG;
+
+/// Time after which the user is told why a command that has ended still counts as running.
+const REPORT_AFTER: Duration = Duration::from_secs(10);
 
 /// Interval of checks whether stopped processes have ended. Only the end of a child causes a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -36,12 +46,19 @@ pub(super) struct Supervisor {
     /// The command's exit code, once it has ended.
     code: Option<u8>,
     grace: Duration,
+    /// For how long the command may run after a [`RENEW`], and until when it may now. This process keeps the time,
+    /// because its parent may hang.
+    lease: Option<(Duration, Instant)>,
+    /// The last signal that has asked the command to end.
+    asked_by: Option<Signal>,
+    was_hung_up: bool,
     signals: Signals,
 }
 
 impl Supervisor {
-    pub(super) fn start(command: &[OsString], grace: Duration) -> io::Result<Supervisor> {
-        let signals = Signals::with(&[STOP_ALL, KILL_ALL, Signal::CHILD])?;
+    pub(super) fn start(command: &[OsString], grace: Duration, lease: Option<Duration>) -> io::Result<Supervisor> {
+        let lease = lease.map(|lease| (lease, Instant::now() + lease));
+        let signals = Signals::with(&[STOP_ALL, KILL_ALL, RENEW, Signal::CHILD])?;
         #[cfg(target_os = "linux")]
         rustix::process::set_child_subreaper(Some(getpid()))?;
         let has_group = !io::stdin().is_terminal();
@@ -50,35 +67,90 @@ impl Supervisor {
             run.process_group(0);
         }
         let command = Pid::from_child(&run.arg("--").args(command).spawn()?);
-        Ok(Supervisor { command, has_group, code: None, grace, signals })
+        Ok(Supervisor { command, has_group, code: None, grace, lease, asked_by: None, was_hung_up: false, signals })
     }
 
     /// Returns the command's exit code.
     pub(super) async fn run(mut self) -> u8 {
-        loop {
-            match self.signals.next().await {
-                STOP_ALL => self.stop(self.grace).await,
-                KILL_ALL => self.stop(Duration::ZERO).await,
-                Signal::CHILD => _ = self.reap(),
-                // A terminal sends these signals to the whole process group, which includes the command.
-                Signal::INT | Signal::QUIT | Signal::HUP if !self.has_group => {}
-                signal => self.signal_command(signal),
-            }
+        let code = loop {
+            let signal = self.next_signal().await;
+            self.handle(signal).await;
             if let Some(code) = self.code {
-                return code;
+                break code;
+            }
+        };
+        // Many services reload at SIGHUP, so that counts only if it has ended the command.
+        let hangup = (self.was_hung_up && code == signals::exit_code(Signal::HUP)).then_some(Signal::HUP);
+        if let Some(signal) = self.asked_by.or(hangup) {
+            self.wait_for_descendants(signal).await;
+        }
+        code
+    }
+
+    /// The end of the lease counts as [`KILL_ALL`].
+    async fn next_signal(&mut self) -> Signal {
+        while let Some((lease, until)) = self.lease {
+            match tokio::time::timeout_at(until.into(), self.signals.next()).await {
+                Ok(RENEW) => self.lease = Some((lease, Instant::now() + lease)),
+                Ok(signal) => return signal,
+                Err(_) => {
+                    self.lease = None;
+                    return KILL_ALL;
+                }
+            }
+        }
+        self.signals.next().await
+    }
+
+    async fn handle(&mut self, signal: Signal) {
+        match signal {
+            STOP_ALL => return self.stop(self.grace).await,
+            KILL_ALL => return self.stop(Duration::ZERO).await,
+            Signal::CHILD | RENEW => {
+                self.reap();
+                return;
+            }
+            Signal::TERM | Signal::INT | Signal::QUIT => self.asked_by = Some(signal),
+            _ => self.was_hung_up |= signal == Signal::HUP,
+        }
+        // Otherwise the terminal has sent it to the command, too.
+        if self.has_group || !signals::is_of_terminal(signal) {
+            self.signal_all(signal, &self.code.map_or_else(Vec::new, |_| descendants()));
+        }
+    }
+
+    /// Waits for the processes that the command has left when it ended at `signal`.
+    async fn wait_for_descendants(&mut self, signal: Signal) {
+        let group = if self.has_group { Some(self.command) } else { signals::is_of_terminal(signal).then(getpgrp) };
+        // The command would have had to tell the others. A shell lets its background processes ignore SIGINT.
+        let mut unaware = descendants();
+        unaware.retain(|process| Pid::from_raw(process.group) != group || process.ignores(signal));
+        self.signal_all(Signal::TERM, &unaware);
+        let mut report_at = Some(Instant::now() + REPORT_AFTER);
+        // A listing can miss a process whose parent exits meanwhile, so an empty one is repeated.
+        while self.reap()
+            && let Some(Process { pid, .. }) = descendants().pop().or_else(|| descendants().pop())
+        {
+            if report_at.take_if(|at| *at <= Instant::now()).is_some() {
+                let message = format!("quorate: the command has ended; waiting for its process {pid}");
+                tokio::task::spawn_blocking(move || print_message(message));
+            }
+            if let Ok(signal) = tokio::time::timeout(10 * POLL_INTERVAL, self.next_signal()).await {
+                self.handle(signal).await;
             }
         }
     }
 
     /// Waits for a signal, or until it is time for the next check of the processes.
     async fn is_told_to_kill(&mut self) -> bool {
-        tokio::time::timeout(POLL_INTERVAL, self.signals.next()).await == Ok(KILL_ALL)
+        tokio::time::timeout(POLL_INTERVAL, self.next_signal()).await == Ok(KILL_ALL)
     }
 
     /// Ends the command and its processes, and waits for their end.
     async fn stop(&mut self, mut grace: Duration) {
         let started = Instant::now();
-        if !grace.is_zero() {
+        // A second SIGTERM makes some services skip their orderly end.
+        if !grace.is_zero() && self.code.is_none() {
             self.signal_all(Signal::TERM, &descendants());
         }
         let mut was_empty = false;
@@ -137,7 +209,7 @@ impl Supervisor {
 }
 
 /// Exit code of a process that has exited with `code` or was ended by `signal`, as in shells.
-pub(super) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
+pub(crate) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
     code.or(signal.map(|signal| 128 + signal)).and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
@@ -150,6 +222,10 @@ struct Process {
 }
 
 impl Process {
+    fn ignores(&self, signal: Signal) -> bool {
+        signals::is_ignored(signal, &fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap_or_default())
+    }
+
     /// Returns `None` if the process has ended.
     fn read(pid: Pid) -> Option<Process> {
         let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;

@@ -1,6 +1,5 @@
 //! `watch --exec`: runs a command with the present state, and again whenever that state has changed.
 
-use std::ffi::OsString;
 use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -10,6 +9,7 @@ use futures_util::FutureExt as _;
 use quorate_client::recipes::{Cache, CacheState, CachedNode, CachedTree, CachedZnode};
 use quorate_client::{Client, Consistency, Reason};
 use tokio::io::AsyncWriteExt as _;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Watch, state_file};
 use crate::document::znode_document;
@@ -24,14 +24,17 @@ type Znodes = Vec<Arc<CachedZnode>>;
 /// Time for which a start that can use old data waits for a quorum.
 const QUORUM_WAIT: Duration = Duration::from_secs(3);
 
+/// Time after which a running command is reported. Each further report comes after twice the time.
+const SLOW_RUN: Duration = Duration::from_secs(10);
+
 pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
-    let (Watch { path, command, .. }, mut signals, mut client) = (watch, Signals::new()?, client.clone());
+    let (Watch { path, .. }, mut signals, mut client) = (watch, Signals::new()?, client.clone());
     let saved = watch.state_file.as_ref().map(|file| state_file::read(file, path)).transpose()?.flatten();
     let probe = client.exists(path).consistency(Consistency::Linearizable).timeout(QUORUM_WAIT);
     let starts_old = (saved.is_some() || watch.may_be_old) && probe.await.is_err_and(|error| outage::is_outage(&error));
     if let Some(saved) = saved.as_ref().filter(|_| starts_old) {
         print_message(format_args!("quorate: {path} is not current, starting with the saved state"));
-        if let Some(code) = run_once(command, saved, &mut signals).await? {
+        if let Some(code) = run_once(watch, saved, &mut signals).await? {
             return result_of(code);
         }
     }
@@ -74,7 +77,7 @@ async fn follow(cache: &Cache, read: impl Fn() -> Znodes, watch: &Watch, mut sig
         {
             print_message(format_args!("quorate: cannot save the state in {}: {error}", file.display()));
         }
-        if let Some(code) = run_once(&watch.command, &input, &mut signals).await? {
+        if let Some(code) = run_once(watch, &input, &mut signals).await? {
             return result_of(code);
         }
     }
@@ -96,16 +99,26 @@ fn encode(znodes: &Znodes) -> Result<Vec<u8>, Failure> {
 }
 
 /// Returns the command's exit code if this program has to end.
-async fn run_once(command: &[OsString], input: &[u8], signals: &mut Signals) -> Result<Option<u8>, Failure> {
-    let mut child = ChildProcess::start_redirected(command, Stdio::piped(), Stdio::inherit())?;
+async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<Option<u8>, Failure> {
+    let mut child = ChildProcess::start_redirected(&watch.command, Stdio::piped(), Stdio::inherit())?;
     let mut stdin = child.take_stdin().expect("standard input is a pipe");
     let mut feed = pin!(async move { stdin.write_all(input).await }.fuse());
-    let mut is_interrupted = false;
+    let mut timed_out = pin!(sleep(watch.exec_timeout.unwrap_or(Duration::MAX)).fuse());
+    let (started, mut slow, mut is_interrupted) = (Instant::now(), SLOW_RUN, false);
     let code = loop {
         tokio::select! {
             code = child.wait() => break code?,
             // The command need not read its input.
             _ = &mut feed => {}
+            () = &mut timed_out => {
+                child.kill();
+                print_message("quorate: the command has exceeded --exec-timeout, and is killed");
+            }
+            () = sleep_until(started + slow) => {
+                let advice = "changes wait until it ends; --exec-timeout sets a limit";
+                print_message(format_args!("quorate: the command has been running for {slow:?}: {advice}"));
+                slow *= 2;
+            }
             signal = signals.next() => {
                 is_interrupted |= signals::asks_to_end(signal);
                 child.signal(signal);
