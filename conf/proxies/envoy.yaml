@@ -57,7 +57,7 @@ static_resources:
   - name: quorate_http
     type: STRICT_DNS
     dns_lookup_family: V4_PREFERRED
-    connect_timeout: 5s
+    connect_timeout: 1s
     load_assignment:
       cluster_name: quorate_http
       endpoints:
@@ -94,7 +94,7 @@ static_resources:
   - name: quorate_grpc
     type: STRICT_DNS
     dns_lookup_family: V4_PREFERRED
-    connect_timeout: 5s
+    connect_timeout: 1s
     load_assignment:
       cluster_name: quorate_grpc
       endpoints:
@@ -115,5 +115,6 @@ static_resources:
       envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
         "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
         explicit_http_config:
-          # The streams of a host that has died end, so that their clients continue at another server.
-          http2_protocol_options: { connection_keepalive: { interval: 10s, timeout: 10s } }
+          # The streams of a host that has died end, so that their clients continue at another server before their
+          # sessions expire.
+          http2_protocol_options: { connection_keepalive: { interval: 1s, timeout: 2s } }
