@@ -28,7 +28,7 @@ async fn lock_takes_three_lines() {
     let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
     shell.define("my-report", "echo $2 >>tokens; until [ -e go ]; do sleep 0.05; done; echo $2 >>tokens");
     let contenders = [(); 3].map(|()| shell.start(lock, &[]));
-    let state = queue_becomes(&rest, "/report", 1, 2).await;
+    let state = queue_becomes(&rest, "/locks/report", 1, 2).await;
     shell.run("touch go").await;
     for mut contender in contenders {
         assert!(contender.succeeds().await);
@@ -38,7 +38,9 @@ async fn lock_takes_three_lines() {
     assert_eq!(state["holders"][0]["token"], tokens[0].to_string());
     assert_eq!(expect(&rest, "GET /v1/sessions", &[], 200).await["sessions"], json!([]));
 
-    rest.put("/v1/znodes/report", "a value").await.unwrap();
+    assert!(!shell.start(&lock.replace("my-report", "false"), &[]).succeeds().await);
+    expect(&rest, "DELETE /v1/znodes/locks?recursive=true", &[], 204).await;
+    rest.put("/v1/znodes/locks/report?parents=true", "a value").await.unwrap();
     assert!(!shell.start(lock, &[]).succeeds().await);
     assert_eq!(shell.read("tokens").lines().count(), tokens.len(), "no work without the lock");
 }
@@ -61,20 +63,22 @@ async fn leaders_are_elected_and_observed_in_one_line() {
         shell.read(address).trim().parse::<u32>().unwrap()
     };
     observed(Value::Null).await;
-    server.kill();
-    server.restart();
 
     let first = shell.start(elect, &[("ADDRESS", "a:1")]);
     let program = program_of("a:1").await;
+    server.kill();
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    server.restart();
+    assert!(is_running(program), "a short outage does not end the leadership");
     let mut second = shell.start(elect, &[("ADDRESS", "b:2")]);
-    queue_becomes(&rest, "/scheduler", 1, 1).await;
+    queue_becomes(&rest, "/leaders/cron", 1, 1).await;
     assert_eq!([shell.run(ask).await, shell.read("b:2")], ["a:1\n", ""]);
     send_signal(first.child.id(), "TERM");
     let next_program = program_of("b:2").await;
     assert!(!is_running(program));
 
     // An operator takes the lock away.
-    expect(&rest, "DELETE /v1/znodes/scheduler?recursive=true", &[], 204).await;
+    expect(&rest, "DELETE /v1/znodes/leaders/cron?recursive=true", &[], 204).await;
     eventually("the end of the program", async || !is_running(next_program)).await;
     second.succeeds().await;
     observed(Value::Null).await;
