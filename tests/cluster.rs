@@ -10,7 +10,7 @@ mod curl;
 mod current_addresses;
 mod dev_cluster;
 mod disks;
-mod ensemble;
+pub(crate) mod ensemble;
 mod ephemeral_cap;
 mod examples;
 mod expiry;

@@ -40,7 +40,7 @@ pub(super) fn is_long_run() -> bool {
 }
 
 /// The time by which a busy machine may exceed a limit.
-pub(super) fn tolerance() -> Duration {
+pub(crate) fn tolerance() -> Duration {
     Duration::from_secs(if is_long_run() { 0 } else { 10 })
 }
 

@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Code, Epoch, Error, Features, Frame, FrameKind, LogPosition, Member, ServerId, Txn, Zxid};
+use quorate_types::{Code, Epoch, Error, Frame, FrameKind, LogPosition, Member, ServerId, Txn, Zxid};
 use quorate_zab::{ConnectionId, Digest, Input, NotProposed, NotReconfigured, Output, Phase, SnapshotBase, Zab};
 
 use crate::limits;
@@ -191,9 +191,7 @@ impl Agreement {
     }
 
     pub(crate) fn report_faster_links(&mut self, servers: Vec<ServerId>) {
-        if self.is_following() && self.zab.features_of(self.leader()).contains(Features::LINK_COMPARISONS) {
-            self.send_to_leader(&ToLeader::FasterLinks(servers));
-        }
+        self.run(|zab, new_outputs| zab.report_faster_links(ToLeader::FasterLinks(servers).encode(), new_outputs));
     }
 
     /// Bytes of the committed txns that wait for a budget.

@@ -63,6 +63,10 @@ impl Links {
         self.peers.get(&peer)?.asked_ms
     }
 
+    pub(crate) fn given_up_ms(&self, peer: ServerId) -> Option<u64> {
+        self.peers.get(&peer)?.given_up_ms
+    }
+
     pub(crate) fn set_given_up(&mut self, peer: ServerId, last_contact_ms: u64) {
         self.peers.entry(peer).or_default().given_up_ms = Some(last_contact_ms);
     }

@@ -57,14 +57,21 @@ pub(crate) struct Patience {
     heard_until_ms: u64,
     /// After a pause of this process: when the answers to its next messages are due. `heard_until_ms` waits for that.
     resumes_ms: u64,
-    /// The last round trip to each server, and the longest recent one.
-    round_trips: BTreeMap<ServerId, (u64, Peak)>,
+    round_trips: BTreeMap<ServerId, RoundTrips>,
     /// The longest recent time for which data have filled the link with each server.
     transfers: BTreeMap<ServerId, Peak>,
     /// By how much twice the longest recent silence of a server that was alive exceeds the shortest limit.
     addition: Peak,
     /// Attempts to lead or to follow that have run out of time since this server last had a leader.
     failed_attempts: u32,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct RoundTrips {
+    last_ms: u64,
+    /// The distance, without the time in queues.
+    shortest_ms: u64,
+    peak: Peak,
 }
 
 /// The greatest recent value of a measurement.
@@ -109,15 +116,15 @@ impl Patience {
             self.heard_until_ms = previous_ms;
         }
         if now_ms - previous_ms > self.timing.sync_limit_ms / 2 && self.heard_until_ms == previous_ms {
-            let round_trip_ms = self.round_trips.values().map(|(last_ms, _)| *last_ms).max().unwrap_or(0);
+            let round_trip_ms = self.round_trips.values().map(|trips| trips.last_ms).max().unwrap_or(0);
             self.resumes_ms = now_ms + self.timing.ping_ms + round_trip_ms.min(self.timing.patience_ms);
         }
     }
 
     pub(crate) fn record_round_trip(&mut self, peer: ServerId, ms: u64, now_ms: u64) {
-        let (last_ms, peak) = self.round_trips.entry(peer).or_default();
-        *last_ms = ms;
-        peak.observe(ms, now_ms, ROUND_TRIP_HALF_LIFE_MS);
+        let trips = self.round_trips.entry(peer).or_insert(RoundTrips { shortest_ms: ms, ..RoundTrips::default() });
+        (trips.last_ms, trips.shortest_ms) = (ms, trips.shortest_ms.min(ms));
+        trips.peak.observe(ms, now_ms, ROUND_TRIP_HALF_LIFE_MS);
     }
 
     /// Returns the contact with `peer` that follows `last`.
@@ -159,7 +166,7 @@ impl Patience {
 
     fn round_trip_ms(&self, peer: ServerId) -> u64 {
         let recent_ms =
-            |(last_ms, peak): &(u64, Peak)| peak.value_ms(self.tick_ms, ROUND_TRIP_HALF_LIFE_MS).max(*last_ms);
+            |trips: &RoundTrips| trips.peak.value_ms(self.tick_ms, ROUND_TRIP_HALF_LIFE_MS).max(trips.last_ms);
         self.round_trips.get(&peer).map_or(0, recent_ms)
     }
 
@@ -167,8 +174,11 @@ impl Patience {
     fn worthwhile_ms(&self, peer: ServerId) -> u64 {
         let transfer_ms =
             self.transfers.get(&peer).map_or(0, |peak| peak.value_ms(self.tick_ms, TRANSFER_HALF_LIFE_MS));
-        let distance_ms = ELECTION_ROUND_TRIPS * self.round_trip_ms(peer).min(self.timing.patience_ms);
-        self.timing.sync_limit_ms * 5 / 2 + distance_ms + transfer_ms
+        let election_ms = self.round_trips.get(&peer).map_or(0, |trips| ELECTION_ROUND_TRIPS * trips.shortest_ms);
+        let distance_ms = ROUND_TRIPS * self.round_trip_ms(peer).min(self.timing.patience_ms);
+        // No less than a full link needs without any false alarm.
+        (self.timing.sync_limit_ms * 5 / 2 + election_ms).max(2 * (self.timing.sync_limit_ms + distance_ms))
+            + transfer_ms
     }
 
     /// The limit of silence of a connection with `peer`.

@@ -51,6 +51,16 @@ impl Zab {
         leader.begin_epoch_above(epoch, &mut self.local, out);
     }
 
+    /// Sends the leader's replica a report of faster links, even while this server synchronizes: on a thin link, that
+    /// takes as long as the write that it waits for.
+    pub fn report_faster_links(&mut self, payload: Bytes, out: &mut Vec<Output>) {
+        if let State::Following(follower) = &self.state
+            && self.features_of(follower.leader()).contains(quorate_types::Features::LINK_COMPARISONS)
+        {
+            follower.send_to_leader(payload, &self.local, out);
+        }
+    }
+
     /// On a leader: notes that the follower `server` receives much faster from each of `faster` than from this server.
     pub fn on_faster_links(&mut self, server: ServerId, faster: &[ServerId]) {
         if let State::Leading(leader) = &mut self.state {

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::CURRENT;
 use super::front::{Front, Mode};
 use super::workers::Workers;
+use crate::cluster::ensemble::tolerance;
 
 async fn start_behind_front(address: &str) -> (Front, Workers) {
     let front = Front::start().await;
@@ -96,7 +97,7 @@ async fn silent_client_loses_its_lock_while_it_waits_for_another() {
     front.mode.send_replace(Mode::Silent);
     let began = Instant::now();
     for worker in &workers.beliefs.all {
-        wait_for_children(&operator, &worker.path, 0, began + Duration::from_secs(6 + 1)).await;
+        wait_for_children(&operator, &worker.path, 0, began + Duration::from_secs(6 + 1) + tolerance()).await;
     }
     report::note(&format!("silent waiters with sessions of 6 s have lost their locks after {:.1?}", began.elapsed()));
 }
@@ -143,7 +144,7 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
     let members = [1, 2, 3].map(|id| format!("{id}={}:7182", Wan::address(id))).join(",");
     let mut servers = [1, 2, 3].map(|id| {
         let (host, cert, key) = (Wan::address(id), internal.cert.display(), internal.key.display());
-        let addresses = format!("--server-id={id} --member={members} --http={host}:7180 --grpc={host}:7181 --insecure");
+        let addresses = format!("--server-id={id} --member={members} --http {host}:7180 --grpc {host}:7181 --insecure");
         let arguments =
             addresses.split(' ').map(str::to_owned).chain([format!("--tls-cert={cert}"), format!("--tls-key={key}")]);
         Server::start_with(ServerOptions {

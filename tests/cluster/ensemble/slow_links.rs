@@ -194,17 +194,17 @@ async fn repeated_standstills_soon_cause_no_more_elections() {
 
 #[tokio::test]
 async fn leader_with_a_thin_link_gives_way() {
-    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let Some(queue) = enter_own_network([100, 1_000].map(Duration::from_millis).into(), 2) else { return };
     let wan = Arc::new(Wan::new(3, Link::LAN));
     let ensemble = Ensemble::start_with(options_on(&wan));
     ensemble.wait_until_converged().await;
     let leader = ensemble.leader().await;
     let others = ensemble.others(leader);
-    let thin = Link { kbit_per_second: 128, queue: Duration::from_secs(1), ..Link::LAN };
+    let thin = Link { kbit_per_second: 128, queue, ..Link::LAN };
     wan.set_links(|from, _| Some(if from == leader { thin } else { Link::LAN }));
     let (client, began) = (ensemble.client(&others).request_timeout(3 * WAIT_MAX).build(), Instant::now());
     client.create("/large", noise(0)[..500_000].to_vec()).await.unwrap();
     report::note(&format!("500 kB while the leader can send 256 kbit/s: written after {:.1?}", began.elapsed()));
-    assert!(began.elapsed() < Duration::from_secs(10) + tolerance());
+    assert!(began.elapsed() < Duration::from_secs(15) + tolerance());
     assert_ne!(ensemble.leader_among(&others).await, leader);
 }

@@ -40,14 +40,16 @@ impl Election {
         if local.now_ms < local.abstains_until_ms {
             return Some(local.abstains_until_ms);
         }
-        local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
+        let failed_ms = local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
         // An older release that wins steps down again if a server with a later log follows it.
         let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_LOANS));
         if local.configs.voters().any(is_older) {
             return None;
         }
         let answer_ms = local.configs.voters().map(|voter| local.patience.answer_ms(voter)).max()?;
-        let has_others = local.configs.is_quorum(|voter| voter != local.me() && local.reaches(voter));
+        // A later leader that has fallen silent is not waited for a second time.
+        let is_heard = |voter| local.reaches(voter) && local.links.given_up_ms(voter) <= Some(failed_ms);
+        let has_others = local.configs.is_quorum(|voter| voter != local.me() && is_heard(voter));
         Some(self.began_ms + answer_ms).filter(|until_ms| has_others && local.now_ms < *until_ms)
     }
 

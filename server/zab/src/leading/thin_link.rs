@@ -13,15 +13,18 @@ impl Leader {
     /// Notes that `server` receives much faster from each of `faster` than from this leader.
     pub(crate) fn on_faster_links(&mut self, server: ServerId, faster: &[ServerId], local: &Local) {
         if local.configs.is_quorum(|voter| voter == server || faster.contains(&voter)) {
-            self.faster_links_ms.insert(server, local.now_ms);
+            for other in faster.iter().chain([&server]) {
+                // The link may be so full that a server cannot even connect to report.
+                if *other == server && self.intact_learner(server).is_some() || self.connection_with(*other).is_none() {
+                    self.faster_links_ms.insert(*other, local.now_ms);
+                }
+            }
         }
     }
 
     pub(super) fn gives_way_to_faster_links(&self, local: &mut Local) -> bool {
-        let has_reported = |voter| {
-            self.faster_links_ms.get(&voter).is_some_and(|at_ms| local.now_ms < at_ms + REPORT_MS)
-                && self.intact_learner(voter).is_some()
-        };
+        let has_reported =
+            |voter| self.faster_links_ms.get(&voter).is_some_and(|at_ms| local.now_ms < at_ms + REPORT_MS);
         let gives_way = local.configs.is_quorum(has_reported);
         if gives_way {
             local.failed_as_leader_ms = Some(local.now_ms);
