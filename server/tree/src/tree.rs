@@ -31,6 +31,9 @@ use crate::timeline;
 use crate::view::Views;
 use crate::znode::{NewZnode, Znode, ZnodeId};
 
+/// See [`Tree::data_bound`].
+const SHORT_DATA_BYTES: usize = 1024;
+
 /// Maximum number of znode versions of closed views that each txn frees. This is more than a txn usually creates, and
 /// few enough to take no noticeable time.
 const SWEEP_PER_TXN: usize = 64;
@@ -80,6 +83,8 @@ pub struct Tree {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sizes {
     pub(crate) data_bytes: usize,
+    /// Number of znodes with more than [`SHORT_DATA_BYTES`].
+    pub(crate) with_long_data: usize,
     pub(crate) path_bytes: usize,
     /// Names and data, as stored.
     pub(crate) body_bytes: usize,
@@ -301,6 +306,7 @@ impl Tree {
     pub(crate) fn add_usage(&mut self, id: ZnodeId, path: &str) {
         let znode = &self.slab[id];
         self.sizes.data_bytes += znode.bytes().len();
+        self.sizes.with_long_data += usize::from(znode.bytes().len() > SHORT_DATA_BYTES);
         self.sizes.body_bytes += znode.body_len();
         self.sizes.path_bytes += path.len();
         let usage = Usage::of(znode);
@@ -311,6 +317,7 @@ impl Tree {
     pub(crate) fn subtract_usage(&mut self, id: ZnodeId, path: &str) {
         let znode = &self.slab[id];
         self.sizes.data_bytes -= znode.bytes().len();
+        self.sizes.with_long_data -= usize::from(znode.bytes().len() > SHORT_DATA_BYTES);
         self.sizes.body_bytes -= znode.body_len();
         self.sizes.path_bytes -= path.len();
         let usage = Usage::default() - Usage::of(znode);
@@ -388,6 +395,15 @@ impl Tree {
     #[must_use]
     pub fn stat(&self, path: &str) -> Option<Stat> {
         self.lookup(path).map(|id| self.slab[id].stat())
+    }
+
+    /// At least the length of a znode's data. Needs no lookup while all data are short.
+    #[must_use]
+    pub fn data_bound(&self, path: &str) -> usize {
+        match self.sizes.with_long_data {
+            0 => SHORT_DATA_BYTES,
+            _ => self.lookup(path).map_or(0, |id| self.slab[id].bytes().len()),
+        }
     }
 
     #[must_use]

@@ -53,13 +53,13 @@ impl ReadAhead {
     }
 
     fn estimate_read(&self, op: &ReadOp, tree: &Tree) -> Option<usize> {
-        let stat = |path: &str| tree.stat(path).unwrap_or_default();
         let bytes = match op {
             ReadOp::Exists { .. } => 0,
-            ReadOp::Get { path } => self.largest_write_bytes.max(stat(path.as_str()).data_length as usize),
+            ReadOp::Get { path } => self.largest_write_bytes.max(tree.data_bound(path.as_str())),
             ReadOp::Children { with_data: true, .. } => PAGE_BYTES_MAX,
             ReadOp::Children { path, .. } | ReadOp::Blocker { path, .. } | ReadOp::ChildNames { path } => {
-                stat(path.as_str()).num_children as usize * ITEM_BYTES + self.all_writes_bytes
+                tree.stat(path.as_str()).map_or(0, |stat| stat.num_children as usize) * ITEM_BYTES
+                    + self.all_writes_bytes
             }
             ReadOp::GetAcl { path } | ReadOp::Access { path } => {
                 let acl = tree.acl(path.as_str());
