@@ -362,8 +362,10 @@ async fn long_poll_times_out() {
     let gateway = router(fake.client(), config);
     let waited = get(&gateway, "/v1/watch?path=/a&wait=50ms").await;
     assert_eq!(waited.json(), json!({"events": [], "next": "0x10"}));
-    // The response contains keep-alive whitespace.
-    assert!(waited.body.starts_with(b"{\"events\":[ "), "{waited:?}");
+    let mut waiting = Reader::open(&gateway, request("GET", "/v1/watch?path=/a&wait=1m")).await;
+    while !waiting.text.starts_with("{\"events\":[ ") {
+        assert!(waiting.read().await, "no keep-alive whitespace in {:?}", waiting.text);
+    }
     // An empty initial state is a complete response.
     assert_eq!(
         get(&gateway, "/v1/watch?path=/a&initial=true&wait=1m").await.json(),
