@@ -188,12 +188,12 @@ async fn holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_st
     let wan = Arc::new(Wan::new(3, link));
     let ensemble = Ensemble::start_with(EnsembleOptions { wan: Some(Arc::clone(&wan)), ..Default::default() });
     let mut workers = Workers::start(&[1, 2, 3].map(|id| ensemble.server(id).address("grpc")), None).await;
+    workers.hold(18, "worker", 6).await;
     for stall in [700, 1_400, 1_500, 2_500].map(Duration::from_millis) {
         wan.stand_still(stall);
         sleep(stall + Duration::from_millis(500)).await;
         ensemble.wait_until_converged().await;
     }
-    workers.hold(18, "worker", 6).await;
     let leader = ensemble.leader().await;
     let [at_leader, at_others] = [vec![leader], ensemble.others(leader)].map(|ids| ensemble.client(&ids).build());
     at_leader.create("/value", "").await.unwrap();
