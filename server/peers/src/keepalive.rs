@@ -86,6 +86,8 @@ impl<'a> Keepalive<'a> {
             && let Some(input) = self.route.set_round_trip(last.min(sample))
         {
             self.shared.sink.push(input);
+            // If two stalls have caused the change, the next answer takes it back.
+            self.timer.as_mut().reset(now);
         }
         if self.direction == Direction::Outgoing && !waited.is_zero() {
             self.route.on_silence_ended(sample.min(waited + self.interval), now);

@@ -70,7 +70,7 @@ pub(crate) struct Local {
     pub(crate) last_silence_ms: u64,
     /// When this server last stepped down because a quorum did not answer.
     pub(crate) failed_as_leader_ms: Option<u64>,
-    /// Until then, this server does not stand for election, because it has given way to faster links.
+    /// Until then, this server neither leads nor follows, because it has given way to faster links.
     pub(crate) abstains_until_ms: u64,
     /// A leader with a quorum has planned a synchronization in which this process took part.
     pub(crate) has_met_quorum: bool,

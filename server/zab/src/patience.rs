@@ -174,11 +174,12 @@ impl Patience {
     fn worthwhile_ms(&self, peer: ServerId) -> u64 {
         let transfer_ms =
             self.transfers.get(&peer).map_or(0, |peak| peak.value_ms(self.tick_ms, TRANSFER_HALF_LIFE_MS));
-        let election_ms = self.round_trips.get(&peer).map_or(0, |trips| ELECTION_ROUND_TRIPS * trips.shortest_ms);
-        let distance_ms = ROUND_TRIPS * self.round_trip_ms(peer).min(self.timing.patience_ms);
-        // No less than a full link needs without any false alarm.
-        (self.timing.sync_limit_ms * 5 / 2 + election_ms).max(2 * (self.timing.sync_limit_ms + distance_ms))
-            + transfer_ms
+        // Not the peak, which two stalls in a row can raise.
+        let RoundTrips { last_ms, shortest_ms, .. } = self.round_trips.get(&peer).copied().unwrap_or_default();
+        let (election_ms, distance_ms) =
+            (ELECTION_ROUND_TRIPS * shortest_ms, ROUND_TRIPS * last_ms.min(self.timing.patience_ms));
+        // No less than a full link needs for its round trips.
+        (self.timing.sync_limit_ms * 5 / 2 + election_ms).max(self.timing.sync_limit_ms + distance_ms) + transfer_ms
     }
 
     /// The limit of silence of a connection with `peer`.

@@ -16,6 +16,10 @@ impl Election {
     /// Without one, the vote of a quorum decides: at once if all reachable voters agree, otherwise after `finalize_ms`,
     /// because a better vote may still arrive.
     pub(super) fn decide(&mut self, local: &Local) -> Option<Transition> {
+        // A new leader would borrow this server's later records, through the thin link.
+        if local.now_ms < local.abstains_until_ms {
+            return None;
+        }
         if let Some(leader) = self.established_leader(local).or_else(|| self.elected_leader(local)) {
             return Some(Transition::Follow(leader));
         }
