@@ -162,7 +162,7 @@ impl ActiveSession<'_> {
             Phase::Closing => return Poll::Ready(Ok(self.send()?)),
             Phase::Ended => unreachable!("`run` ends the queue only after the last poll"),
         }
-        let mut has_message = false;
+        let (mut has_message, arrived_bytes) = (false, self.call.arrived_bytes());
         loop {
             let bytes = match self.call.poll_next(cx)? {
                 Poll::Ready(Some(bytes)) => bytes,
@@ -177,7 +177,10 @@ impl ActiveSession<'_> {
             self.session.report(|| self.shared.sink.push(Input::Message { connection, message }));
             has_message = true;
         }
-        self.note_contact(has_message);
+        // Bytes that have arrived long ago are no sign of life.
+        if has_message || self.call.arrived_bytes() > arrived_bytes {
+            self.note_contact(has_message);
+        }
         self.comparison.poll(cx);
         Poll::Pending
     }
