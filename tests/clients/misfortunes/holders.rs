@@ -191,8 +191,10 @@ async fn holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_st
     workers.hold(18, "worker", 6).await;
     for stall in [700, 1_400, 1_500, 2_500].map(Duration::from_millis) {
         wan.stand_still(stall);
-        sleep(stall + Duration::from_millis(500)).await;
+        sleep(stall).await;
         ensemble.wait_until_converged().await;
+        // Without time to reach a majority in between, two stalls would be one outage that no session of 6 s outlasts.
+        workers.all_keep_their_locks(1, &format!("a stall of {stall:?}")).await;
     }
     let leader = ensemble.leader().await;
     let [at_leader, at_others] = [vec![leader], ensemble.others(leader)].map(|ids| ensemble.client(&ids).build());
