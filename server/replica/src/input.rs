@@ -53,8 +53,8 @@ pub enum Control {
     /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so that
     /// the writes of the others wait less.
     Shared(bool),
-    /// Postpones the reads of these [waiting readers](crate::Workload::waiting_readers). Their clients first have to
-    /// read earlier replies. Otherwise the outboxes could exceed their limit.
+    /// Postpones the reads of these outboxes. Their clients first have to read earlier replies. Otherwise the outboxes
+    /// could exceed their limit.
     SuspendReads(BTreeSet<OutboxId>),
     /// Allows the postponed reads of an outbox again.
     ResumeReads(OutboxId),

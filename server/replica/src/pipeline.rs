@@ -96,7 +96,7 @@ pub(crate) struct Pipeline {
     ready: VecDeque<OutboxId>,
     /// Outboxes whose deferred requests can begin after this turn. Before that, the driver may suspend them.
     continuing: VecDeque<(OutboxId, u64)>,
-    /// Outboxes that were `ready` or `continuing`, but whose clients first have to read earlier replies.
+    /// Outboxes whose clients first have to read earlier replies.
     suspended: BTreeSet<OutboxId>,
     /// The last write of each outbox that was decided without a txn, by the state on which the decision is based. The
     /// reads before it must not show a later state.
@@ -290,7 +290,9 @@ impl Pipeline {
     pub(crate) fn next_local(&mut self) -> Option<(OutboxId, Tag, Request<LocalOp>, Arrival)> {
         while !self.budget.is_spent() {
             let outbox = self.ready.pop_front()?;
-            if let Some((tag, request, arrival)) = self.take_first_local(outbox) {
+            if !self.suspended.contains(&outbox)
+                && let Some((tag, request, arrival)) = self.take_first_local(outbox)
+            {
                 return Some((outbox, tag, request, arrival));
             }
         }
@@ -317,7 +319,7 @@ impl Pipeline {
         self.ready.iter().copied().chain(self.continuing.iter().map(|(outbox, _)| *outbox))
     }
 
-    /// Suspends the local requests of these outboxes, which are [ready](Self::ready).
+    /// Suspends the local requests of these outboxes.
     pub(crate) fn suspend(&mut self, outboxes: BTreeSet<OutboxId>) {
         // Suspended requests count towards a limit that all clients share. Above half of it, no others are suspended:
         // otherwise clients that never read could use up the limit.

@@ -9,7 +9,7 @@
 //! there are tenants, a tenant waits first if it has used up its share of these limits, and its writes wait while its
 //! window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`].
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica, Workload, limits};
@@ -314,6 +314,7 @@ impl Scheduler {
 
     /// The end of a turn: passes the replica's replies and events to their outboxes.
     pub fn deliver(&mut self, replica: &mut Replica, host: &mut impl Host, now: Now) {
+        let mut full = BTreeSet::new();
         let mut deliveries = replica.effects_mut().outbox.drain(..);
         while let Some(&(outbox, _)) = deliveries.as_slice().first() {
             // Consecutive deliveries to one outbox are pushed together.
@@ -325,6 +326,8 @@ impl Scheduler {
             } else if let Some(queue) = self.delivery_queues.get(&outbox) {
                 if queue.push(run, now.monotonic_ms, &mut self.lagged) {
                     self.lost.push(outbox);
+                } else if queue.is_full() {
+                    full.insert(outbox);
                 }
             } else {
                 // The client has disconnected.
@@ -335,7 +338,8 @@ impl Scheduler {
         let released = self.held.extract_if(.., |outbox| !replica.workload().defers_many(*outbox));
         released.filter_map(|outbox| self.delivery_queues.get(&outbox)).for_each(|queue| queue.release());
         let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());
-        let full = replica.workload().waiting_readers().filter(is_full).collect();
+        full.retain(|outbox| replica.workload().has_large_reads(*outbox));
+        full.extend(replica.workload().waiting_readers().filter(is_full));
         replica.step(Input::Control(Control::SuspendReads(full)), now);
     }
 

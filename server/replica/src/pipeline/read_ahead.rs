@@ -36,6 +36,10 @@ impl ReadAhead {
         !self.is_blocked && self.reply_bytes + first_bytes <= READ_AHEAD_BYTES_MAX
     }
 
+    pub(crate) fn is_large(&self) -> bool {
+        self.reply_bytes > READ_AHEAD_BYTES_MAX
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.reply_bytes == 0
     }

@@ -92,6 +92,12 @@ impl Workload<'_> {
         self.0.cx.agreement.zab.wake_ms().min(self.0.keep_alives.wake_ms())
     }
 
+    /// Whether the queued reads of an outbox have large replies. They may wait behind a write or a sync.
+    #[must_use]
+    pub fn has_large_reads(self, outbox: OutboxId) -> bool {
+        self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.read_ahead.is_large())
+    }
+
     /// The outboxes with reads that wait for the budget of the next turn.
     pub fn waiting_readers(self) -> impl Iterator<Item = OutboxId> {
         self.0.cx.pipeline.ready()
