@@ -68,6 +68,8 @@ export class Call implements Caller, Alarm, Follower {
   #retries?: Retries;
   /** The error of the last attempt, during the backoff, and while the call waits for another token. */
   #lastError?: QuorateError;
+  /** The last failure of an attempt, which may explain a timeout during the next one. */
+  #earlierFailure?: string;
   /** Whether the present attempt has a token that replaces a rejected one. */
   #hasNewerToken = false;
 
@@ -171,6 +173,7 @@ export class Call implements Caller, Alarm, Follower {
     const attempt = this.#attempt;
     this.#attempt = undefined;
     this.#wasSent ||= attempt?.isSent === true;
+    this.#earlierFailure = failure.message;
     const retries = this.#failures();
     const error = (this.#lastError = retries.record(failure));
     if (attempt && failure.reason === "AUTH_FAILED" && !this.#hasNewerToken) {
@@ -215,7 +218,7 @@ export class Call implements Caller, Alarm, Follower {
   #timeoutError(): QuorateError {
     // The server's rejection of the token says more than a timeout.
     if (this.#lastError?.reason === "AUTH_FAILED") return this.#lastError;
-    if (!this.#leaveQueue) return this.core.timeoutError(this.plan.timeoutMs);
+    if (!this.#leaveQueue) return this.core.timeoutError(this.plan.timeoutMs, this.#earlierFailure);
     const message = `the write was not sent, because the oldest of the last ${WINDOW} writes is still in flight`;
     return new QuorateError("TIMEOUT", message);
   }

@@ -59,10 +59,11 @@ export class Core {
   }
 
   /** Returns the error of a call that has reached its time limit. */
-  timeoutError(timeoutMs: number): QuorateError {
+  timeoutError(timeoutMs: number, earlierFailure?: string): QuorateError {
     if (this.pool.calls.lastFailure) return this.pool.calls.lastFailure;
     if (this.credentials.isWaiting) return new QuorateError("TIMEOUT", "the token function has not returned yet");
-    return new QuorateError("TIMEOUT", `the servers did not reply within ${timeoutMs} ms`);
+    const cause = earlierFailure ? `; an earlier attempt has failed: ${earlierFailure}` : "";
+    return new QuorateError("TIMEOUT", `the servers did not reply within ${timeoutMs} ms${cause}`);
   }
 
   close(): void {
