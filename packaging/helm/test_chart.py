@@ -18,6 +18,7 @@ RELEASES = ["eccdc6f0", "1bb3f034"]
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}
+OBSERVERS = {"observers": {"replicas": 2, "env": {"QUORATE_SUBSCRIBERS_MAX": 50_000}}}
 VALUES = {
     "default": {},
     "backups": {"replicas": 1, "separateNodes": False, "backups": ON},
@@ -141,6 +142,46 @@ def test_scaling_restarts_no_server():
     assert server_pod(render(VALUES["all"])) == server_pod(render(VALUES["all"] | {"replicas": 3}))
 
 
+@pytest.mark.parametrize("values", ["default", "all", "platform"])
+def test_observers_are_valid_and_leave_the_voters_alone(values):
+    before, after = render(VALUES[values]), render(VALUES[values] | OBSERVERS)
+    labels = after["StatefulSet/quorate-observers"]["spec"]["template"]["metadata"]["labels"]
+    assert labels["app.kubernetes.io/name"] == "quorate-observers"
+    assert {key for key in before if before[key] != after[key]} <= {"NetworkPolicy/quorate", "PodMonitor/quorate"}
+    added = [after[key] for key in sorted(after.keys() - before.keys())]
+    assert [manifest["kind"] for manifest in added] == ["PodDisruptionBudget", "Service", "Service", "StatefulSet"]
+    for manifest in added:
+        kubernetes_validate.validate(manifest, "1.28", strict=True)
+        selector = manifest["spec"]["selector"]
+        assert selector.get("matchLabels", selector) == {"app.kubernetes.io/name": "quorate-observers"}
+        assert "type" not in manifest["spec"]
+
+
+def test_policy_and_monitor_cover_observers():
+    manifests = render(VALUES["all"] | OBSERVERS)
+    both = {"key": "app.kubernetes.io/name", "operator": "In", "values": ["quorate", "quorate-observers"]}
+    policy = manifests["NetworkPolicy/quorate"]["spec"]
+    assert policy["podSelector"] == policy["ingress"][0]["from"][0]["podSelector"] == {"matchExpressions": [both]}
+    assert manifests["PodMonitor/quorate"]["spec"]["selector"] == policy["podSelector"]
+
+
+def test_observers_have_their_own_memory_and_variables():
+    manifests = render({"env": {"QUORATE_SUBSCRIBERS_MAX": 5, "QUORATE_PING_MS": 70}} | OBSERVERS)
+    [container] = manifests["StatefulSet/quorate-observers"]["spec"]["template"]["spec"]["containers"]
+    variables = {variable["name"]: variable.get("value") for variable in container["env"]}
+    assert (variables["QUORATE_SUBSCRIBERS_MAX"], variables["QUORATE_PING_MS"]) == ("50000", "70")
+    assert container["resources"]["limits"] == {"memory": "2Gi"}
+
+
+@pytest.mark.parametrize("name", ["x" * 42, "x" * 43, "x" * 32 + "-" + "x" * 19])
+def test_script_and_chart_agree_on_the_name_of_the_observers(name):
+    manifests = render({"fullnameOverride": name} | OBSERVERS)
+    definitions = manifests[f"ConfigMap/{name}"]["data"]["membership"].rsplit("\ncase ", 1)[0]
+    script = f"HOSTNAME={name}-1\n{definitions}\necho $observers_name $first_observer"
+    observers, first = subprocess.check_output(["bash", "-c", script], text=True).split()
+    assert manifests[f"StatefulSet/{observers}"]["spec"]["ordinals"] == {"start": int(first)}
+
+
 def test_variables_of_the_user_replace_those_of_the_chart():
     env = {"QUORATE_INSECURE": False, "QUORATE_SNAPSHOT_RECORDS": 2_000_000}
     variables = server_pod(render({"env": env}))["spec"]["containers"][0]["env"]
@@ -246,6 +287,7 @@ def test_defaults_of_the_release_give_the_same(released, tmp_path):
     shutil.copytree(CHART, tmp_path, dirs_exist_ok=True)
     shutil.copy(released / "values.yaml", tmp_path)
     assert render(VALUES["all"], chart=tmp_path) == render(VALUES["all"])
+    assert render(OBSERVERS, chart=tmp_path) == render(OBSERVERS)
 
 
 def test_two_releases_share_no_resource():
@@ -254,7 +296,14 @@ def test_two_releases_share_no_resource():
 
 @pytest.mark.parametrize(
     ("values", "error"),
-    [({"replica": 5}, "replica"), ({"backups": {"keep": 0}}, "keep"), ({"tokens": ON}, "needs tls.enabled")],
+    [
+        ({"replica": 5}, "replica"),
+        ({"backups": {"keep": 0}}, "keep"),
+        ({"tokens": ON}, "needs tls.enabled"),
+        ({"observers": {"replicas": 156}}, "155"),
+        (OBSERVERS | {"replicas": 101}, "at most 100"),
+        (OBSERVERS | {"env": {"QUORATE_MEMBER": "1=a:7182"}}, "remove QUORATE_MEMBER"),
+    ],
 )
 def test_wrong_values_are_refused(values, error):
     result = helm(values, "template")

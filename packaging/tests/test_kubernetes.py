@@ -51,7 +51,8 @@ class Ensemble:
         self.namespace = uuid.uuid4().hex
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         cluster.call("POST", "namespaces", {"metadata": {"name": self.namespace, "labels": labels}})
-        for name, hosts in ("quorate-tls", [*SERVERS, "quorate"]), ("quorate-peer-tls", SERVERS):
+        servers = [*SERVERS, f"*.quorate-observers-servers.{self.namespace}.svc"]
+        for name, hosts in ("quorate-tls", [*servers, "quorate", "quorate-observers"]), ("quorate-peer-tls", servers):
             certificates = create_certificates(directory / name, hosts)
             files = {file: (certificates / file).read_text() for file in ("tls.crt", "tls.key", "ca.crt")}
             self.call("POST", "secrets", {"metadata": {"name": name}, "stringData": files})
@@ -62,7 +63,7 @@ class Ensemble:
     def run(self, program: str, *arguments: str | Path) -> str:
         return run(program, f"--namespace={self.namespace}", *arguments)
 
-    def quorate(self, *arguments: str, pod: int = 1) -> str:
+    def quorate(self, *arguments: str, pod: int | str = 1) -> str:
         return self.run("kubectl", "exec", f"quorate-{pod}", "--", "quorate", *arguments)
 
     def members(self) -> dict:
@@ -81,7 +82,8 @@ class Ensemble:
 
     def provide_volumes(self, replicas: int) -> None:
         """Does the work of a storage class. The kubelet applies `fsGroup` to volumes of the type `local`."""
-        for claim in "quorate-backups", *(f"data-quorate-{number}" for number in range(1, replicas + 1)):
+        pods = [*range(1, replicas + 1), "observers-101", "observers-102"]
+        for claim in "quorate-backups", *(f"data-quorate-{pod}" for pod in pods):
             if (self.directory / claim).exists():
                 continue
             (self.directory / claim).mkdir()
@@ -300,6 +302,39 @@ def test_manifests_scale_with_kubectl(ensemble: Ensemble, directory: str) -> Non
     ensemble.wait_for(3)
     ensemble.scale(4)
     ensemble.wait_for(4)
+
+
+@pytest.mark.parametrize("security", ["tokens", "plain"])
+def test_observers_join_and_leave(ensemble: Ensemble, security: str) -> None:
+    def scale(count: int) -> None:
+        ensemble.install(VALUES[security] | {"observers": {"replicas": count, "resources": ONE_NODE["resources"]}}, 3)
+        wait_until(lambda: ensemble.ids("observer") == list(range(101, 101 + count)))
+
+    def wait_for_observer(number: int) -> None:
+        path = ensemble.quorate("create", "--sequential", "/seen-").strip()
+        wait_until(lambda: is_ready(ensemble.call("GET", f"pods/quorate-observers-{number}")))
+        wait_until(lambda: ensemble.quorate("stat", path, pod=f"observers-{number}"))
+
+    def voters() -> list[str]:
+        return [ensemble.pod(number)["status"]["containerStatuses"][0]["containerID"] for number in (1, 2, 3)]
+
+    scale(1)
+    wait_for_observer(101)
+    before = voters()
+    # The third observer gets no volume, so it cannot remove itself later.
+    scale(3)
+    wait_for_observer(102)
+    ensemble.quorate("ls", "/", "--server=quorate-observers:7181")
+    version = ensemble.members()["version"]
+    ensemble.run("kubectl", "delete", "pod/quorate-observers-102", "--grace-period=1")
+    wait_for_observer(102)
+    assert ensemble.members()["version"] == version
+    ensemble.quorate("reconfig", "--add", "101=participant")
+    wait_until(lambda: ensemble.ids("participant") == [1, 2, 3])
+    for count in 1, 0, 1:
+        scale(count)
+    wait_for_observer(101)
+    assert voters() == before
 
 
 def test_restarts_change_no_member(ensemble: Ensemble) -> None:

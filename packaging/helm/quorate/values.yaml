@@ -27,6 +27,20 @@ resources:
   # About 3/4 of this limit is for znodes.
   limits: {memory: 1Gi}
 
+# Servers without a vote, for subscribers. Except for these values and `separateNodes`, they are like the other servers.
+observers:
+  replicas: 0
+  # An observer holds all znodes, and its subscribers.
+  resources:
+    requests: {cpu: 500m, memory: 2Gi}
+    limits: {memory: 2Gi}
+  # Adds to `env`, and replaces variables with the same name.
+  env: {}
+  # The service for subscribers, NAME-observers.
+  service:
+    type: ""
+    annotations: {}
+
 # TLS for clients and between servers. The secrets have the keys tls.crt, tls.key and ca.crt, as from cert-manager.
 tls:
   enabled: false

@@ -15,9 +15,19 @@ data:
     #
     # Only `replicas` decides, so a pod that is restarted, evicted or lost stays a member. All pods try the same
     # change of one version of the configuration, and one succeeds. With QUORATE_MEMBER, the script changes no member.
+    #
+    # The voters do the same for the stateful set of observers, so that its last pod and dead pods are removed, too. In the
+    # pod of an observer, OBSERVER_OF names the stateful set of the voters, and the script only starts the server.
     set -uo pipefail
 
-    set_name=${HOSTNAME%-*}
+    set_name=${OBSERVER_OF:-${HOSTNAME%-*}}
+    # As in the chart's templates.
+    first_observer=101
+    observers_name=$set_name-observers
+    if ((${#observers_name} > 52)); then
+        observers_name=${set_name:0:33}
+        observers_name=${observers_name%-}-$(printf %s "$set_name" | sha256sum | head --bytes=8)-observers
+    fi
     account=/var/run/secrets/kubernetes.io/serviceaccount
     interval_seconds=3
     # The last known `replicas`.
@@ -29,15 +39,31 @@ data:
         echo "$set_name-$1.$set_name-servers:7182"
     }
 
+    # With the namespace, because a wildcard in a certificate needs at least two labels after it.
+    address_of_observer() {
+        echo "$observers_name-$1.$observers_name-servers.${POD_NAMESPACE:-}.svc:7182"
+    }
+
+    # Prints `replicas` of a stateful set, or `missing` if the API says that there is no such set.
+    ask_for_scale() {
+        local scale url=https://kubernetes.default.svc/apis/apps/v1
+        url+="/namespaces/$(< $account/namespace)/statefulsets/$1/scale"
+        if ! scale=$(wget --quiet --output-document=- --header="Authorization: Bearer $(< $account/token)" \
+            --content-on-error --ca-certificate=$account/ca.crt --no-proxy --timeout=3 --tries=3 "$url?pretty=false"); then
+            [[ $scale == *'"reason":"NotFound"'* ]] && echo missing
+        elif [[ $scale =~ \"spec\":\{\"replicas\":([1-9][0-9]*) ]]; then
+            echo "${BASH_REMATCH[1]}"
+        else
+            echo 0
+        fi
+    }
+
     # Prints and records `replicas`. It is 0 while the ensemble is stopped, which leaves its members as they are.
     ask_for_replicas() {
-        local scale url=https://kubernetes.default.svc/apis/apps/v1
-        url+="/namespaces/$(< $account/namespace)/statefulsets/$set_name/scale"
-        scale=$(wget --quiet --output-document=- --header="Authorization: Bearer $(< $account/token)" \
-            --ca-certificate=$account/ca.crt --no-proxy --timeout=3 --tries=3 "$url?pretty=false") || return 1
-        if ! [[ $scale =~ \"spec\":\{\"replicas\":([1-9][0-9]*) ]]; then echo 0; return; fi
-        [ "$(cat $record 2> /dev/null)" = "${BASH_REMATCH[1]}" ] || echo "${BASH_REMATCH[1]}" 2> /dev/null > $record
-        echo "${BASH_REMATCH[1]}"
+        local count
+        count=$(ask_for_scale "$set_name") && [ "$count" != missing ] || return 1
+        ((count == 0)) || [ "$(cat $record 2> /dev/null)" = "$count" ] || echo "$count" 2> /dev/null > $record
+        echo "$count"
     }
 
     # Sets `replicas`. A server with data also starts while Kubernetes does not answer, because its data names the members.
@@ -57,6 +83,7 @@ data:
     # Sets `version`, and for each pod that is a member `states[ID]`: `voter`, `observer`, `candidate` for an
     # observer that is up to date, or `foreign` at another address. Sets `quorum`, and `others` and `others_up` to the
     # numbers of the other voters, and of those among them that can vote now. Fails without a leader, and during a change.
+    # Pods of the set of observers are `foreign`, and have their membership in `observers[ID]`.
     read_members() {
         local json member id
         if ! json=$(quorate members --output json 2>&1); then
@@ -66,7 +93,7 @@ data:
         fi
         [[ $json =~ \"version\":\"([^\"]+)\",\"pending_version\":null,\"quorum\":([0-9]+).*\"leader_id\":[0-9] ]] || return 1
         version=${BASH_REMATCH[1]} quorum=${BASH_REMATCH[2]} others=0 others_up=0
-        states=()
+        states=() observers=()
         while read -r member; do
             id=${member%%,*}
             id=${id##*:}
@@ -76,6 +103,9 @@ data:
             fi
             if [[ $member =~ \"peer\":\"([^\"]+) && ${BASH_REMATCH[1]} != "$(address_of "$id")" ]]; then
                 states[id]=foreign
+                if [[ ${BASH_REMATCH[1]} == "$(address_of_observer "$id")" && $member =~ \"membership\":\"(observer|participant) ]]; then
+                    observers[id]=${BASH_REMATCH[1]}
+                fi
                 continue
             fi
             case $member in
@@ -84,6 +114,21 @@ data:
                 *'"membership":"observer"'*) states[id]=observer ;;
             esac
         done < <(grep --only-matching '"server_id":[^}]*' <<< "$json")
+    }
+
+    # Adds to `changes` what the set of observers needs. Without an answer of the API, the observers stay as they are.
+    plan_observers() {
+        local count end id
+        count=$(ask_for_scale "$observers_name") || return
+        end=$((first_observer + ${count/missing/0}))
+        for ((id = first_observer; id < end && id <= 255; id++)); do
+            if [[ -z ${states[id]:-} || ${observers[id]:-} == participant ]]; then
+                changes+=(--add "$id=$(address_of_observer "$id"):observer")
+            fi
+        done
+        for id in "${!observers[@]}"; do
+            if ((id >= end)); then changes+=(--remove "$id"); fi
+        done
     }
 
     # Makes one change. A new pod is an observer until it is up to date, so one that cannot start counts in no quorum.
@@ -100,6 +145,7 @@ data:
         for id in "${!states[@]}"; do
             if ((id > replicas)) && [ "${states[id]}" != foreign ]; then changes+=(--remove "$id"); fi
         done
+        ((${#changes[@]} > 0)) || plan_observers
         ((${#changes[@]} > 0)) || return
         echo "membership: replicas is $replicas: quorate reconfig ${changes[*]}" >&2
         quorate reconfig --if-version "$version" "${changes[@]}" > /dev/null
@@ -120,8 +166,13 @@ data:
         # The first process of a container ignores signals for which it has no handler.
         trap exit TERM
         wait_for_replicas
-        for ((id = 1; id <= replicas || id <= QUORATE_SERVER_ID; id++)); do members+=("$id=$(address_of "$id")"); done
-        while sleep $interval_seconds; do adjust_members; done &
+        if [ -n "${OBSERVER_OF:-}" ]; then
+            members=("$QUORATE_SERVER_ID=$(address_of_observer "$QUORATE_SERVER_ID"):observer")
+        else
+            ((replicas >= QUORATE_SERVER_ID)) || replicas=$QUORATE_SERVER_ID
+            while sleep $interval_seconds; do adjust_members; done &
+        fi
+        for ((id = 1; id <= replicas; id++)); do members+=("$id=$(address_of "$id")"); done
         QUORATE_MEMBER=$(IFS=,; echo "${members[*]}") exec "$@"
     }
 

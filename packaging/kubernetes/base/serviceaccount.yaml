@@ -1,5 +1,5 @@
 # Generated from the chart by packaging/helm/write-manifests.
-# The pods may read `replicas` of their stateful set, and nothing else.
+# The pods may read `replicas` of the stateful sets of voters and observers, and nothing else.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -12,7 +12,7 @@ metadata:
 rules:
 - apiGroups: [apps]
   resources: [statefulsets/scale]
-  resourceNames: [quorate]
+  resourceNames: [quorate, quorate-observers]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

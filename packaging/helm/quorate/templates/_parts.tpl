@@ -42,9 +42,9 @@ metadata:
   {{- include "quorate.optional" $fields | trim | nindent 2 }}
 {{- end }}
 
-{{/* Labels of the servers. Kubernetes refuses to change the selector of a stateful set. */}}
+{{/* Labels of the voters, or of the observers. Kubernetes refuses to change the selector of a stateful set. */}}
 {{- define "quorate.labels" -}}
-{app.kubernetes.io/name: {{ include "quorate.name" . }}}
+{app.kubernetes.io/name: {{ include "quorate.setName" . }}}
 {{- end }}
 
 {{- define "quorate.zookeeperPort" -}}

@@ -8,6 +8,9 @@ QUORATE_HTTP: 0.0.0.0:7180
 QUORATE_GRPC: 0.0.0.0:7181
 QUORATE_HEALTH: 0.0.0.0:7183
 QUORATE_BACKUP_LABEL: $(POD_NAMESPACE)/{{ $name }}
+{{- if .isObserver }}
+OBSERVER_OF: {{ $name }}
+{{- end }}
 {{- if not (or .Values.envFrom (pick .Values.env "QUORATE_CONFIG" "QUORATE_ZOOKEEPER_CONFIG")) }}
 # Behind a sidecar or a load balancer, all clients have one address.
 QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS: "0"
@@ -21,7 +24,8 @@ QUORATE_TLS_CLIENT_CA: /tls/ca.crt
 QUORATE_PEER_TLS_CERT: /peer-tls/tls.crt
 QUORATE_PEER_TLS_KEY: /peer-tls/tls.key
 QUORATE_PEER_TLS_CA: /peer-tls/ca.crt
-QUORATE_SERVER: https://{{ $name }}-$(QUORATE_SERVER_ID).{{ $name }}-servers:7181
+{{- $set := include "quorate.setName" . }}
+QUORATE_SERVER: https://{{ $set }}-$(QUORATE_SERVER_ID).{{ $set }}-servers{{ if .isObserver }}.$(POD_NAMESPACE).svc{{ end }}:7181
 {{ include "quorate.clientVariables" . }}
 {{- else }}
 QUORATE_ZOOKEEPER: 0.0.0.0:2181
@@ -63,10 +67,12 @@ spec:
     {{- include "quorate.containerSettings" . | nindent 4 }}
     command: [bash, /chart/membership, start, /docker-entrypoint.sh]
     args: [quorate, serve]
+    {{- if not .isObserver }}
     lifecycle:
       preStop:
         exec:
           command: [bash, /chart/membership, stop]
+    {{- end }}
     env:
     - name: QUORATE_SERVER_ID
       valueFrom:

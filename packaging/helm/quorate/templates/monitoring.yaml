@@ -8,7 +8,7 @@ kind: PodMonitor
 {{ include "quorate.metadata" (list . $name .Values.monitoring.labels nil) }}
 spec:
   selector:
-    matchLabels: {{ include "quorate.labels" . }}
+    {{ include "quorate.allServers" . }}
   podMetricsEndpoints:
   - port: health
     interval: 15s

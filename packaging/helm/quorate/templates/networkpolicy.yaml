@@ -5,13 +5,13 @@ kind: NetworkPolicy
 {{ include "quorate.metadata" (list . (include "quorate.name" .) nil nil) }}
 spec:
   podSelector:
-    matchLabels: {{ include "quorate.labels" . }}
+    {{ include "quorate.allServers" . }}
   policyTypes: [Ingress]
   ingress:
   # Servers
   - from:
     - podSelector:
-        matchLabels: {{ include "quorate.labels" . }}
+        {{ include "quorate.allServers" . }}
     ports:
     - port: peer
   # Clients

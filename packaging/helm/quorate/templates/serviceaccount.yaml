@@ -1,5 +1,5 @@
 {{- $name := include "quorate.name" . -}}
-# The pods may read `replicas` of their stateful set, and nothing else.
+# The pods may read `replicas` of the stateful sets of voters and observers, and nothing else.
 apiVersion: v1
 kind: ServiceAccount
 {{ include "quorate.metadata" (list . $name nil (.Values.serviceAccount).annotations) }}
@@ -10,7 +10,7 @@ kind: Role
 rules:
 - apiGroups: [apps]
   resources: [statefulsets/scale]
-  resourceNames: [{{ $name }}]
+  resourceNames: [{{ $name }}, {{ include "quorate.observersName" . }}]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,4 +1,5 @@
-{{- $name := include "quorate.name" . -}}
+{{- define "quorate.services" -}}
+{{- $name := include "quorate.setName" . -}}
 {{- $labels := include "quorate.labels" . | fromYaml -}}
 {{- /* A service mesh would take the protocol from the name of the port. */ -}}
 {{- $opaque := ternary ", appProtocol: tcp" "" .Values.tls.enabled -}}
@@ -26,3 +27,5 @@ spec:
   publishNotReadyAddresses: true
   ports:
   - {name: peer, port: 7182}
+{{- end -}}
+{{ include "quorate.forEachSet" (list . "quorate.services") }}

@@ -1,7 +1,8 @@
-{{- $name := include "quorate.name" . -}}
+{{- define "quorate.statefulSet" -}}
+{{- $name := include "quorate.setName" . -}}
 {{- $pod := include "quorate.serverPod" . -}}
 {{- $checksum := dict "quorate/pod-checksum" (fromYaml $pod | toJson | sha256sum | trunc 16) -}}
-{{- include "quorate.checkUpdate" (list . $checksum) -}}
+{{- if not .isObserver }}{{ include "quorate.checkUpdate" (list . $checksum) }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "quorate.metadata" (list . $name (include "quorate.labels" . | fromYaml) $checksum) }}
@@ -10,8 +11,8 @@ spec:
   selector:
     matchLabels: {{ include "quorate.labels" . }}
   serviceName: {{ $name }}-servers
-  # The ids of servers begin at 1.
-  ordinals: {start: 1}
+  # The ids of voters begin at 1, those of observers at 101.
+  ordinals: {start: {{ if .isObserver }}101{{ else }}1{{ end }}}
   # A new ensemble waits for all of its servers, so the first pod would never become ready alone.
   podManagementPolicy: Parallel
   # Nothing in the template depends on `replicas`, so scaling restarts no server.
@@ -22,3 +23,5 @@ spec:
       name: data
     spec:
       {{- include "quorate.claim" .Values.storage | nindent 6 }}
+{{- end -}}
+{{ include "quorate.forEachSet" (list . "quorate.statefulSet") }}

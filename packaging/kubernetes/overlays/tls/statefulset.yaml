@@ -13,7 +13,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
   serviceName: quorate-servers
-  # The ids of servers begin at 1.
+  # The ids of voters begin at 1, those of observers at 101.
   ordinals: {start: 1}
   # A new ensemble waits for all of its servers, so the first pod would never become ready alone.
   podManagementPolicy: Parallel
