@@ -1943,7 +1943,7 @@ paths:
       description: |-
         Server-sent events without names: the holders now, and again when they have changed. Each event has the whole state,
         so after an interruption just send the request again. A holder that keeps the lock for only some milliseconds may be
-        skipped. Requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503 and 504.
+        skipped. Requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
       operationId: observeLock
       parameters:
       - name: path
@@ -4639,7 +4639,7 @@ paths:
         which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
         its last id. Browsers send this id as `Last-Event-ID` automatically; other clients may use `from`. If the timeline
         has changed, a stream with `Last-Event-ID` starts with a `reset`. Browsers do not reconnect after an error. So
-        requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503 and 504.
+        requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
 
         The stream also ends when the caller's token expires. With a newer token it can be resumed; with the same token the
         response is 401.
@@ -8354,12 +8354,28 @@ components:
           format: int64
           description: Its `memory_limit`; null if it has none.
           minimum: 0
+        memory_uses:
+          type: object
+          description: The bytes that the process uses for each purpose, by its own estimate. Empty if it has an earlier release.
+          additionalProperties:
+            type: integer
+            format: int64
+            minimum: 0
+          propertyNames:
+            type: string
         process_memory_bytes:
           type:
           - integer
           - 'null'
           format: int64
           description: Resident memory of the process; null if it is not known.
+          minimum: 0
+        process_memory_limit_bytes:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The memory within which the process stays; null if there is no limit.
           minimum: 0
         quotas_exceeded:
           type: integer

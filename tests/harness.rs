@@ -8,6 +8,7 @@ mod binary;
 mod certificates;
 mod collector;
 mod continuous_writer;
+mod crowd;
 mod ensemble;
 mod faults;
 mod gateway;
@@ -27,6 +28,7 @@ pub use binary::{cargo, examples_dir, quorate_command, released_binary, server_b
 pub use certificates::{CertificateAuthority, CertificateFiles};
 pub use collector::{Collector, KeyValue, Span, SpanEvent};
 pub use continuous_writer::{ContinuousWriter, longest_gap};
+pub use crowd::{Crowd, EventStreams, Tally};
 pub use ensemble::{Ensemble, EnsembleOptions};
 pub use faults::{FaultCounts, Faults, FileKinds};
 pub use gateway::Gateway;

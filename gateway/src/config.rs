@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_net::subscribers::Subscribers;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -60,9 +61,10 @@ pub struct Config {
     /// Maximum number of concurrent requests; more are rejected with THROTTLED. If the gateway passes tokens on, each
     /// caller can have at most half of the requests that other callers leave free.
     pub requests_max: usize,
-    /// Maximum number of open event streams, tree streams and snapshots; more are rejected with THROTTLED. Each holds
-    /// buffers.
+    /// Maximum number of tree streams and snapshots, and as many waits for locks; more are rejected with THROTTLED.
     pub open_streams_max: usize,
+    /// Counts event streams and long polls, together with the subscribers of other APIs of the process.
+    pub subscribers: Subscribers,
     /// Maximum number of watches on one event stream. Each watch makes the event ids longer.
     pub stream_watches_max: usize,
     /// Maximum interval between messages on an event stream. If there are no events, the gateway sends a message
@@ -77,6 +79,9 @@ pub struct Config {
     pub connections_max: usize,
     /// Maximum number of open connections of one client address; more are closed at once. Default: no limit.
     pub connections_per_address_max: Option<usize>,
+    /// The port is for probes. The last connections that its limits allow serve one request each, so that clients that
+    /// keep their connections cannot lock others out.
+    pub is_for_probes: bool,
     /// Connection permits that this listener shares with other listeners of its process. Unlimited by default.
     pub shared_connections: Arc<Semaphore>,
     /// Handshake before HTTP on each connection, such as TLS. Default: none.
@@ -135,12 +140,14 @@ impl Default for Config {
             body_timeout: Duration::from_secs(20),
             requests_max: 4_096,
             open_streams_max: 10_000,
+            subscribers: Subscribers::default(),
             stream_watches_max: 32,
             keep_alive: Duration::from_secs(10),
             session_timeout: Duration::from_secs(30),
             ready_timeout: Duration::from_secs(1),
             connections_max: 20_000,
             connections_per_address_max: None,
+            is_for_probes: false,
             shared_connections: Arc::new(Semaphore::new(Semaphore::MAX_PERMITS)),
             handshake: None,
             header_timeout: Duration::from_secs(60),

@@ -1,6 +1,6 @@
 //! Encoding of watch events as server-sent events, JSON lines or one JSON document.
 //!
-//! Each event is encoded once, into one buffer for the stream; all events that are ready are sent in one chunk.
+//! Streams copy the text of [recent events](recent) from each other; all events that are ready are sent in one chunk.
 //!
 //! A client that sends the id of an event resumes after that event. On request, and after a reset, a watch begins with
 //! its initial state: one event for each existing znode. These events have no id, so a client that is interrupted
@@ -8,27 +8,28 @@
 
 pub(crate) mod event_source;
 pub(crate) mod event_stream;
+mod recent;
 pub(crate) mod watch_position;
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind};
 use quorate_json::{Encoding, Hex, StatDocument};
+use quorate_net::subscribers::{Subscribers, random_part};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
 use self::watch_position::WatchPosition;
+use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::problem::Problem;
 use crate::representation::{data_text, write_json};
 
 /// Size from which a chunk is sent even if more events are ready, so that one stream does not delay other connections.
 const CHUNK_BYTES: usize = 64 * 1024;
-
-/// Tells browsers to wait 1 s before they reconnect.
-pub(crate) const RETRY: &[u8] = b"retry: 1000\n\n";
 
 const DOCUMENT_HEAD: &[u8] = br#"{"events":["#;
 
@@ -45,11 +46,11 @@ pub(crate) enum EventFormat {
 
 impl EventFormat {
     /// The beginning of the stream.
-    fn head(self) -> &'static [u8] {
+    fn head(self, subscribers: &Subscribers) -> BytesMut {
         match self {
-            EventFormat::EventStream => RETRY,
-            EventFormat::Lines => b"",
-            EventFormat::Document => DOCUMENT_HEAD,
+            EventFormat::EventStream => retry(subscribers),
+            EventFormat::Lines => BytesMut::new(),
+            EventFormat::Document => DOCUMENT_HEAD.into(),
         }
     }
 
@@ -229,8 +230,8 @@ pub(crate) struct EventEncoder {
 }
 
 impl EventEncoder {
-    pub(crate) fn new(watches: Vec<TrackedWatch>, format: EventFormat, metrics: Metrics) -> EventEncoder {
-        let buffer = BytesMut::from(format.head());
+    pub(crate) fn new(watches: Vec<TrackedWatch>, format: EventFormat, config: &Config) -> EventEncoder {
+        let (buffer, metrics) = (format.head(&config.subscribers), config.metrics.clone());
         EventEncoder { watches, format, item_count: 0, id: String::new(), timeline: None, buffer, metrics }
     }
 
@@ -357,6 +358,14 @@ impl EventEncoder {
             EventKind::Created | EventKind::Deleted | EventKind::Changed if is_child => "children",
             kind => kind.as_str(),
         };
+        // With several watches the id differs between streams, and in a document the comma does.
+        let is_common = !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
+        let form = recent::Form { format: self.format, timeline: self.timeline, is_child, with_data };
+        if is_common && recent::copy(event, form, &mut self.buffer) {
+            self.item_count += 1;
+            return;
+        }
+        let start = self.buffer.len();
         self.write_id();
         // Deletions have no data, not even null.
         let has_data = with_data && event.kind != EventKind::Deleted;
@@ -381,6 +390,16 @@ impl EventEncoder {
             (event_name, id),
             &ItemDocument::Event(document),
         );
+        if is_common {
+            recent::keep(event, form, &self.buffer[start..]);
+        }
+    }
+
+    /// Repeats the present position, before the stream ends although its watches work.
+    pub(crate) fn push_last_bookmark(&mut self) {
+        if let Some(WatchPosition { zxid, .. }) = self.watches[0].position {
+            self.push_bookmark(0, zxid);
+        }
     }
 
     fn push_bookmark(&mut self, index: usize, zxid: u64) {
@@ -417,9 +436,17 @@ impl EventEncoder {
     }
 }
 
+/// Tells a browser to wait a second before it reconnects, and a random time that grows with the crowd that would come
+/// back with it.
+pub(crate) fn retry(subscribers: &Subscribers) -> BytesMut {
+    let others = subscribers.count().saturating_sub(1) as u64;
+    let spread = Duration::from_millis((10 * others).min(1_000) + others / 10);
+    format!("retry: {}\n\n", 1_000 + random_part(spread).as_millis()).as_str().into()
+}
+
 /// Encodes an empty event stream that states `problem` as the reason for its end.
-pub(crate) fn encode_empty_stream(problem: &Problem) -> Bytes {
-    let mut stream = BytesMut::from(RETRY);
+pub(crate) fn encode_empty_stream(problem: &Problem, subscribers: &Subscribers) -> Bytes {
+    let mut stream = retry(subscribers);
     write_reason(&mut stream, problem);
     stream.freeze()
 }

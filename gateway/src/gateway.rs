@@ -10,10 +10,12 @@ use std::sync::{Arc, OnceLock};
 
 use axum::extract::{ConnectInfo, FromRequestParts};
 use bytes::Bytes;
-use http::header::{HeaderMap, HeaderValue};
+use http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use http::request::Parts;
 use prometheus_client::registry::Registry;
 use quorate_client::Client;
+use quorate_net::memory::{Charge, PROCESS, Use};
+use quorate_net::subscribers::Subscriber;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::caller::authorization::Authorization;
@@ -27,6 +29,18 @@ use crate::openapi;
 use crate::openapi::docs;
 use crate::problem::{Limit, Problem, Rejection};
 use crate::serve::stream_registry::StreamRegistry;
+
+/// Estimated memory of a subscriber, and what its credentials and each of its paths add.
+const SUBSCRIBER_BYTES: usize = 11 * 1024;
+const CALLER_BYTES: usize = 2 * 1024;
+const PATH_BYTES: usize = 512;
+/// Estimated memory of a request that waits for a lock.
+const WAIT_BYTES: usize = 16 * 1024;
+/// Estimated memory of a tree or a snapshot that is streamed: a decoded message, and the state of the compression.
+const TREE_BYTES: usize = 512 * 1024;
+
+/// Counts a stream or a wait, and its memory.
+pub(crate) type StreamPermit = (OwnedSemaphorePermit, Charge);
 
 /// A handle to the state that all routes share, with a client.
 #[derive(Clone)]
@@ -48,8 +62,10 @@ pub(crate) struct GatewayState {
     pub(crate) body_byte_permits: Arc<Semaphore>,
     /// One permit for each byte of a large response until the client has read the whole response.
     pub(crate) response_byte_permits: Arc<Semaphore>,
-    /// One permit for each open event stream, tree stream or snapshot.
-    pub(crate) stream_permits: Arc<Semaphore>,
+    /// One permit for each open tree stream or snapshot.
+    stream_permits: Arc<Semaphore>,
+    /// One permit for each request that waits for a lock.
+    wait_permits: Arc<Semaphore>,
     pub(crate) stream_registry: StreamRegistry,
     /// Source of `/metrics`.
     pub(crate) exposition: Exposition,
@@ -71,6 +87,7 @@ impl Gateway {
             body_byte_permits: Arc::new(Semaphore::new(config.all_bodies_bytes_max.min(Semaphore::MAX_PERMITS))),
             response_byte_permits: Arc::new(Semaphore::new(config.responses_bytes_max.min(Semaphore::MAX_PERMITS))),
             stream_permits: Arc::new(Semaphore::new(config.open_streams_max.min(Semaphore::MAX_PERMITS))),
+            wait_permits: Arc::new(Semaphore::new(config.open_streams_max.min(Semaphore::MAX_PERMITS))),
             stream_registry: StreamRegistry::new(config.idle_reader_timeout()),
             exposition: config.exposition.clone().unwrap_or_else(|| {
                 let mut registry = Registry::with_prefix("quorate");
@@ -98,6 +115,7 @@ impl Gateway {
             body_byte_permits: Arc::clone(&self.body_byte_permits),
             response_byte_permits: Arc::clone(&self.response_byte_permits),
             stream_permits: Arc::clone(&self.stream_permits),
+            wait_permits: Arc::clone(&self.wait_permits),
             stream_registry: StreamRegistry::new(self.config.idle_reader_timeout()),
             exposition: self.exposition.clone(),
             cors: Cors::new(self.config.cors_origins.clone()),
@@ -171,19 +189,40 @@ impl Gateway {
         if self.state.config.is_read_only { Err(Problem::rejection(Rejection::ReadOnly, detail)) } else { Ok(()) }
     }
 
-    /// Acquires a permit for an open stream.
-    pub(crate) fn acquire_stream_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
-        let streams_max = self.state.config.open_streams_max;
-        self.state.stream_permits.clone().try_acquire_owned().map_err(|_| {
-            let limit = Limit { name: "streams", quota: streams_max, unit: "concurrent-requests" };
-            Problem::at_limit(limit, format!("the limit of {streams_max} open streams is reached; retry later"))
-        })
+    /// Admits the stream of a tree or a snapshot.
+    pub(crate) fn acquire_stream_permit(&self) -> Result<StreamPermit, Problem> {
+        Ok((self.acquire_one_of(&self.stream_permits)?, PROCESS.admit(Use::Downloads, TREE_BYTES)?))
+    }
+
+    /// Admits a wait for a lock.
+    pub(crate) fn acquire_wait_permit(&self) -> Result<StreamPermit, Problem> {
+        Ok((self.acquire_one_of(&self.wait_permits)?, PROCESS.admit(Use::Waits, WAIT_BYTES)?))
+    }
+
+    fn acquire_one_of(&self, permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+        let max = self.config.open_streams_max;
+        let detail = || format!("the limit of {max} open streams is reached; retry later");
+        Arc::clone(permits).try_acquire_owned().map_err(|_| too_many_streams(max, detail()))
+    }
+
+    /// Admits an event stream or a long poll for this number of paths.
+    pub(crate) fn admit_subscriber(&self, request: &Parts, paths: usize) -> Result<Subscriber, Problem> {
+        let subscribers = &self.config.subscribers;
+        // The token and the paths are kept in several places.
+        let token_bytes = request.headers.get(AUTHORIZATION).map_or(0, |token| CALLER_BYTES + 3 * token.len());
+        let bytes = SUBSCRIBER_BYTES + token_bytes + paths * PATH_BYTES + 3 * request.uri.query().map_or(0, str::len);
+        let admitted = subscribers.admit(request.extensions.get(), bytes);
+        admitted.map_err(|refusal| too_many_streams(subscribers.max(), refusal.detail().to_owned()))
     }
 
     /// Returns a new id, for a request whose caller sent none.
     pub(crate) fn next_request_id(&self) -> HeaderValue {
         self.state.request_ids.next()
     }
+}
+
+fn too_many_streams(quota: usize, detail: String) -> Problem {
+    Problem::at_limit(Limit { name: "streams", quota, unit: "concurrent-requests" }, detail)
 }
 
 impl Deref for Gateway {

@@ -32,6 +32,8 @@ use http::{Method, StatusCode, Uri, Version};
 use http_body::Body as _;
 use quorate_client::{Header, Reason, Span, TraceContext};
 use quorate_json::Hex;
+use quorate_net::connections::connection::Connection;
+use quorate_net::memory::{NoMemory, PROCESS, SMALL_BYTES, Use};
 use tokio::sync::OwnedSemaphorePermit;
 use tower::{Layer, Service};
 
@@ -115,14 +117,22 @@ where
         match in_flight.admit(&mut parts) {
             Ok(Admission::Responded(response)) => Box::pin(std::future::ready(Ok(in_flight.finish(response)))),
             Ok(Admission::ToRoute(mut permits)) => {
-                let lent = permits.take_if(|_| in_flight.resource == Resource::Locks);
+                let lent = permits.take_if(|_| matches!(in_flight.resource, Resource::Locks | Resource::Watch));
                 let lent = lent.map(|permits| LentPermits::new(permits, &mut parts));
+                if lent.is_some() {
+                    // The original keeps a buffer of the connection, and this request may wait for long.
+                    in_flight.uri = Uri::try_from(parts.uri.path()).unwrap_or_default();
+                }
                 // There is no time limit here: the body and the calls to the servers have their own.
                 let response = self.routes.call(Request::from_parts(parts, body));
                 Box::pin(async move {
-                    let response = in_flight.explain_timeout(response.await?).await;
+                    let mut response = response.await?;
+                    if is_timeout(&response) {
+                        // Boxed, so that this rare call does not enlarge the future of every request.
+                        response = Box::pin(in_flight.explain_timeout(response)).await;
+                    }
                     drop(permits);
-                    if lent.is_some_and(|lent| lent.has_waited()) {
+                    if lent.is_some_and(|lent| lent.has_waited()) && in_flight.resource == Resource::Locks {
                         in_flight.resource = Resource::LockWaits;
                     }
                     if response.status().is_client_error() || response.status().is_server_error() {
@@ -171,6 +181,7 @@ struct InFlightRequest {
     authorization: Option<HeaderValue>,
     /// The header with the chosen tenant, if `gateway.client` sends it.
     tenant: Option<HeaderValue>,
+    connection: Option<Connection>,
     method: Method,
     uri: Uri,
     resource: Resource,
@@ -197,6 +208,7 @@ impl InFlightRequest {
         let trace = trace::parse(request.headers());
         let span = trace.as_ref().and_then(Span::begin).map(Box::new);
         InFlightRequest {
+            connection: request.extensions().get().cloned(),
             method: request.method().clone(),
             uri: request.uri().clone(),
             resource: Resource::of(request.uri().path()),
@@ -270,13 +282,7 @@ impl InFlightRequest {
     /// Replaces a timeout by its cause if the server is not ready, for lack of a quorum for example, so that the caller
     /// knows when to retry.
     async fn explain_timeout(&self, mut response: Response) -> Response {
-        let is_timeout =
-            |problem: &Problem| matches!(problem.reason(), Some(Reason::Timeout | Reason::DeadlineExceeded));
-        if !response.extensions().get().is_some_and(is_timeout) {
-            return response;
-        }
-        // Boxed, so that this rare call does not enlarge the future of every request.
-        let Err(unready) = Box::pin(operations::check_ready(&self.gateway)).await else { return response };
+        let Err(unready) = operations::check_ready(&self.gateway).await else { return response };
         match response.extensions_mut().remove::<Problem>() {
             Some(timeout) => timeout.caused_by(&unready, self.can_read_locally()).into_response(),
             None => response,
@@ -328,7 +334,10 @@ impl InFlightRequest {
         // The response to a change is always sent, because the client has to know the result.
         let is_read = self.method.is_safe() || response.extensions().get::<PostedRead>().is_some();
         let can_reject = is_read && !UNLIMITED_PATHS.contains(&self.uri.path());
-        let permit = large.map(|bytes| self.acquire_memory(bytes, can_reject)).transpose().unwrap_or_else(|problem| {
+        let lacks_memory = can_reject && bytes > Some(SMALL_BYTES as u64) && !PROCESS.has_room(Use::Unsent);
+        let acquire = || large.map(|bytes| self.acquire_memory(bytes, can_reject)).transpose();
+        let permit = if lacks_memory { Err(NoMemory.into()) } else { acquire() };
+        let permit = permit.unwrap_or_else(|problem| {
             response = problem.into_response();
             None
         });
@@ -351,7 +360,7 @@ impl InFlightRequest {
                 self.gateway.forget_caller(self.authorization.as_ref(), self.tenant.as_ref());
             }
             if self.is_event_source && event_source::is_transient(&problem) {
-                event_source::replace_with_empty_stream(&problem, &mut response);
+                event_source::replace_with_empty_stream(&problem, &self.gateway.config.subscribers, &mut response);
             } else {
                 let sent = self.authorization.as_ref().and_then(Authorization::parse);
                 let context = problem::RequestContext {
@@ -394,7 +403,7 @@ impl InFlightRequest {
                 failed = status.is_server_error().then_some("server error"),
             );
         }
-        let response = response.map(sliced_body::slice);
+        let response = response.map(|body| sliced_body::slice(body, self.connection));
         let mut response =
             if self.gateway.config.compression { compression::compress(self.accepts_gzip, response) } else { response };
         if is_not_modified {
@@ -427,6 +436,10 @@ impl InFlightRequest {
             tracing::debug!(%method, url, status, code, detail, ?request_id, traceparent, "request failed");
         }
     }
+}
+
+fn is_timeout(response: &Response) -> bool {
+    matches!(response.extensions().get().and_then(Problem::reason), Some(Reason::Timeout | Reason::DeadlineExceeded))
 }
 
 /// Removes the content and its description from a response with the status 304. The other headers are those of the

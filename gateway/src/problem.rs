@@ -17,6 +17,7 @@ use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use quorate_client::Reason;
 use quorate_json::Hex;
+use quorate_net::memory::NoMemory;
 
 pub(crate) use self::document::{FailureDocument, ProblemDocument};
 use self::kind::ProblemKind;
@@ -223,6 +224,12 @@ impl Problem {
         }
         // The router removes the body of a response to HEAD, but sends its length.
         *response.body_mut() = Body::from(body);
+    }
+}
+
+impl From<NoMemory> for Problem {
+    fn from(refusal: NoMemory) -> Problem {
+        Problem::new(Reason::Throttled, refusal.to_string())
     }
 }
 

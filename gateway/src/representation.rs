@@ -123,12 +123,12 @@ pub(crate) fn data_text(data: Option<&Bytes>) -> (Option<Cow<'_, str>>, Encoding
 
 /// Returns the size of `text` in JSON, without quotes.
 fn escaped_bytes(text: &str) -> usize {
-    let escaped = |byte| match byte {
-        b'"' | b'\\' | b'\n' | b'\r' | b'\t' | 0x08 | 0x0c => 2,
-        0..0x20 => 6,
-        _ => 1,
+    // Without branches, and with sums that fit into a byte, so that the compiler uses vector instructions.
+    let added = |byte: &u8| {
+        let has_letter = (byte.wrapping_sub(0x08) < 6) & (*byte != 0x0b);
+        u8::from((*byte == b'"') | (*byte == b'\\')) + 5 * u8::from(*byte < 0x20) - 4 * u8::from(has_letter)
     };
-    text.bytes().map(escaped).sum()
+    text.len() + text.as_bytes().chunks(48).map(|chunk| usize::from(chunk.iter().map(added).sum::<u8>())).sum::<usize>()
 }
 
 /// Returns the maximum size in JSON of text with `data_bytes` bytes. Longer text is encoded as base64.

@@ -7,20 +7,22 @@ mod timeout_stream;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::extract::ConnectInfo;
-use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
+use futures_util::future::{BoxFuture, Either};
 use hyper::body::Incoming;
+use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
-use quorate_net::connections::probed::{Probed, Prober};
+use quorate_net::connections::admission::Admission;
+use quorate_net::connections::connection::{Connection, HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
+use quorate_net::connections::listener;
+use quorate_net::connections::poll_when_woken::PollWhenWoken;
+use quorate_net::connections::probed::Probed;
+use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
+use quorate_net::memory::{PROCESS, Use};
 use quorate_net::tls::Io;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -29,15 +31,15 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::util::MapRequest;
 
-use self::handshake::{BareHandshake, Handshake};
+use self::handshake::Transport;
 use self::threads::Routers;
 use self::timeout_stream::TimeoutStream;
 use crate::config::Config;
 
 /// Pause after a connection could not be accepted, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Minimum time between two log messages about refused connections.
-const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// Time that one of the last connections of a port for probes has for its request, and as much for the response.
+const BRIEF_MAX: Duration = Duration::from_secs(2);
 /// Interval of HTTP/2 pings.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Time limit for the answer to an HTTP/2 ping.
@@ -64,16 +66,24 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 pub async fn serve(listener: TcpListener, routers: impl Into<Routers>, config: &Config) {
     // The code of an async function is compiled with its caller, which may not be optimized.
     fn boxed(listener: TcpListener, routers: Routers, config: &Config) -> BoxFuture<'_, ()> {
-        Box::pin(accept_connections(listener, Arc::new(routers), config))
+        Box::pin(accept_connections(listener, routers, config))
     }
     boxed(listener, routers.into(), config).await;
 }
 
-async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config: &Config) {
-    let builder = connection_builder(config);
-    let permits = Arc::new(Semaphore::new(config.connections_max.min(Semaphore::MAX_PERMITS)));
+/// What the connections of a listener share.
+struct Port {
+    builders: (http1::Builder, http2::Builder<Executor>),
+    routers: Routers,
+    config: Config,
+}
+
+async fn accept_connections(listener: TcpListener, routers: Routers, config: &Config) {
+    listener::limit_unsent_bytes(&listener);
+    let port = Arc::new(Port { builders: connection_builders(config), routers, config: config.clone() });
+    let bytes = (!config.is_for_probes).then(|| PLAIN_BYTES + config.handshake.as_ref().map_or(0, |_| TLS_BYTES));
+    let admission = Admission::new(config.connections_max, &config.shared_connections, bytes);
     let mut permits_by_address: HashMap<IpAddr, Arc<Semaphore>> = HashMap::new();
-    let mut refusal_logged: Option<std::time::Instant> = None;
     let tasks = TaskTracker::new();
     let abort = CancellationToken::new();
     loop {
@@ -90,25 +100,16 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
             }
         };
         // A connection above the limit is closed at once instead of waiting for a permit.
-        let acquired = [&permits, &config.shared_connections].map(|permits| Arc::clone(permits).try_acquire_owned());
-        let is_full = acquired[0].is_err();
-        let [Ok(permit), Ok(shared_permit)] = acquired else {
+        let connection = Connection::new(Some(client_address), &abort);
+        let Some(admitted) = admission.admit(&connection) else {
             config.metrics.count_refused_connection();
-            if refusal_logged.is_none_or(|logged| logged.elapsed() >= REFUSAL_LOG_INTERVAL) {
-                refusal_logged = Some(std::time::Instant::now());
-                let remedy = match is_full {
-                    true => "raise connections_max",
-                    false => "too many open files: raise the limit (`ulimit -n`; LimitNOFILE in systemd)",
-                };
-                tracing::warn!(client = %client_address, "connection refused: {remedy}");
-            }
             continue;
         };
         let address_permit = config.connections_per_address_max.map(|max| {
             permits_by_address.retain(|_, permits| permits.available_permits() < max);
             let permits =
                 permits_by_address.entry(client_address.ip()).or_insert_with(|| Arc::new(Semaphore::new(max)));
-            Arc::clone(permits).try_acquire_owned()
+            Arc::clone(permits).try_acquire_owned().inspect(|_| connection.note_limit(permits.available_permits(), max))
         });
         let Ok(address_permit) = address_permit.transpose() else {
             config.metrics.count_refused_connection();
@@ -120,24 +121,10 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
             tracing::debug!(%error, "connection setup failed");
             continue;
         }
-        let (header_timeout, write_timeout) = (config.header_timeout, config.write_timeout);
-        let (builder, routers, handshake) = (builder.clone(), Arc::clone(&routers), config.handshake.clone());
-        let (shutdown, abort, tracked) = (config.shutdown.clone(), abort.clone(), tasks.token());
+        let (port, tracked) = (Arc::clone(&port), tasks.token());
         let serve = move |stream| async move {
-            let serve = async {
-                let prober = Prober::default();
-                let Some((stream, bare)) = perform_handshake(handshake, stream, prober.clone(), &shutdown).await else {
-                    return;
-                };
-                let stream = TimeoutStream::new(stream, header_timeout, write_timeout);
-                serve_connection(builder, stream, (client_address.ip(), bare, prober), routers.current(), shutdown)
-                    .await;
-            };
-            tokio::select! {
-                () = serve => {}
-                () = cancelled(&abort) => {}
-            }
-            drop((permit, shared_permit, address_permit, tracked));
+            serve_connection(&port, stream, &connection).await;
+            drop((admitted, address_permit, tracked));
         };
         config.placement.0(stream, Box::new(|stream| Box::pin(serve(stream))));
     }
@@ -150,19 +137,13 @@ async fn accept_connections(listener: TcpListener, routers: Arc<Routers>, config
     }
 }
 
-/// For a task that wakes up for each request. Polling a token takes two locks; this polls it only when it has woken.
-async fn cancelled(token: &CancellationToken) {
-    FuturesUnordered::from_iter([token.cancelled()]).next().await;
-}
-
 /// Configures HTTP/1 and HTTP/2.
-fn connection_builder(config: &Config) -> Builder<Executor> {
+fn connection_builders(config: &Config) -> (http1::Builder, http2::Builder<Executor>) {
     // Headers of up to twice the limit are still read, so that the middleware can respond with a problem that states
     // the limit.
     let head_bytes_max = 2 * (config.header_bytes_max + config.uri_bytes_max);
-    let mut builder = Builder::new(Executor(config.spawn));
-    builder
-        .http1()
+    let (mut http1, mut http2) = (http1::Builder::new(), http2::Builder::new(Executor(config.spawn)));
+    http1
         .timer(TokioTimer::new())
         // The time limit for the first header is shorter: see `TimeoutStream`.
         .header_read_timeout(config.idle_timeout)
@@ -170,8 +151,7 @@ fn connection_builder(config: &Config) -> Builder<Executor> {
         // read a stream's body without limit while the client does not read.
         .pipeline_flush(false)
         .max_buf_size(head_bytes_max.max(16 * 1024));
-    builder
-        .http2()
+    http2
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
@@ -182,52 +162,59 @@ fn connection_builder(config: &Config) -> Builder<Executor> {
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_send_buf_size(STREAM_WINDOW_BYTES as usize);
-    builder
+    (http1, http2)
 }
 
-/// Performs the handshake before HTTP; `None` if it fails. The handshake logs its failures.
-async fn perform_handshake(
-    handshake: Option<Handshake>,
-    stream: TcpStream,
-    prober: Prober,
-    shutdown: &CancellationToken,
-) -> Option<(handshake::Transport, Option<BareHandshake>)> {
-    let Some(handshake) = handshake else {
-        return Some((handshake::Transport::Left(Probed::new(Io::Left(stream), prober)), None));
-    };
-    tokio::select! {
-        result = handshake.perform(stream, prober) => result.ok(),
-        () = shutdown.cancelled() => None,
-    }
-}
-
-async fn serve_connection(
-    builder: Builder<Executor>,
-    stream: TimeoutStream,
-    (client, bare, prober): (IpAddr, Option<BareHandshake>, Prober),
-    router: Router,
-    shutdown: CancellationToken,
-) {
-    let service = TowerToHyperService::new(MapRequest::new(router, move |mut request: http::Request<Incoming>| {
-        request.extensions_mut().insert(ConnectInfo(client));
-        // Only a parameter lets a request wait.
-        if request.uri().query().is_some() {
-            request.extensions_mut().insert(prober.clone());
-        }
-        if let Some(bare) = bare {
-            request.extensions_mut().insert(bare);
-        }
-        request
+async fn serve_connection(Port { builders, routers, config }: &Port, stream: TcpStream, connection: &Connection) {
+    let is_brief = config.is_for_probes && connection.is_spare();
+    // Boxed, so that the task keeps nothing of the beginning.
+    let opening = Box::pin(config.shutdown.run_until_cancelled(async {
+        let prober = connection.prober().clone();
+        let (stream, bare) = match &config.handshake {
+            // The handshake logs its failures.
+            Some(handshake) => handshake.perform(stream, prober).await.ok()?,
+            None => (Transport::Left(Probed::new(Io::Left(stream), prober)), None),
+        };
+        let header_timeout = if is_brief { BRIEF_MAX } else { config.header_timeout };
+        let (version, stream) =
+            ProtocolSniffer::sniff(TimeoutStream::new(stream, header_timeout, config.write_timeout)).await?;
+        let connection = connection.clone();
+        let service = MapRequest::new(routers.current(), move |mut request: http::Request<Incoming>| {
+            let extensions = request.extensions_mut();
+            connection.peer().map(|client| extensions.insert(ConnectInfo(client.ip())));
+            bare.map(|bare| extensions.insert(bare));
+            extensions.insert(connection.clone());
+            if is_brief {
+                connection.retire();
+            }
+            request
+        });
+        let (stream, service) = (TokioIo::new(stream), TowerToHyperService::new(service));
+        Some(match version {
+            HttpVersion::Http1 => Either::Left(Box::new(builders.0.serve_connection(stream, service))),
+            HttpVersion::Http2 => Either::Right(Box::new(builders.1.serve_connection(stream, service))),
+        })
     }));
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let ended = tokio::select! {
-        ended = connection.as_mut() => ended,
-        () = cancelled(&shutdown) => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+    let Some(mut http) = opening.await.flatten() else { return };
+    let _memory = matches!(http, Either::Right(_)).then(|| PROCESS.charge(Use::Connections, HTTP2_BYTES));
+    for is_closing in [false, true] {
+        let is_aborted = async {
+            let overdue = async { Box::pin(time::sleep(BRIEF_MAX)).await };
+            tokio::select! {
+                () = connection.token().cancelled() => true,
+                () = overdue, if is_brief => true,
+                () = connection.retired(), if !is_closing => false,
+                () = config.shutdown.cancelled(), if !is_closing => false,
+            }
+        };
+        tokio::select! {
+            biased;
+            ended = &mut http => return ended.unwrap_or_else(|error| tracing::debug!(%error, "connection failed")),
+            is_aborted = PollWhenWoken::new(Box::pin(is_aborted)) => match &mut http {
+                _ if is_aborted => return,
+                Either::Left(http) => std::pin::Pin::new(&mut **http).graceful_shutdown(),
+                Either::Right(http) => std::pin::Pin::new(&mut **http).graceful_shutdown(),
+            },
         }
-    };
-    if let Err(error) = ended {
-        tracing::debug!(%error, "connection failed");
     }
 }

@@ -3,6 +3,9 @@
 //! The types are generated from `quorate/v1/*.proto` and `quorate/peer/v1/*.proto`, which document every message. The
 //! type of `bytes` fields, such as the data of znodes, is [`bytes::Bytes`].
 
+#[doc(hidden)]
+pub mod framing;
+
 /// The public API, version 1.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub)]
 pub mod v1 {

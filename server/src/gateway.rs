@@ -16,10 +16,13 @@ use quorate_client::Client;
 use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
+use quorate_net::memory::PROCESS;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::{Acceptor, FileStatuses};
 use quorate_runtime::telemetry::process_metrics;
-use quorate_server::config::{self, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings};
+use quorate_server::config::{
+    self, Capacity, CapacitySettings, ClientAuth, ConfigError, LogFormat, PrintAddresses, TlsSettings,
+};
 use serde::Serialize;
 use tokio::net::TcpListener;
 
@@ -30,6 +33,9 @@ use crate::shutdown::{Signals, stdin_ended};
 /// messages of 8 MiB. A longer message would end the gateway's stream to a server, and delay all requests on it.
 /// Callers without a token share one stream.
 const BODY_BYTES_MAX: usize = 8_000_000;
+
+/// Memory for each subscriber in the default of their maximum. It includes what the servers send ahead.
+const SUBSCRIBER_BYTES: u64 = 128 * 1024;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:
@@ -84,9 +90,19 @@ pub(crate) struct Options {
     #[arg(long, env = "QUORATE_CONSOLE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     console: Option<bool>,
 
-    /// Maximum number of connections; further ones are closed at once
-    #[arg(long, env = "QUORATE_CONNECTIONS_MAX", default_value_t = 20_000, value_name = "COUNT")]
-    connections_max: usize,
+    /// Maximum number of connections; further ones are closed at once [default: 10000 more than subscribers_max, at least
+    /// 20000]
+    #[arg(long, env = "QUORATE_CONNECTIONS_MAX", value_name = "COUNT")]
+    connections_max: Option<usize>,
+
+    /// Maximum event streams and long polls [default: one for each 128KiB of memory, at least 10000]
+    #[arg(long, env = "QUORATE_SUBSCRIBERS_MAX", value_name = "COUNT")]
+    subscribers_max: Option<usize>,
+
+    /// Age at which event streams end after a bookmark, so that they spread over the gateways again, in
+    /// milliseconds; 0: never [default: 0]
+    #[arg(long, env = "QUORATE_WATCH_AGE_MAX_MS", value_name = "MS")]
+    watch_age_max_ms: Option<u64>,
 
     /// Format in which the bound address is printed once the gateway listens
     #[arg(long, env = "QUORATE_PRINT_ADDRESSES", value_enum, default_value_t = PrintAddresses::Text, value_name = "FORMAT")]
@@ -145,7 +161,11 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
         tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway: --tokens passes on the tokens of its clients");
     }
     let thread_count = config::threads(options.threads)?;
-    let config = gateway_config(&options, &client, allow_remote)?;
+    let Options { subscribers_max, connections_max, watch_age_max_ms, .. } = options;
+    let capacity = CapacitySettings { process_memory_limit: None, subscribers_max, connections_max, watch_age_max_ms };
+    let capacity = capacity.complete(SUBSCRIBER_BYTES)?;
+    tokio::spawn(PROCESS.start(capacity.memory_bytes, thread_count));
+    let config = gateway_config(&options, &client, capacity, allow_remote)?;
     listener::detect_vanished_hosts(&listener, config.write_timeout);
     // A gateway has no log, so it needs no file descriptors for one.
     let segments_between_snapshots = 0;
@@ -252,6 +272,7 @@ pub(crate) async fn serve(
 fn gateway_config(
     options: &Options,
     client: &quorate_cli::Global,
+    capacity: Capacity,
     allow_remote: bool,
 ) -> Result<quorate_gateway::Config, ConfigError> {
     let hosts = config::http_hosts(options.http_hosts.clone())?;
@@ -265,7 +286,8 @@ fn gateway_config(
         is_read_only: options.http_read_only.unwrap_or(false),
         has_console: options.console.unwrap_or(true),
         body_bytes_max: BODY_BYTES_MAX,
-        connections_max: options.connections_max,
+        connections_max: capacity.connections_max,
+        subscribers: capacity.subscribers(),
         request_timeout: client.timeout,
         slow_request: config::slow_request(options.slow_request_ms),
         spawn: time_shared::spawn,

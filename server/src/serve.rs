@@ -1,5 +1,5 @@
 //! `quorate serve`: a server with all its APIs. The HTTP API is the gateway, which calls the gRPC API like any other
-//! client, but over a connection in memory.
+//! client, but within the process.
 
 mod addresses;
 mod monitoring;
@@ -210,6 +210,9 @@ async fn run_once(
     }
     tokio::select! {
         () = async {
+            if failure.is_none() {
+                server.handles().inbox.mark_progress().await;
+            }
             shutdown.cancel();
             if let Err(error) = http.await.and(monitoring.await) {
                 tracing::error!(error = %error, "HTTP API failed");
@@ -247,7 +250,8 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         is_read_only: config.http_read_only,
         has_console: config.console,
         body_bytes_max: quorate_gateway::Config::body_bytes_for(config.write_limits().data_bytes),
-        connections_max: config.connections_max,
+        connections_max: config.capacity.connections_max,
+        subscribers: server.subscribers(),
         shared_connections: server.connection_permits(),
         // Both names mean the time after which a client that does not read is disconnected.
         write_timeout: config.read_timeout,
@@ -263,7 +267,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
 
 /// A client of this process's own gRPC API. The client knows the server by its address, but connects in memory.
 fn local_client(grpc: SocketAddr, local: LocalConnector, forwards_tokens: bool) -> Client {
-    let builder = Client::builder().addresses([grpc.to_string()]);
+    let builder = Client::builder().addresses([grpc.to_string()]).in_process(local.api.local_calls());
     let builder = if forwards_tokens { builder.forwards_tokens() } else { builder };
     // Tokens and passwords stay within the process, so they need no TLS.
     builder.allow_token_without_tls().connector(move |_| std::future::ready(local.connect())).build()

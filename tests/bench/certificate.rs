@@ -17,7 +17,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 pub(crate) struct Certificate {
     cert: String,
     key: String,
-    connector: TlsConnector,
+    pub(crate) connector: TlsConnector,
 }
 
 impl Certificate {

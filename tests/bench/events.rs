@@ -1,104 +1,108 @@
-//! Server-sent events: many subscribers of one gateway, each with its own connection.
+//! What an event stream on a connection of its own costs, beside etcd's JSON gateway and beside bare writes to sockets.
 
-use std::time::{Duration, Instant};
+use std::io::{Read as _, Write as _};
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
 
-use futures_util::future::join_all;
-use quorate_tests::harness::{RestClient, Server};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
+use http::Method;
+use quorate_tests::harness::{Crowd, EventStreams, ProcessStats, RestClient};
+use serde_json::json;
 
 use super::Plan;
-use super::load::payload;
+use super::comparison::median;
+use super::locks::start_etcd;
 use super::table::Table;
 
-const SUBSCRIBERS: u64 = 10_000;
+/// For the bare writes, this process has both ends of each connection.
+const SUBSCRIBERS: usize = 9_000;
 
-/// Number of changes, each of which is sent to all subscribers.
-const CHANGES: u64 = 20;
+/// Each reaches all subscribers before the next one is made.
+const CHANGES: usize = 20;
 
-/// Number of subscribers that connect concurrently.
-const CONCURRENT_CONNECTS: u64 = 100;
+/// Length of an event with 100 bytes of data.
+const EVENT_BYTES: usize = 480;
 
-/// A line of the first event of every stream.
-const STARTED_LINE: &[u8] = b"event: bookmark";
-
-/// A line of the event for each change.
-const CHANGED_LINE: &[u8] = b"event: changed";
-
-/// The client of one event stream.
-struct Subscriber {
-    stream: TcpStream,
-    /// The start of the current line, only as much as is needed to compare it.
-    line: Vec<u8>,
-}
-
-impl Subscriber {
-    /// Subscribes to `/a`, and waits until the stream has started.
-    async fn connect(address: &str) -> Subscriber {
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        stream.write_all(b"GET /v1/watch?path=/a HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
-        let mut subscriber = Subscriber { stream, line: Vec::new() };
-        subscriber.wait_for_lines(1, STARTED_LINE).await;
-        subscriber
-    }
-
-    /// Reads the stream until the line `expected` has arrived `count` times.
-    async fn wait_for_lines(&mut self, mut count: u64, expected: &[u8]) {
-        let mut buffer = [0; 4096];
-        while count > 0 {
-            let bytes = self.stream.read(&mut buffer).await.unwrap();
-            assert!(bytes > 0, "the stream has ended");
-            for byte in &buffer[..bytes] {
-                if *byte == b'\n' {
-                    count -= u64::from(self.line == expected);
-                    self.line.clear();
-                } else if self.line.len() <= CHANGED_LINE.len().max(STARTED_LINE.len()) {
-                    self.line.push(*byte);
-                }
-            }
-        }
-        self.line.shrink_to_fit();
-    }
-}
-
-/// Measures 10,000 subscribers: memory per subscriber, and CPU time per event.
-pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
+pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, table: &mut Table) {
     super::raise_descriptor_limit();
-    let server = super::start(plan, "events", &[]);
-    let rest = server.rest();
-    set(&rest).await;
-    let before = server.stats().resident_bytes;
-    let subscribers = subscribe(&server).await;
-    let kib_each = (server.stats().resident_bytes - before) as f64 / SUBSCRIBERS as f64 / 1024.0;
-    table.add_without_target("10,000 event streams on one gateway", &format!("{kib_each:.2} KiB resident each"), "");
+    let mut rounds = Vec::new();
+    for round in 0..plan.rounds {
+        let server = super::start(plan, &format!("events-{round}"), &[]);
+        let rest = server.rest();
+        let set = async || assert!(rest.put("/v1/znodes/a", "x".repeat(100)).await.unwrap().status.is_success());
+        let (kib, micros) =
+            run(server.pid(), streams(server.address("http"), "/v1/watch?path=/a&data=true"), set).await;
+        drop(server);
+        let bare = bare_write_micros().await;
+        rounds.push([kib, micros, bare, micros / bare]);
+    }
+    let [kib, micros, bare, ratio] = std::array::from_fn(|at| median(rounds.iter().map(|it| it[at]).collect()));
+    table.add_at_most("event stream: memory", 24.0, kib, "KiB", "");
+    let note = format!("{micros:.1} µs, bare {bare:.1} µs");
+    table.add_at_most("event stream: CPU time for an event", 1.5, ratio, "times a bare write", &note);
 
-    let (before, began) = (server.stats().cpu_micros, Instant::now());
-    let mut readers = JoinSet::new();
-    for mut subscriber in subscribers {
-        readers.spawn(async move { subscriber.wait_for_lines(CHANGES, CHANGED_LINE).await });
-    }
-    for _ in 0..CHANGES {
-        set(&rest).await;
-    }
-    let received = tokio::time::timeout(Duration::from_secs(120), readers.join_all()).await;
-    received.expect("every subscriber receives every change in time");
-    let events = (SUBSCRIBERS * CHANGES) as f64;
-    let cpu = (server.stats().cpu_micros - before) as f64 / events;
-    let note = format!("{:.0} k events/s", events / began.elapsed().as_secs_f64() / 1000.0);
-    table.add_without_target("10,000 event streams: one change sent to all", &format!("{cpu:.2} µs CPU/event"), &note);
+    let Some(etcd) = etcd else { return };
+    let (etcd, url) = start_etcd(etcd, &plan.dir.join("etcd-events")).await;
+    let address = url.trim_start_matches("http://");
+    let (rest, put) = (RestClient::new(address), json!({"key": "YQ==", "value": "eHh4".repeat(33)}).to_string());
+    let set =
+        async || assert!(rest.send(Method::POST, "/v3/kv/put", &[], put.clone()).await.unwrap().status.is_success());
+    let body = json!({"create_request": {"key": "YQ=="}}).to_string();
+    let (kib, micros) = run(etcd.id().unwrap(), EventStreams { body, ..streams(address, "/v3/watch") }, set).await;
+    table.add_without_target("the same at etcd", &format!("{kib:.0} KiB, {micros:.1} µs"), "");
 }
 
-async fn subscribe(server: &Server) -> Vec<Subscriber> {
-    let mut subscribers = Vec::new();
-    while (subscribers.len() as u64) < SUBSCRIBERS {
-        subscribers
-            .extend(join_all((0..CONCURRENT_CONNECTS).map(|_| Subscriber::connect(server.address("http")))).await);
-    }
-    subscribers
+pub(crate) fn streams(address: &str, target: &str) -> EventStreams {
+    EventStreams { addresses: vec![address.to_owned()], target: target.to_owned(), ..EventStreams::default() }
 }
 
-async fn set(rest: &RestClient) {
-    let response = rest.put("/v1/znodes/a", payload()).await.unwrap();
-    assert!(response.status.is_success(), "the znode was not set: {response:?}");
+/// Returns the memory for a subscriber in KiB, and the CPU time for an event in microseconds.
+async fn run(pid: u32, streams: EventStreams, change: impl AsyncFn()) -> (f64, f64) {
+    change().await;
+    let (mut crowd, empty) = (Crowd::default(), ProcessStats::of(pid));
+    for _ in 0..SUBSCRIBERS / 100 {
+        crowd.add_streams(100, streams.clone());
+        crowd.until_started().await;
+    }
+    let before = ProcessStats::of(pid);
+    for count in 1..=CHANGES {
+        change().await;
+        crowd.until_events(count).await;
+    }
+    let after = ProcessStats::of(pid);
+    let bytes = after.resident_bytes.saturating_sub(empty.resident_bytes);
+    (
+        bytes as f64 / 1024.0 / SUBSCRIBERS as f64,
+        (after.cpu_micros - before.cpu_micros) as f64 / (SUBSCRIBERS * CHANGES) as f64,
+    )
+}
+
+/// The same subscribers, at a thread that does nothing but write.
+async fn bare_write_micros() -> f64 {
+    // The earlier subscribers close their sockets.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, (change, changes)) = (listener.local_addr().unwrap().to_string(), mpsc::channel());
+    let writer = std::thread::spawn(move || {
+        let accept = |socket: std::io::Result<std::net::TcpStream>| {
+            let mut socket = socket.unwrap();
+            socket.set_nodelay(true).unwrap();
+            assert!(socket.read(&mut [0; 1024]).unwrap() > 0);
+            socket.write_all(b"HTTP/1.1 200 OK\r\n\r\nid: 1\n").unwrap();
+            socket
+        };
+        let mut sockets: Vec<_> = listener.incoming().take(SUBSCRIBERS).map(accept).collect();
+        let nanos = || {
+            let times = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
+            times.split(' ').next().unwrap().parse::<f64>().unwrap()
+        };
+        let (event, before) = (format!("{:EVENT_BYTES$}\n", "event: changed\ndata:"), nanos());
+        // The first change is made before there are subscribers.
+        for () in changes.iter().skip(1).take(CHANGES) {
+            sockets.iter_mut().for_each(|socket| socket.write_all(event.as_bytes()).unwrap());
+        }
+        (nanos() - before) / 1_000.0 / (SUBSCRIBERS * CHANGES) as f64
+    });
+    run(std::process::id(), streams(&address, "/"), async || change.send(()).unwrap()).await;
+    writer.join().unwrap()
 }

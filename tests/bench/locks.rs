@@ -13,7 +13,7 @@ use quorate_proto::v1;
 use quorate_proto::v1::lock_service_client::LockServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_tests::harness::free_address;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio::time::sleep;
 use tonic::transport::Channel;
 
@@ -83,16 +83,23 @@ struct Locked {
     key: String,
 }
 
-async fn measure_etcd(plan: &Plan, program: &Path) -> (f64, f64) {
+/// Returns the process and its URL.
+pub(crate) async fn start_etcd(program: &Path, data_dir: &Path) -> (Child, String) {
     let [url, peer_url] = [(); 2].map(|()| format!("http://{}", free_address()));
     let mut command = Command::new(program);
     command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url, "--listen-peer-urls", &peer_url]);
-    command.arg("--data-dir").arg(plan.dir.join("etcd")).stderr(Stdio::null()).kill_on_drop(true);
-    let (mut etcd, endpoint) = (command.spawn().unwrap(), Channel::from_shared(url).unwrap());
+    command.arg("--data-dir").arg(data_dir).stderr(Stdio::null()).kill_on_drop(true);
+    let (mut etcd, endpoint) = (command.spawn().unwrap(), Channel::from_shared(url.clone()).unwrap());
     while endpoint.connect().await.is_err() {
         assert_eq!(etcd.try_wait().unwrap(), None, "{command:?} has ended");
         sleep(POLL_INTERVAL).await;
     }
+    (etcd, url)
+}
+
+async fn measure_etcd(plan: &Plan, program: &Path) -> (f64, f64) {
+    let (_etcd, url) = start_etcd(program, &plan.dir.join("etcd")).await;
+    let endpoint = Channel::from_shared(url).unwrap();
     run(plan, async |lease, handovers| {
         let connection = endpoint.connect().await.unwrap();
         let () = call(&connection, "/etcdserverpb.Lease/LeaseGrant", Lease { seconds: 3_600, id: lease }).await;

@@ -15,6 +15,8 @@
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
+//! | `crowds` | 50,000 subscribers on an observer, and their move to another |
+//! | `memory` | the peak memory under the loads that need the most |
 //! | `sessions` | memory and CPU time of idle sessions |
 //! | `serial_channel` | a client that sends one operation at a time over `SessionService.Channel` |
 //! | `locks` | a thousand contenders for a lock, compared with etcd |
@@ -43,6 +45,7 @@ mod channel;
 mod channel_comparison;
 mod churn;
 mod comparison;
+mod crowds;
 mod ensemble;
 mod events;
 mod failover;
@@ -50,6 +53,7 @@ mod flood;
 mod latency;
 mod load;
 mod locks;
+mod memory;
 mod million;
 mod serial_channel;
 mod sessions;
@@ -97,6 +101,10 @@ enum Group {
     Connections,
     /// Server-sent events.
     Sse,
+    /// 50,000 subscribers on an observer, and their move to another.
+    Crowds,
+    /// Peak memory with many initial states, a full server, and many waits.
+    Memory,
     /// Memory of idle sessions.
     Sessions,
     /// Short sessions, compared with ZooKeeper.
@@ -159,7 +167,7 @@ struct Arguments {
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
     #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
     burst: Vec<Burst>,
-    /// The program of etcd, with which the group `locks` compares.
+    /// The program of etcd, with which the groups `locks` and `sse` compare.
     #[arg(long, value_name = "PROGRAM")]
     etcd: Option<PathBuf>,
     /// Set by `cargo bench`.
@@ -273,7 +281,13 @@ fn main() {
             watches::measure_connections(&plan, &mut table).await;
         }
         if is_selected(Group::Sse) {
-            events::measure(&plan, &mut table).await;
+            events::measure(&plan, arguments.etcd.as_deref(), &mut table).await;
+        }
+        if is_selected(Group::Crowds) {
+            crowds::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Memory) {
+            memory::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Sessions) {
             sessions::measure(&plan, &mut table).await;

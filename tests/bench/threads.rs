@@ -151,7 +151,7 @@ impl Setup<'_> {
     }
 }
 
-fn main_thread_micros(server: &Server) -> f64 {
+pub(crate) fn main_thread_micros(server: &Server) -> f64 {
     let times = std::fs::read_to_string(format!("/proc/{0}/task/{0}/schedstat", server.pid())).unwrap();
     times.split(' ').next().unwrap().parse::<f64>().unwrap() / 1_000.0
 }

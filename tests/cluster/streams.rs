@@ -1,5 +1,6 @@
 //! Clients and their streams: slow, idle, hostile or interrupted ones.
 
+mod crowds;
 mod delayed_attempts;
 mod handshake_storm;
 mod heartbeats;

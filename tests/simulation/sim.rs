@@ -62,6 +62,7 @@ mod progress;
 mod quiescence;
 mod regression_seeds;
 mod restorer;
+mod resumption;
 mod server;
 mod slow_disks;
 mod swarm;

@@ -351,6 +351,10 @@ type ServerFigures struct {
 	History []*ServerSample `protobuf:"bytes,12,rep,name=history,proto3" json:"history,omitempty"`
 	// Why the server cannot use the present content of its auth file, of keys or of certificates, for people.
 	UnusableFiles []string `protobuf:"bytes,13,rep,name=unusable_files,json=unusableFiles,proto3" json:"unusable_files,omitempty"`
+	// The memory within which the process stays; 0 for no limit.
+	ProcessMemoryLimitBytes uint64 `protobuf:"varint,14,opt,name=process_memory_limit_bytes,json=processMemoryLimitBytes,proto3" json:"process_memory_limit_bytes,omitempty"`
+	// What the process uses its memory for, by its own estimate.
+	MemoryUses    []*MemoryUse `protobuf:"bytes,15,rep,name=memory_uses,json=memoryUses,proto3" json:"memory_uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +480,75 @@ func (x *ServerFigures) GetUnusableFiles() []string {
 	return nil
 }
 
+func (x *ServerFigures) GetProcessMemoryLimitBytes() uint64 {
+	if x != nil {
+		return x.ProcessMemoryLimitBytes
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetMemoryUses() []*MemoryUse {
+	if x != nil {
+		return x.MemoryUses
+	}
+	return nil
+}
+
+// A part of the memory of a process.
+type MemoryUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as "subscribers". Later releases may have other names.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its size.
+	Bytes         uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemoryUse) Reset() {
+	*x = MemoryUse{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemoryUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemoryUse) ProtoMessage() {}
+
+func (x *MemoryUse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
+func (*MemoryUse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *MemoryUse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MemoryUse) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Figures of a server at one time. Rates and means are those since the previous sample.
 type ServerSample struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -509,7 +582,7 @@ type ServerSample struct {
 
 func (x *ServerSample) Reset() {
 	*x = ServerSample{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +594,7 @@ func (x *ServerSample) String() string {
 func (*ServerSample) ProtoMessage() {}
 
 func (x *ServerSample) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +607,7 @@ func (x *ServerSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSample.ProtoReflect.Descriptor instead.
 func (*ServerSample) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ServerSample) GetTimeMs() uint64 {
@@ -634,7 +707,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +719,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +732,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Certificate) GetApi() string {
@@ -687,7 +760,7 @@ type GetLoadRequest struct {
 
 func (x *GetLoadRequest) Reset() {
 	*x = GetLoadRequest{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +772,7 @@ func (x *GetLoadRequest) String() string {
 func (*GetLoadRequest) ProtoMessage() {}
 
 func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +785,7 @@ func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadRequest.ProtoReflect.Descriptor instead.
 func (*GetLoadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetLoadRequest) GetLimit() uint32 {
@@ -747,7 +820,7 @@ type GetLoadResponse struct {
 
 func (x *GetLoadResponse) Reset() {
 	*x = GetLoadResponse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +832,7 @@ func (x *GetLoadResponse) String() string {
 func (*GetLoadResponse) ProtoMessage() {}
 
 func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +845,7 @@ func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadResponse.ProtoReflect.Descriptor instead.
 func (*GetLoadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetLoadResponse) GetHeader() *ReplyHeader {
@@ -846,7 +919,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +931,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +944,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Load) GetReadsPerSecond() float64 {
@@ -908,7 +981,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +993,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1006,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Place) GetPath() string {
@@ -967,7 +1040,7 @@ type PathLoad struct {
 
 func (x *PathLoad) Reset() {
 	*x = PathLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1052,7 @@ func (x *PathLoad) String() string {
 func (*PathLoad) ProtoMessage() {}
 
 func (x *PathLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1065,7 @@ func (x *PathLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathLoad.ProtoReflect.Descriptor instead.
 func (*PathLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PathLoad) GetPlace() *Place {
@@ -1048,7 +1121,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1133,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1146,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ClientLoad) GetServerId() uint32 {
@@ -1152,7 +1225,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x9c\x04\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x91\x05\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1168,7 +1241,13 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	" \x01(\x04R\x0equotasExceeded\x12;\n" +
 	"\fcertificates\x18\v \x03(\v2\x17.quorate.v1.CertificateR\fcertificates\x122\n" +
 	"\ahistory\x18\f \x03(\v2\x18.quorate.v1.ServerSampleR\ahistory\x12%\n" +
-	"\x0eunusable_files\x18\r \x03(\tR\runusableFiles\"\x8e\x04\n" +
+	"\x0eunusable_files\x18\r \x03(\tR\runusableFiles\x12;\n" +
+	"\x1aprocess_memory_limit_bytes\x18\x0e \x01(\x04R\x17processMemoryLimitBytes\x126\n" +
+	"\vmemory_uses\x18\x0f \x03(\v2\x15.quorate.v1.MemoryUseR\n" +
+	"memoryUses\"5\n" +
+	"\tMemoryUse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x8e\x04\n" +
 	"\fServerSample\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x04R\x06timeMs\x12(\n" +
 	"\x10reads_per_second\x18\x02 \x01(\x02R\x0ereadsPerSecond\x12*\n" +
@@ -1250,7 +1329,7 @@ func file_quorate_v1_monitor_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_monitor_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_quorate_v1_monitor_proto_goTypes = []any{
 	(AbsenceReason)(0),          // 0: quorate.v1.AbsenceReason
 	(*ListServersRequest)(nil),  // 1: quorate.v1.ListServersRequest
@@ -1258,50 +1337,52 @@ var file_quorate_v1_monitor_proto_goTypes = []any{
 	(*Server)(nil),              // 3: quorate.v1.Server
 	(*Absence)(nil),             // 4: quorate.v1.Absence
 	(*ServerFigures)(nil),       // 5: quorate.v1.ServerFigures
-	(*ServerSample)(nil),        // 6: quorate.v1.ServerSample
-	(*Certificate)(nil),         // 7: quorate.v1.Certificate
-	(*GetLoadRequest)(nil),      // 8: quorate.v1.GetLoadRequest
-	(*GetLoadResponse)(nil),     // 9: quorate.v1.GetLoadResponse
-	(*Load)(nil),                // 10: quorate.v1.Load
-	(*Place)(nil),               // 11: quorate.v1.Place
-	(*PathLoad)(nil),            // 12: quorate.v1.PathLoad
-	(*ClientLoad)(nil),          // 13: quorate.v1.ClientLoad
-	(*StatusResponse)(nil),      // 14: quorate.v1.StatusResponse
-	(Role)(0),                   // 15: quorate.v1.Role
-	(*StorageSummary)(nil),      // 16: quorate.v1.StorageSummary
-	(*ReplyHeader)(nil),         // 17: quorate.v1.ReplyHeader
+	(*MemoryUse)(nil),           // 6: quorate.v1.MemoryUse
+	(*ServerSample)(nil),        // 7: quorate.v1.ServerSample
+	(*Certificate)(nil),         // 8: quorate.v1.Certificate
+	(*GetLoadRequest)(nil),      // 9: quorate.v1.GetLoadRequest
+	(*GetLoadResponse)(nil),     // 10: quorate.v1.GetLoadResponse
+	(*Load)(nil),                // 11: quorate.v1.Load
+	(*Place)(nil),               // 12: quorate.v1.Place
+	(*PathLoad)(nil),            // 13: quorate.v1.PathLoad
+	(*ClientLoad)(nil),          // 14: quorate.v1.ClientLoad
+	(*StatusResponse)(nil),      // 15: quorate.v1.StatusResponse
+	(Role)(0),                   // 16: quorate.v1.Role
+	(*StorageSummary)(nil),      // 17: quorate.v1.StorageSummary
+	(*ReplyHeader)(nil),         // 18: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_monitor_proto_depIdxs = []int32{
-	14, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
+	15, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
 	3,  // 1: quorate.v1.ListServersResponse.servers:type_name -> quorate.v1.Server
 	5,  // 2: quorate.v1.Server.figures:type_name -> quorate.v1.ServerFigures
 	4,  // 3: quorate.v1.Server.absence:type_name -> quorate.v1.Absence
 	0,  // 4: quorate.v1.Absence.reason:type_name -> quorate.v1.AbsenceReason
-	15, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
-	6,  // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
-	16, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
-	7,  // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
-	6,  // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
-	17, // 10: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
-	10, // 11: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
-	4,  // 12: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
-	12, // 13: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
-	12, // 14: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
-	13, // 15: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
-	11, // 16: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
-	10, // 17: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
-	13, // 18: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
-	10, // 19: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
-	11, // 20: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
-	1,  // 21: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
-	8,  // 22: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
-	2,  // 23: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
-	9,  // 24: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
-	23, // [23:25] is the sub-list for method output_type
-	21, // [21:23] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	16, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
+	7,  // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
+	17, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
+	8,  // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
+	7,  // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
+	6,  // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
+	18, // 11: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
+	11, // 12: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
+	4,  // 13: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
+	13, // 14: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
+	13, // 15: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
+	14, // 16: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
+	12, // 17: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
+	11, // 18: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
+	14, // 19: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
+	11, // 20: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
+	12, // 21: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
+	1,  // 22: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
+	9,  // 23: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
+	2,  // 24: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
+	10, // 25: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
+	24, // [24:26] is the sub-list for method output_type
+	22, // [22:24] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_monitor_proto_init() }
@@ -1311,14 +1392,14 @@ func file_quorate_v1_monitor_proto_init() {
 	}
 	file_quorate_v1_cluster_proto_init()
 	file_quorate_v1_common_proto_init()
-	file_quorate_v1_monitor_proto_msgTypes[5].OneofWrappers = []any{}
+	file_quorate_v1_monitor_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_monitor_proto_rawDesc), len(file_quorate_v1_monitor_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -5,9 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
 
 use crate::chroot::Chroot;
+use crate::connection::authorized_channel::InProcess;
 use crate::connection::connection_pool::ConnectionPool;
 use crate::connection::{ConnectionManager, Connector, Dialer, is_exposed};
 use crate::core::observed_state::ObservedState;
@@ -41,6 +45,7 @@ pub struct Builder {
     addresses: Vec<String>,
     in_order: bool,
     connector: Connector,
+    in_process: Option<InProcess>,
     tls: Option<Tls>,
     credentials: Credentials,
     access: Access,
@@ -58,6 +63,7 @@ impl Default for Builder {
             addresses: vec!["127.0.0.1:7181".to_owned()],
             in_order: false,
             connector: Connector::Tcp,
+            in_process: None,
             tls: None,
             credentials: Credentials::default(),
             access: Access::Channel,
@@ -181,6 +187,17 @@ impl Builder {
         self
     }
 
+    /// For the gateway in a server: passes the calls to this function, while the [`Builder::connector`] can connect.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_process(
+        mut self,
+        serve: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
+    ) -> Builder {
+        self.in_process = Some(InProcess(Arc::new(serve)));
+        self
+    }
+
     /// Transport of calls. Default: [`Access::Channel`].
     #[must_use]
     pub fn access(mut self, access: Access) -> Builder {
@@ -262,7 +279,8 @@ impl Builder {
         let request_timeout = self.request_timeout.min(core::TIMEOUT_MAX);
         let stall_timeout = core::stall_timeout(request_timeout, self.addresses.len());
         let observed = Arc::new(ObservedState::default());
-        let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout);
+        let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout)
+            .with_in_process(self.in_process);
         let dialer = Arc::new(dialer.require_token_support(self.credentials.need_token_support()));
         let new_pool = || {
             let first = ConnectionManager::new(Arc::clone(&dialer), Arc::clone(&observed));

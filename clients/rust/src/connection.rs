@@ -12,6 +12,7 @@ mod handshake_probe;
 mod proxy;
 mod response_check;
 mod standard_services;
+pub(crate) mod streaming;
 mod tcp;
 pub(crate) mod tls;
 
@@ -20,13 +21,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::Either;
 use parking_lot::Mutex;
 use quorate_proto::v1;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 
-use self::authorized_channel::AuthorizedChannel;
+use self::authorized_channel::{AuthorizedChannel, InProcess};
 use self::response_check::ResponseCheck;
 use crate::core::backoff::Backoff;
 use crate::core::observed_state::ObservedState;
@@ -56,6 +58,8 @@ const UNSENT: &str = "the request was not sent before the deadline: the client w
 #[derive(Debug)]
 pub(crate) struct Connection {
     grpc_channel: Channel,
+    /// Takes the place of `grpc_channel` for all calls but the checks of the connection.
+    in_process: Option<InProcess>,
     /// Index of the server's address in the [`Dialer`].
     address_index: usize,
     /// Address of the server if others on the network can read the connection; `None` with TLS and on loopback.
@@ -70,11 +74,12 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    fn new(grpc_channel: Channel, address_index: usize, exposed_address: Option<String>) -> Connection {
+    fn new(grpc_channel: Channel, address_index: usize, dialer: &Dialer) -> Connection {
         Connection {
             grpc_channel,
             address_index,
-            exposed_address,
+            in_process: dialer.in_process.clone(),
+            exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
             looking_since: Mutex::new(None),
             retired: watch::Sender::new(false),
             response_check: ResponseCheck::default(),
@@ -98,8 +103,9 @@ impl Connection {
                 Err(Error::new(Reason::AuthFailed, text))
             }
             _ => {
-                let (grpc_channel, check) = (self.grpc_channel.clone(), self.response_check.clone());
-                Ok(AuthorizedChannel::new(grpc_channel, token, tenant, credentials, check))
+                let channel =
+                    self.in_process.clone().map_or_else(|| Either::Left(self.grpc_channel.clone()), Either::Right);
+                Ok(AuthorizedChannel::new(channel, token, tenant, credentials, self.response_check.clone()))
             }
         }
     }
@@ -269,8 +275,7 @@ impl ConnectionManager {
             };
             match dialed {
                 Ok(grpc_channel) => {
-                    let exposed_address = self.dialer.exposed_address(address).map(str::to_owned);
-                    let connection = Arc::new(Connection::new(grpc_channel, address, exposed_address));
+                    let connection = Arc::new(Connection::new(grpc_channel, address, &self.dialer));
                     let mut state = self.state.lock();
                     state.last_failure = None;
                     state.current = Some(Arc::clone(&connection));

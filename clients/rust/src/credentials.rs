@@ -107,7 +107,7 @@ impl Credentials {
     /// file.
     pub(crate) async fn next_token(&self, known: Option<&Token>) -> Token {
         match &self.source {
-            TokenSource::File(file) => file.next_token(known).await,
+            TokenSource::File(file) => Box::pin(file.next_token(known)).await,
             TokenSource::None | TokenSource::Fixed(_) => std::future::pending().await,
         }
     }

@@ -1,6 +1,5 @@
 //! Watches: streams of events, which continue without gaps or repetitions when a connection or a server fails.
 
-mod codec;
 mod event;
 mod state;
 mod watch_stream;

@@ -8,6 +8,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use http::StatusCode;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
+use quorate_net::subscribers::Subscribers;
 
 use crate::events;
 use crate::header::NO_STORE;
@@ -24,13 +25,13 @@ pub(crate) fn is_event_source(request: &Request) -> bool {
 
 /// Whether the client should reconnect after this problem.
 pub(crate) fn is_transient(problem: &Problem) -> bool {
-    matches!(problem.status().as_u16(), 429 | 503 | 504)
+    matches!(problem.status().as_u16(), 429 | 503 | 504 | 507)
 }
 
 /// Replaces the response by an event stream that names the problem and ends.
-pub(crate) fn replace_with_empty_stream(problem: &Problem, response: &mut Response) {
+pub(crate) fn replace_with_empty_stream(problem: &Problem, subscribers: &Subscribers, response: &mut Response) {
     *response.status_mut() = StatusCode::OK;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
     response.headers_mut().insert(CACHE_CONTROL, NO_STORE);
-    *response.body_mut() = Body::from(events::encode_empty_stream(problem));
+    *response.body_mut() = Body::from(events::encode_empty_stream(problem, subscribers));
 }

@@ -11,7 +11,7 @@ use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use http_body::{Body, Frame};
 use quorate_client::{Error, Reason, WatchEvent, Watches};
-use tokio::sync::OwnedSemaphorePermit;
+use quorate_net::subscribers::Subscriber;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
@@ -34,7 +34,7 @@ pub(crate) struct EventStream {
 }
 
 /// The events of watches, each with the id of the [timeline](crate::condition::timeline) that its zxid belongs to.
-struct WithTimeline(Watches);
+struct WithTimeline(Watches, Subscriber);
 
 impl Stream for WithTimeline {
     /// The id of the timeline, the doubt and the index of the watch, and the event.
@@ -70,15 +70,15 @@ impl EventStream {
         watches: Watches,
         encoder: EventEncoder,
         long_poll: Option<LongPoll>,
-        permit: OwnedSemaphorePermit,
+        subscriber: Subscriber,
     ) -> EventStream {
         let now = Instant::now();
         let keep_alive = gateway.config.keep_alive_interval();
         EventStream {
             watches: gateway.stream_registry.register(
-                WithTimeline(watches),
+                WithTimeline(watches, subscriber),
                 Some(gateway.config.metrics.start_stream()),
-                permit,
+                (),
             ),
             encoder,
             long_poll,
@@ -135,6 +135,14 @@ impl Body for EventStream {
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         self.fill(context);
         if !self.has_ended && (self.poll_long_poll_end(context) || self.shutdown.as_mut().poll(context).is_ready()) {
+            self.end(None);
+        }
+        if !self.has_ended
+            && self.long_poll.is_none()
+            && self.encoder.is_resumable()
+            && self.watches.with(|WithTimeline(_, subscriber)| subscriber.poll_leave(context)) == Some(true)
+        {
+            self.encoder.push_last_bookmark();
             self.end(None);
         }
         if let Some(chunk) = self.encoder.take() {

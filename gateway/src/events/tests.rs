@@ -17,8 +17,8 @@ fn watch(path: &str, kind: WatchKind) -> TrackedWatch {
 }
 
 fn event_stream_encoder(watches: Vec<TrackedWatch>) -> EventEncoder {
-    let mut encoder = EventEncoder::new(watches, EventFormat::EventStream, Metrics::default());
-    assert_eq!(encoder.take().as_deref(), Some(RETRY));
+    let mut encoder = EventEncoder::new(watches, EventFormat::EventStream, &Config::default());
+    assert_eq!(encoder.take().as_deref(), Some(&b"retry: 1000\n\n"[..]));
     encoder
 }
 
@@ -198,7 +198,7 @@ fn end_of_event_stream_is_a_comment() {
 /// An encoder for watches of `/a` and `/b`.
 fn encoder_with(format: EventFormat, is_in_initial_state: bool) -> EventEncoder {
     let watch = |path| TrackedWatch { is_in_initial_state, ..watch(path, WatchKind::Children) };
-    EventEncoder::new(vec![watch("/a"), watch("/b")], format, Metrics::default())
+    EventEncoder::new(vec![watch("/a"), watch("/b")], format, &Config::default())
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use http::request::Parts;
 use parking_lot::Mutex;
 use quorate_client::Reason;
@@ -28,14 +29,24 @@ impl LentPermits {
     }
 }
 
-/// Awaits `wait` until the gateway shuts down. The request counts as an open stream meanwhile, and never as slow.
-pub(crate) async fn wait_as_stream<F: Future>(gateway: &Gateway, parts: &Parts, wait: F) -> Result<F::Output, Problem> {
-    let _permit = gateway.acquire_stream_permit()?;
+/// From now on, the request counts neither as one in progress nor as slow. The route has to count it elsewhere.
+pub(crate) fn give_back(parts: &Parts) {
     if let Some(LentPermits(permits)) = parts.extensions.get() {
         *permits.lock() = None;
     }
-    gateway.config.shutdown.run_until_cancelled(wait).await.ok_or_else(|| {
-        Problem::new(Reason::Unavailable, "this gateway is shutting down; send the request to another one")
-            .with_maybe_applied(!parts.method.is_safe())
+}
+
+/// Awaits `wait` until the gateway shuts down, after [`give_back`]. The request is dropped first, because it keeps a
+/// buffer of its connection.
+pub(crate) fn wait_as_stream<F: Future>(
+    gateway: &Gateway,
+    parts: Parts,
+    wait: F,
+) -> impl Future<Output = Result<F::Output, Problem>> {
+    give_back(&parts);
+    let is_write = !parts.method.is_safe();
+    gateway.config.shutdown.run_until_cancelled(wait).map(move |output| {
+        let detail = "this gateway is shutting down; send the request to another one";
+        output.ok_or_else(|| Problem::new(Reason::Unavailable, detail).with_maybe_applied(is_write))
     })
 }

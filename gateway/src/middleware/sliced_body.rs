@@ -9,6 +9,8 @@ use std::task::{Context, Poll, ready};
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::{Body as _, Frame, SizeHint};
+use quorate_net::connections::connection::Connection;
+use quorate_net::memory::{PROCESS, SMALL_BYTES};
 use tokio::task::coop;
 
 /// Maximum size of a frame, which is compressed in one step.
@@ -19,6 +21,8 @@ const OPERATION_BYTES: usize = 512;
 
 struct SlicedBody {
     body: Body,
+    /// Frames count as memory until this connection has sent them.
+    connection: Option<Connection>,
     /// The rest of the last frame of `body`.
     rest: Bytes,
     /// Bytes that were returned, but not counted in the budget yet.
@@ -26,11 +30,11 @@ struct SlicedBody {
 }
 
 /// Returns a body with the same content. A short body stays as it is.
-pub(super) fn slice(body: Body) -> Body {
-    if body.size_hint().upper().is_some_and(|bytes| bytes <= SLICE_BYTES as u64) {
+pub(super) fn slice(body: Body, connection: Option<Connection>) -> Body {
+    if body.size_hint().upper().is_some_and(|bytes| bytes <= SMALL_BYTES as u64) {
         return body;
     }
-    Body::new(SlicedBody { body, rest: Bytes::new(), uncounted_bytes: 0 })
+    Body::new(SlicedBody { body, connection, rest: Bytes::new(), uncounted_bytes: 0 })
 }
 
 impl http_body::Body for SlicedBody {
@@ -47,9 +51,10 @@ impl http_body::Body for SlicedBody {
         }
         if self.rest.is_empty() {
             let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(context)) else { return Poll::Ready(None) };
-            match frame?.into_data() {
-                Ok(data) => self.rest = data,
-                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+            match (frame?.into_data(), &self.connection) {
+                (Ok(data), Some(connection)) => self.rest = PROCESS.until_sent(data, connection),
+                (Ok(data), None) => self.rest = data,
+                (Err(trailers), _) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
         let bytes = self.rest.len().min(SLICE_BYTES);
@@ -78,7 +83,7 @@ mod tests {
     #[tokio::test]
     async fn task_yields_after_two_slices_however_often_it_polls() {
         let content: Bytes = (0..10 * SLICE_BYTES + 1).map(|index| (index % 251) as u8).collect();
-        let (mut body, mut received) = (slice(Body::from(content.clone())), Vec::new());
+        let (mut body, mut received) = (slice(Body::from(content.clone()), None), Vec::new());
         poll_fn(|context| {
             let before = received.len();
             // As hyper does, which polls a pending body again after it has written to the socket.

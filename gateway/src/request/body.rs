@@ -7,6 +7,8 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use quorate_client::Reason;
+use quorate_net::connections::memory_budget::EXEMPT_BYTES;
+use quorate_net::memory::{Charge, NoMemory, PROCESS, Use};
 use serde::de::DeserializeOwned;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time;
@@ -24,7 +26,7 @@ pub(crate) struct ReceivedBody {
 /// The memory that one body uses, counted against the limit for all bodies.
 pub(crate) struct BodyPermit {
     /// `None` for a body that arrived in one piece, which is no larger than a connection's read buffer.
-    _bytes: Option<OwnedSemaphorePermit>,
+    _bytes: Option<(OwnedSemaphorePermit, Charge)>,
 }
 
 /// Reads the whole body. A body that arrives in one piece, such as a small body, is not copied.
@@ -131,7 +133,11 @@ async fn collect(gateway: &Gateway, mut body: Body) -> Result<ReceivedBody, Prob
 }
 
 /// Adds `bytes` to the permit.
-fn extend_permit(gateway: &Gateway, permit: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> Result<(), Problem> {
+fn extend_permit(
+    gateway: &Gateway,
+    permit: &mut Option<(OwnedSemaphorePermit, Charge)>,
+    bytes: usize,
+) -> Result<(), Problem> {
     let permits = &gateway.body_byte_permits;
     let more = u32::try_from(bytes).ok().and_then(|bytes| permits.clone().try_acquire_many_owned(bytes).ok());
     // The request fails instead of waiting for memory, because a wait could be as long as the slowest upload.
@@ -142,8 +148,12 @@ fn extend_permit(gateway: &Gateway, permit: &mut Option<OwnedSemaphorePermit>, b
         return Err(Problem::at_limit(limit, detail));
     };
     match permit {
-        Some(permit) => permit.merge(more),
-        None => *permit = Some(more),
+        Some((_, memory)) if memory.bytes() > EXEMPT_BYTES && !PROCESS.has_room(Use::Requests) => Err(NoMemory)?,
+        Some((permit, memory)) => {
+            permit.merge(more);
+            memory.set(permit.num_permits());
+        }
+        None => *permit = Some((more, PROCESS.charge(Use::Requests, bytes))),
     }
     Ok(())
 }

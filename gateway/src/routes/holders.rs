@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::future::{poll_fn, ready};
 use std::sync::Arc;
+use std::task::Poll;
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -28,6 +29,9 @@ use crate::problem::Problem;
 use crate::representation::{EVENT_STREAM, write_json};
 use crate::request::{options, path, query};
 use crate::serve::stream_registry::RegisteredStream;
+
+/// Following a lock takes about as much memory as watching this many paths.
+const OBSERVER_PATHS: usize = 32;
 
 const PREFIX: &str = "/v1/holders/";
 
@@ -56,7 +60,7 @@ pub(crate) struct PollParameters {
 )]
 pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Result<Response, Problem> {
     let (parts, _) = request.into_parts();
-    let path = path::from_url(parts.uri.path(), locks::PREFIX)?;
+    let path = path::from_url(parts.uri.path(), locks::PREFIX)?.into_owned();
     let PollParameters { wait, from } = query::parse(&parts.uri)?;
     let wait = wait.as_deref().map(parse_wait).transpose()?.or(from.as_ref().map(|_| WAIT_DEFAULT));
     let from = from.as_deref().map(parse_fingerprint).transpose()?;
@@ -68,7 +72,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         && from.is_none_or(|from| from == fingerprint(&state))
     {
         let changed = timeout(wait, async move { next_state(&mut states).await });
-        state = match wait_as_stream(&gateway, &parts, changed).await? {
+        let _subscriber = gateway.admit_subscriber(&parts, OBSERVER_PATHS)?;
+        state = match wait_as_stream(&gateway, parts, changed).await? {
             Ok(changed) => changed?,
             // The stream is also silent while it has no server, and when only the number of waiters changes.
             Err(_elapsed) => call().await?,
@@ -81,7 +86,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 ///
 /// Server-sent events without names: the holders now, and again when they have changed. Each event has the whole state,
 /// so after an interruption just send the request again. A holder that keeps the lock for only some milliseconds may be
-/// skipped. Requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503 and 504.
+/// skipped. Requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
 #[utoipa::path(
     get, path = "/v1/holders/{*path}", tag = "locks", operation_id = "observeLock",
     responses((status = 200, description = "The stream", body = HoldersDocument<'_>, content_type = "text/event-stream")),
@@ -91,15 +96,17 @@ pub(crate) async fn observe(ForCaller(gateway): ForCaller, request: Request) -> 
     let path = path::from_url(parts.uri.path(), PREFIX)?;
     let NoParameters {} = query::parse(&parts.uri)?;
     let options = options::parse_read(&gateway.config, &parts.headers, None)?;
-    let permit = gateway.acquire_stream_permit()?;
+    let mut subscriber = gateway.admit_subscriber(&parts, OBSERVER_PATHS)?;
     let mut states = gateway.client.lock_holders(&*path).options(options).fail_when_stale().follow();
     let first = next_state(&mut states).await?;
     let response = ResponseBuilder::new(&gateway, StatusCode::OK, first.zxid);
-    let states = stream::once(ready(Ok(first))).chain(states).boxed();
-    let states = gateway.stream_registry.register(states, Some(gateway.config.metrics.start_stream()), permit);
+    let leaves = poll_fn(move |cx| if subscriber.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
+    let states = stream::once(ready(Ok(first))).chain(states.take_until(leaves)).boxed();
+    let retry = events::retry(&gateway.config.subscribers).freeze();
+    let states = gateway.stream_registry.register(states, Some(gateway.config.metrics.start_stream()), ());
     let shutdown = gateway.config.shutdown.clone().cancelled_owned();
     let chunks = stream::unfold(Some((gateway, states)), next_chunk).take_until(shutdown);
-    let chunks = stream::once(ready(Bytes::from_static(events::RETRY))).chain(chunks);
+    let chunks = stream::once(ready(retry)).chain(chunks);
     Ok(response
         .body(HeaderValue::from_static(EVENT_STREAM), Body::from_stream(chunks.map(Ok::<_, Infallible>)))
         .field((CACHE_CONTROL, NO_TRANSFORM))
@@ -124,7 +131,9 @@ async fn next_chunk(source: Source) -> Option<(Bytes, Source)> {
             Some((event.freeze(), source))
         }
         // The client reconnects, and gets the error as a response.
-        Ok(Err(error)) | Err(error) => Some((events::encode_empty_stream(&error.into()), None)),
+        Ok(Err(error)) | Err(error) => {
+            Some((events::encode_empty_stream(&error.into(), &gateway.config.subscribers), None))
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use http::StatusCode;
 use http::header::{HeaderValue, LOCATION};
 use quorate_client::Hold;
 use quorate_json::{Hex, LockMode};
-use quorate_net::connections::probed::Prober;
+use quorate_net::connections::connection::Connection;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::openapi::Ref;
@@ -106,7 +106,7 @@ pub(crate) struct RenewedDocument {
 )]
 pub(crate) async fn acquire(ForCaller(gateway): ForCaller, request: Request) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
-    let path = path::from_url(parts.uri.path(), PREFIX)?;
+    let path = path::from_url(parts.uri.path(), PREFIX)?.into_owned();
     let parameters: AcquireParameters = query::parse(&parts.uri)?;
     let wait = parameters.wait.as_deref().map_or(Ok(Duration::ZERO), parse_wait).map_err(|problem| {
         let advice = "to wait for more than a minute, repeat the request with a session and keep_place=true";
@@ -127,9 +127,10 @@ pub(crate) async fn acquire(ForCaller(gateway): ForCaller, request: Request) -> 
     if parameters.keep_place {
         call = call.keep_place();
     }
-    let _probing = parts.extensions.get().filter(|_| !wait.is_zero()).map(Prober::begin);
+    let _probing = parts.extensions.get().filter(|_| !wait.is_zero()).map(|it: &Connection| it.prober().begin());
+    let _permit = (!wait.is_zero()).then(|| gateway.acquire_wait_permit()).transpose()?;
     let acquired =
-        if wait.is_zero() { call.await } else { wait_as_stream(&gateway, &parts, call.into_future()).await? };
+        if wait.is_zero() { call.await } else { wait_as_stream(&gateway, parts, call.into_future()).await? };
     let acquired = acquired.map_err(|error| Problem::from(error).with_path(&path))?;
     let document = AcquiredDocument {
         hold: hold::encode(&acquired.hold),

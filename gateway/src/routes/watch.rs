@@ -10,17 +10,19 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
-use quorate_net::connections::probed::{Prober, Probing};
+use quorate_net::connections::connection::Connection;
+use quorate_net::connections::probed::Probing;
 use serde::Deserialize;
 use tokio::time;
 use utoipa::IntoParams;
 
-use super::{ACCEPT, ResponseBuilder};
+use super::{ACCEPT, ResponseBuilder, operations};
 use crate::events::event_stream::{EventStream, LongPoll};
 use crate::events::watch_position::WatchPosition;
 use crate::events::{EventDocument, EventEncoder, EventFormat, EventsDocument, ItemDocument, TrackedWatch};
-use crate::gateway::ForCaller;
+use crate::gateway::{ForCaller, Gateway};
 use crate::header;
+use crate::middleware::lent_permits;
 use crate::problem::{Problem, ProblemDocument};
 use crate::representation::{EVENT_STREAM, NDJSON, named_quality};
 use crate::request::{options, path, query};
@@ -37,6 +39,8 @@ const POLL_PROGRESS: Duration = Duration::from_secs(1);
 /// Time without a message after which a long poll moves to another server. As long as for streams, because a large
 /// event takes seconds on a thin link.
 const POLL_STALL: Duration = Duration::from_secs(30);
+/// Time limits of a request for which it waits for the turn of its initial state: by default, less than proxies wait.
+const TURN_TIMEOUTS: u32 = 5;
 /// Tells nginx and similar proxies not to buffer the response.
 pub(super) const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
@@ -210,7 +214,7 @@ impl StartPoint {
 /// which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
 /// its last id. Browsers send this id as `Last-Event-ID` automatically; other clients may use `from`. If the timeline
 /// has changed, a stream with `Last-Event-ID` starts with a `reset`. Browsers do not reconnect after an error. So
-/// requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503 and 504.
+/// requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
 ///
 /// The stream also ends when the caller's token expires. With a newer token it can be resumed; with the same token the
 /// response is 401.
@@ -248,11 +252,12 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let is_local = parameters.consistency == Some(options::Consistency::Local);
     let consistency = parameters.consistency.filter(|_| !is_local);
     let options = options::parse_read(config, &parts.headers, consistency)?;
-    let permit = gateway.acquire_stream_permit()?;
+    let subscriber = gateway.admit_subscriber(&parts, parameters.path.len())?;
+    lent_permits::give_back(&parts);
     let keeping = match (parameters.keep_session, &options.session, wait) {
         (false, _, _) => None,
         (true, Some(session), Some(_)) => {
-            let probing = parts.extensions.get().map(Prober::begin);
+            let probing = parts.extensions.get().map(|connection: &Connection| connection.prober().begin());
             Some(keep_alive(gateway.client.clone(), session.clone(), probing).await?)
         }
         (true, _, _) => {
@@ -277,23 +282,35 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         is_in_initial_state: start_point == StartPoint::Initial,
         doubt: None,
     });
-    let mut encoder = EventEncoder::new(tracked.collect(), format, config.metrics.clone());
-    let Ok(started) =
-        time::timeout(config.request_timeout, await_start(&start_point, &mut watches, &mut encoder)).await
-    else {
-        let time_limit = config.request_timeout.as_secs_f32();
-        let detail = format!("no server started the watch within {time_limit} s; retry later");
-        return Err(Problem::new(Reason::Unavailable, detail));
+    let mut encoder = EventEncoder::new(tracked.collect(), format, config);
+    let may_need_turn = matches!(start_point, StartPoint::Initial | StartPoint::Resume(..));
+    let zxid = tokio::select! {
+        biased;
+        started = await_start(&start_point, &mut watches, &mut encoder) => started?,
+        problem = give_up_start(&gateway, may_need_turn) => return Err(problem),
     };
-    let zxid = started?;
     let long_poll = wait.map(|timeout| LongPoll::new(timeout, start_point == StartPoint::Initial, keeping));
-    let body = EventStream::new(&gateway, watches, encoder, long_poll, permit);
+    let body = EventStream::new(&gateway, watches, encoder, long_poll, subscriber);
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
         .body(HeaderValue::from_static(media_type(format)), Body::new(body))
         .field((CACHE_CONTROL, NO_TRANSFORM))
         .field((VARY, ACCEPT))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))
         .finish())
+}
+
+/// Returns when a watch has taken too long to start. At a server that works, an initial state may wait for its turn.
+async fn give_up_start(gateway: &Gateway, may_need_turn: bool) -> Problem {
+    let (mut waited, step) = (Duration::ZERO, gateway.config.request_timeout);
+    loop {
+        time::sleep(step).await;
+        waited += step;
+        if !may_need_turn || waited >= step * TURN_TIMEOUTS || Box::pin(operations::check_ready(gateway)).await.is_err()
+        {
+            let detail = format!("no server started the watch within {} s; retry later", waited.as_secs_f32());
+            return Problem::new(Reason::Unavailable, detail);
+        }
+    }
 }
 
 /// Sends a keep-alive. Returns a future that sends more of them, and completes when one fails.

@@ -16,12 +16,11 @@ use http_body::{Body, Frame};
 use quorate_client::{Error, Reason};
 use quorate_json::Hex;
 use serde::Serialize;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time;
 use utoipa::ToSchema;
 
 use super::{ACCEPT, ResponseBuilder};
-use crate::gateway::Gateway;
+use crate::gateway::{Gateway, StreamPermit};
 use crate::problem::Problem;
 use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality, write_json};
 use crate::serve::stream_registry::SelfPollingStream;
@@ -110,7 +109,7 @@ impl<W> Encoder<W> {
     }
 
     /// Returns the response with all `znodes`.
-    pub(super) fn respond<S, T>(self, gateway: &Gateway, znodes: S, permit: OwnedSemaphorePermit) -> Response
+    pub(super) fn respond<S, T>(self, gateway: &Gateway, znodes: S, permit: StreamPermit) -> Response
     where
         S: Stream<Item = Result<T, Error>> + Send + Unpin + 'static,
         W: Fn(&mut BytesMut, &T, Format) + Send + Unpin + 'static,
@@ -200,7 +199,7 @@ where
             }
         }
         // An empty buffer is the end of the body.
-        let chunk = (!self.encoder.buffer.is_empty()).then(|| self.encoder.buffer.split().freeze());
+        let chunk = (!self.encoder.buffer.is_empty()).then(|| std::mem::take(&mut self.encoder.buffer).freeze());
         Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk))))
     }
 }

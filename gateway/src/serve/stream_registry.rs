@@ -13,7 +13,6 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_client::{Error, Reason};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{self, Instant, Interval, MissedTickBehavior};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -21,6 +20,9 @@ use crate::metrics::ActiveGuard;
 
 /// Number of checks for idle streams within the timeout.
 const CHECKS_PER_TIMEOUT: u32 = 8;
+
+/// Streams that are checked before other tasks run: a fraction of a millisecond.
+const SLICE_STREAMS: usize = 1_024;
 
 pub(crate) struct StreamRegistry {
     registrations: Arc<Registrations>,
@@ -42,7 +44,7 @@ struct Source<S> {
     /// Time of the last poll.
     polled_at: Instant,
     _active: Option<ActiveGuard>,
-    _permit: OwnedSemaphorePermit,
+    _permit: Box<dyn Send>,
 }
 
 /// A registered stream that is polled regularly while its source is pending, because a timer wakes the task that reads
@@ -72,12 +74,12 @@ impl StreamRegistry {
         &self,
         stream: S,
         active: Option<ActiveGuard>,
-        permit: OwnedSemaphorePermit,
+        permit: impl Send + 'static,
     ) -> Arc<RegisteredStream<S>>
     where
         S: Stream + Send + Unpin + 'static,
     {
-        let source = Source { stream, polled_at: Instant::now(), _active: active, _permit: permit };
+        let source = Source { stream, polled_at: Instant::now(), _active: active, _permit: Box::new(permit) };
         let stream = Arc::new(RegisteredStream(Mutex::new(Some(source))));
         let weak: Weak<dyn DropIfIdle> = Arc::downgrade(&stream) as Weak<dyn DropIfIdle>;
         self.registrations.streams.lock().push(weak);
@@ -90,7 +92,7 @@ impl StreamRegistry {
         &self,
         stream: S,
         active: ActiveGuard,
-        permit: OwnedSemaphorePermit,
+        permit: impl Send + 'static,
     ) -> SelfPollingStream<S>
     where
         S: Stream + Send + Unpin + 'static,
@@ -114,6 +116,11 @@ impl<S: Stream + Unpin> SelfPollingStream<S> {
 }
 
 impl<S: Stream + Unpin> RegisteredStream<S> {
+    /// Returns `None` if the source was dropped.
+    pub(crate) fn with<T>(&self, access: impl FnOnce(&mut S) -> T) -> Option<T> {
+        self.0.lock().as_mut().map(|source| access(&mut source.stream))
+    }
+
     /// Returns the next item, or an error if the source was dropped. The caller must poll regularly even while the
     /// source is pending.
     pub(crate) fn poll_next(&self, context: &mut Context<'_>) -> Poll<Option<Result<S::Item, Error>>> {
@@ -144,8 +151,13 @@ async fn sweep(registrations: Arc<Registrations>) {
         let now = ticks.tick().await;
         let Some(deadline) = now.checked_sub(registrations.timeout) else { continue };
         // The streams are checked without holding the lock, which every new stream needs.
-        let mut open = Vec::new();
-        registrations.streams.lock().retain(|stream| stream.upgrade().map(|stream| open.push(stream)).is_some());
-        open.iter().for_each(|stream| stream.drop_if_idle_since(deadline));
+        let mut left = std::mem::take(&mut *registrations.streams.lock()).into_iter();
+        while left.len() > 0 {
+            let check =
+                |stream: &Weak<dyn DropIfIdle>| stream.upgrade().map(|it| it.drop_if_idle_since(deadline)).is_some();
+            let open: Vec<_> = left.by_ref().take(SLICE_STREAMS).filter(check).collect();
+            registrations.streams.lock().extend(open);
+            tokio::task::yield_now().await;
+        }
     }
 }

@@ -20,6 +20,9 @@ use crate::serve::handshake::Transport;
 /// The HTTP/2 connection preface (RFC 9113, section 3.4). A client that has sent it is checked by pings.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
+/// Pieces of up to this size together are copied into one.
+const JOINED_BYTES_MAX: usize = 1024;
+
 pub(crate) struct TimeoutStream {
     stream: Transport,
     /// Present until the first request header has arrived, or the client has turned out to use HTTP/2.
@@ -127,6 +130,12 @@ impl AsyncWrite for TimeoutStream {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        // An event and its framing: the system takes one piece faster than three.
+        let (mut joined, bytes) = ([0; JOINED_BYTES_MAX], slices.iter().map(|slice| slice.len()).sum());
+        if bytes <= JOINED_BYTES_MAX {
+            let bytes = io::Write::write_vectored(&mut &mut joined[..bytes], slices)?;
+            return self.poll_write(context, &joined[..bytes]);
+        }
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
         self.on_write(written, context)
     }

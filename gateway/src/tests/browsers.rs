@@ -46,7 +46,11 @@ async fn allowed_origin_passes_preflight_and_request() {
 #[tokio::test]
 async fn allowed_pages_can_read_all_headers_of_the_api() {
     // The limit of 0 streams makes the last request fail.
-    let config = Config { cors_origins: vec![PAGE_ORIGIN.to_owned()], open_streams_max: 0, ..Config::default() };
+    let config = Config {
+        cors_origins: vec![PAGE_ORIGIN.to_owned()],
+        subscribers: quorate_net::subscribers::Subscribers::new(0, None),
+        ..Config::default()
+    };
     let gateway = router(znode_server().client(), config);
     for (method, uri, status, expected) in [
         ("GET", "/v1/znodes/a", 200, "etag"),

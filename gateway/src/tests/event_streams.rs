@@ -174,7 +174,7 @@ async fn lost_history_is_410_for_from_and_reset_for_last_event_id() {
 
 #[tokio::test]
 async fn event_source_gets_empty_stream_when_throttled() {
-    let config = Config { open_streams_max: 1, ..Config::default() };
+    let config = Config { subscribers: quorate_net::subscribers::Subscribers::new(1, None), ..Config::default() };
     let gateway = router(server().client(), config);
     let reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     let reconnect = || request("GET", "/v1/watch?path=/a").header("last-event-id", "0x11.2");
@@ -299,7 +299,7 @@ async fn unread_streams_end_without_affecting_others() {
 
 #[tokio::test]
 async fn open_streams_are_limited_and_counted() {
-    let config = Config { open_streams_max: 1, ..Config::default() };
+    let config = Config { subscribers: quorate_net::subscribers::Subscribers::new(1, None), ..Config::default() };
     let router = crate::router_for_each_thread(server().client(), config, |metrics| metrics);
     let (gateway, of_other_thread) = (router(), router());
     let reader = Reader::open(&of_other_thread, request("GET", "/v1/watch?path=/a")).await;

@@ -4,6 +4,7 @@
 //! environment variable (in capitals, after `QUORATE_`).
 
 mod browsers;
+mod capacity;
 mod ensemble;
 mod environment;
 mod error;
@@ -39,6 +40,7 @@ use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_MESSAGE_BYTES};
 use quorate_types::limits::{HIGHEST_SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MAX, WriteLimits};
 
 pub use self::browsers::{cors_origins, http_hosts};
+pub use self::capacity::{Capacity, CapacitySettings};
 pub use self::ensemble::{Ensemble, cluster_id};
 use self::environment::{check_environment, keys_and_variables};
 pub use self::error::ConfigError;
@@ -61,6 +63,9 @@ const NONE: &str = "none";
 
 /// Default number of attempts to bind an address in use, as in ZooKeeper.
 const BIND_RETRIES: u32 = 3;
+
+/// Memory for each subscriber in the default of their maximum.
+const SUBSCRIBER_BYTES: u64 = 16 * 1024;
 
 /// Complete and validated settings of a server.
 #[derive(Clone, Debug, PartialEq)]
@@ -119,8 +124,7 @@ pub struct Config {
     pub otlp_endpoint: Option<String>,
     /// Number of API threads.
     pub threads: usize,
-    /// Maximum number of client connections of each API.
-    pub connections_max: usize,
+    pub capacity: Capacity,
     /// Memory of the replicated state, in bytes; 0: no limit.
     pub memory_limit: u64,
     /// Memory of the watch history.
@@ -201,8 +205,9 @@ impl Settings {
         if let Some(bytes) = segment_bytes {
             check("segment_bytes", bytes, (MIB..=1024 * MIB).contains(&bytes), "it must be 1MiB to 1GiB")?;
         }
-        let connections_max = self.connections_max.unwrap_or(20_000);
-        check("connections_max", connections_max, connections_max > 0, "it must be at least 1")?;
+        let Settings { process_memory_limit, subscribers_max, connections_max, watch_age_max_ms, .. } = self;
+        let capacity = CapacitySettings { process_memory_limit, subscribers_max, connections_max, watch_age_max_ms };
+        let capacity = capacity.complete(SUBSCRIBER_BYTES)?;
         if let Some(records) = self.snapshot_records {
             check("snapshot_records", records, records >= 1_000, "it must be at least 1000")?;
         }
@@ -324,8 +329,10 @@ impl Settings {
             log_format: self.log_format.unwrap_or_default(),
             otlp_endpoint: self.otlp_endpoint,
             threads: threads(self.threads)?,
-            connections_max,
-            memory_limit: self.memory_limit.map_or_else(|| memory::state_limit(history_bytes as u64), |size| size.0),
+            capacity,
+            memory_limit: self
+                .memory_limit
+                .map_or_else(|| memory::state_limit(capacity.memory_bytes, history_bytes as u64), |size| size.0),
             history_bytes,
             enforce_quotas: self.enforce_quotas.unwrap_or(true),
             guesses_quota_enforcement: self.enforce_quotas.is_none(),

@@ -23,6 +23,8 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use quorate_auth::Authenticator;
 use quorate_net::connections::descriptors::{Descriptors, raise_limit};
+use quorate_net::memory::PROCESS;
+use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::FileStatuses;
 use quorate_replica::Halted;
@@ -55,6 +57,8 @@ pub struct Server {
     was_alone: bool,
     /// Permits for client connections of all APIs.
     permits: Arc<Semaphore>,
+    descriptors: Descriptors,
+    subscribers: Subscribers,
     threads: ApiThreads,
     tasks: Tasks,
     stop_driver: CancellationToken,
@@ -80,6 +84,7 @@ impl Server {
         let peer = peers::Socket::bind(config).await;
 
         let tasks = Tasks::default();
+        tasks.spawn_until_stop(PROCESS.start(config.capacity.memory_bytes, config.threads));
         let runtime::Running { handles, replica, disk, snapshots, disk_limits } = runtime::start(config, &tasks)?;
         let descriptors = Descriptors::divide(open_files_max, disk_limits.segments_between_snapshots(), config.threads);
         let threads = runtime::start_api_threads(config, &handles)?;
@@ -107,6 +112,8 @@ impl Server {
             has_ended: false,
             was_alone,
             permits: ports.permits,
+            descriptors,
+            subscribers: ports.subscribers,
             threads,
             tasks,
             stop_driver,
@@ -149,6 +156,15 @@ impl Server {
     /// Permits for client connections. Other listeners of the process must use them, too.
     pub fn connection_permits(&self) -> Arc<Semaphore> {
         Arc::clone(&self.permits)
+    }
+
+    pub fn descriptors(&self) -> Descriptors {
+        self.descriptors
+    }
+
+    /// Counts the subscribers of all APIs.
+    pub fn subscribers(&self) -> Subscribers {
+        self.subscribers.clone()
     }
 
     /// The threads for client connections. Other listeners of the process must use them, too.

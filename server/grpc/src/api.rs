@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use futures_util::future::BoxFuture;
@@ -16,7 +16,10 @@ use quorate_net::connections::connection::Connection;
 use quorate_net::connections::memory_budget::MemoryBudget;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
+use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use quorate_net::connections::time_shared::Executor;
+use quorate_net::subscribers::Subscribers;
+use quorate_net::threads::{self, THREADS_MAX};
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
 use quorate_runtime::handles::Handles;
 use quorate_storage::{RealDisk, SnapshotDir};
@@ -29,10 +32,9 @@ use tonic::body::Body;
 use super::Config;
 use super::credentials::{Authentication, CallAuthenticator};
 use super::lock::OpenedSessions;
-use super::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use super::reflection::Reflection;
 use super::request_body::DrainOnDrop;
-use super::route::Router;
+use super::route::{IncomingBody, Router};
 use super::snapshot::SnapshotFiles;
 
 /// The gRPC API of a server. Clones share their state.
@@ -41,6 +43,7 @@ pub struct Api {
     handles: Arc<Handles>,
     config: Arc<Config>,
     budget: Arc<MemoryBudget>,
+    subscribers: Subscribers,
     started: Instant,
     reflection: Reflection,
     snapshots: Arc<SnapshotFiles>,
@@ -57,7 +60,17 @@ impl Api {
         let (started, reflection, snapshots) =
             (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots, config.backup_label)));
         let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
-        Api { handles, config, budget, started, reflection, snapshots, opened_sessions, authentication: None }
+        Api {
+            handles,
+            config,
+            budget,
+            subscribers: Subscribers::default(),
+            started,
+            reflection,
+            snapshots,
+            opened_sessions,
+            authentication: None,
+        }
     }
 
     /// Sets the authenticator of all calls. The default is [`Authenticator::disabled`].
@@ -67,6 +80,23 @@ impl Api {
         self.authentication =
             is_enabled.then(|| Arc::new(Authentication::new(authenticator, digests, Arc::clone(&self.handles))));
         self
+    }
+
+    /// Sets the count that this API shares with the others of the process.
+    pub fn with_subscribers(self, subscribers: Subscribers) -> Api {
+        Api { subscribers, ..self }
+    }
+
+    /// Returns a function that serves calls from this process without HTTP/2. The task that reads a response does the work
+    /// of the call, so nothing is buffered on the way.
+    pub fn local_calls(&self) -> impl Fn(http::Request<Body>) -> BoxFuture<'static, http::Response<Body>> + use<> {
+        let api = Api { budget: Arc::new(MemoryBudget::unlimited()), ..self.clone() };
+        let routers = vec![OnceLock::new(); 1 + THREADS_MAX];
+        move |request| {
+            let new = || api.router(Connection::new(None, &CancellationToken::new()), Vec::new());
+            let router = Arc::clone(routers[threads::current()].get_or_init(new));
+            Box::pin(async move { router.call(request.map(IncomingBody::Boxed)).await })
+        }
     }
 
     /// Ends the calls that wait for locks, and closes the sessions that they have opened. Call it before the driver stops.
@@ -146,16 +176,19 @@ impl Api {
         connection: Connection,
         shutdown: CancellationToken,
     ) -> hyper::Result<()> {
-        let closing = wait_for_close(Arc::clone(&self.config), connection.clone(), shutdown);
-        let mut closing = PollWhenWoken::new(Box::pin(closing));
-        let close_mode = tokio::select! {
-            biased;
-            ended = &mut http => return ended,
-            close_mode = &mut closing => close_mode,
-        };
-        match close_mode {
-            CloseMode::Immediate => return Ok(()),
-            CloseMode::Graceful => Pin::new(&mut http).finish(),
+        loop {
+            let closing = wait_for_close(Arc::clone(&self.config), connection.clone(), shutdown.clone());
+            let close_mode = tokio::select! {
+                biased;
+                ended = &mut http => return ended,
+                close_mode = PollWhenWoken::new(Box::pin(closing)) => close_mode,
+            };
+            Pin::new(&mut http).finish();
+            match close_mode {
+                CloseMode::Immediate => return Ok(()),
+                CloseMode::Graceful => break,
+                CloseMode::Retired => {}
+            }
         }
         tokio::select! {
             ended = &mut http => ended,
@@ -203,6 +236,7 @@ impl Api {
             handles: Arc::clone(&self.handles),
             config: Arc::clone(&self.config),
             budget: Arc::clone(&self.budget),
+            subscribers: self.subscribers.clone(),
             caller,
             authenticator,
             origin: self.handles.inbox.origin(api_name(connection.peer()), connection.peer()),
@@ -241,6 +275,8 @@ enum CloseMode {
     Immediate,
     /// After the pending calls.
     Graceful,
+    /// After the pending calls, however long they take.
+    Retired,
 }
 
 /// Waits until the server has to close the connection: the connection was aborted or is too old, or the server stops.
@@ -253,6 +289,7 @@ async fn wait_for_close(config: Arc<Config>, connection: Connection, shutdown: C
     };
     tokio::select! {
         () = connection.token().cancelled() => CloseMode::Immediate,
+        () = connection.retired() => CloseMode::Retired,
         () = aged => CloseMode::Graceful,
         () = shutdown.cancelled() => CloseMode::Graceful,
     }

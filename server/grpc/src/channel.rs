@@ -26,6 +26,7 @@ use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::error::{self, Idempotency};
 use super::exchange::{Flow, StreamHandler};
 use super::options::{self, Call};
+use super::seat::Purpose;
 use super::watch_tracker::WatchTracker;
 use super::{keep_alive, session};
 
@@ -259,9 +260,12 @@ impl StreamHandler for Channel {
     }
 
     /// Client libraries begin with one empty operation, and make unary calls if it gets no reply.
-    fn is_probe(&self, message: &v1::ChannelRequest) -> bool {
-        let is_first = matches!(self.attach_state, AttachState::First) && message.attach.is_none();
-        is_first && matches!(message.operations[..], [v1::ChannelOperation { operation: None, .. }])
+    fn purpose(&self, message: &v1::ChannelRequest) -> Purpose {
+        match (&self.attach_state, &message.attach, &message.operations[..]) {
+            (_, Some(_), _) => Purpose::Session,
+            (AttachState::First, None, [v1::ChannelOperation { operation: None, .. }]) => Purpose::Optional,
+            _ => Purpose::Other,
+        }
     }
 
     fn tenant(&self) -> Option<&TenantName> {

@@ -1,76 +1,40 @@
-//! Message codecs whose buffers grow with the messages.
-//!
-//! tonic's own codec allocates 8 KiB for each direction of each call, which is too much for ten thousand idle streams.
-//! It also reports a malformed message as an internal error of the server.
+//! `Requests`: decodes the messages of a call, within limits. A malformed message is the fault of the client.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
+use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost::{DecodeError, Message, Name};
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, FileDescriptorSet};
+use quorate_proto::framing::{Messages, PREFIX_BYTES};
 use quorate_proto::v1;
 use quorate_types::Code;
 use tonic::Status;
-use tonic::codec::{BufferSettings, DecodeBuf, EncodeBuf};
 
 use super::convert::Refusal;
 use super::error;
-use super::request_body::UndecodedBytes;
+use super::request_body::{RequestBody, UndecodedBytes};
+use super::route::IncomingBody;
 
-/// Length of the prefix of every gRPC message: a compression flag, and the length of the message.
-const PREFIX_BYTES: usize = 5;
-
-/// Bytes of encoded messages that are collected before they are written to the connection.
-const YIELD_BYTES: usize = 64 * 1024;
-
-fn buffer_settings() -> BufferSettings {
-    BufferSettings::new(0, YIELD_BYTES)
-}
-
-pub(super) struct Encoder<M>(pub(super) fn(M, &mut EncodeBuf<'_>));
-
-impl<M> tonic::codec::Encoder for Encoder<M> {
-    type Item = M;
-    type Error = Status;
-
-    fn encode(&mut self, item: M, into: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        self.0(item, into);
-        Ok(())
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        buffer_settings()
-    }
-}
-
-/// A response of any type, which encodes itself. With it, tonic's code is compiled once for all unary methods.
-pub(super) type AnyResponse = Box<dyn FnOnce(&mut EncodeBuf<'_>) + Send>;
-
-pub(super) fn encode<M: Message>(message: M, into: &mut EncodeBuf<'_>) {
-    into.reserve(message.encoded_len());
-    message.encode_raw(into);
-}
-
-pub(super) struct Decoder<M> {
+pub(super) struct Requests<M> {
+    pub(super) messages: Messages<RequestBody<IncomingBody>>,
     pub(super) undecoded: Arc<UndecodedBytes>,
     pub(super) decode: fn(Bytes) -> Result<M, Status>,
 }
 
-impl<M> tonic::codec::Decoder for Decoder<M> {
-    type Item = M;
-    type Error = Status;
-
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<M>, Status> {
-        self.undecoded.remove_message(PREFIX_BYTES + from.remaining());
-        // tonic collects each message in one buffer, which this shares.
-        (self.decode)(from.copy_to_bytes(from.remaining())).map(Some)
+impl<M> Requests<M> {
+    /// Returns `None` after the last message.
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<M>, Status>> {
+        let message = ready!(self.messages.poll_next(cx)).map_err(receive_failure)?;
+        let message = message.inspect(|message| self.undecoded.remove_message(PREFIX_BYTES + message.len()));
+        Poll::Ready(message.map(self.decode).transpose())
     }
 
-    fn buffer_settings(&self) -> BufferSettings {
-        buffer_settings()
+    pub(super) async fn message(&mut self) -> Result<Option<M>, Status> {
+        std::future::poll_fn(|cx| self.poll_next(cx)).await
     }
 }
 
@@ -80,9 +44,9 @@ pub(super) fn decode<M: Name + Default>(message: Bytes) -> Result<M, Status> {
     counted.and_then(|()| M::decode(message).map_err(malformed)).map_err(|refusal| error::refused(&refusal))
 }
 
-/// Converts tonic's own errors, which have no details: to `TOO_LARGE` for an oversized message, otherwise to
+/// Converts the errors that have no details: to `TOO_LARGE` for an oversized message, otherwise to
 /// `BAD_ARGUMENTS`, for example for a request that ends within a message. Returns errors with details unchanged.
-pub(super) fn receive_failure(status: Status) -> Status {
+fn receive_failure(status: Status) -> Status {
     if !status.details().is_empty() {
         return status;
     }

@@ -9,21 +9,22 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
 use prost::{Message, Name};
-use quorate_proto::v1;
+use quorate_proto::{framing, v1};
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::handles::Handles;
-use quorate_runtime::inbox::tenant_traffic::OpenStream;
 use quorate_runtime::inbox::{Closed, DeliveryReceiver};
 use quorate_runtime::poll_sender::{Outgoing, PollSender};
 use quorate_runtime::published::Published;
 use quorate_types::{Code, Error, TenantName};
 use tokio_stream::Stream;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
-use super::codec::receive_failure;
+use super::codec::Requests;
 use super::error::{self, Idempotency};
 use super::route::{Router, reply_header};
+use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
 use super::tenant_view;
 
@@ -55,10 +56,16 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
         None
     }
 
-    /// Whether this message shows that the client can do without the stream: see [`OpenStream::make_optional`].
-    fn is_probe(&self, _: &Self::In) -> bool {
-        false
+    /// The purpose of the stream from its beginning.
+    const PURPOSE: Purpose = Purpose::Other;
+
+    /// The purpose that this message shows.
+    fn purpose(&self, _: &Self::In) -> Purpose {
+        Purpose::Other
     }
+
+    /// Begins to end a subscription if `must_leave` says so, which is asked only when the client could resume.
+    fn leave_if(&mut self, _must_leave: impl FnOnce() -> bool, _: &mut Outgoing) {}
 
     /// The caller's tenant. Deliveries are translated into its view before they are handled, except for the events of
     /// watches.
@@ -92,10 +99,9 @@ pub(super) struct Exchange<H: StreamHandler> {
     published: Arc<Published>,
     /// `None` on a server without an auth file.
     credentials: Option<Box<StreamCredentials>>,
-    /// Counts this stream for the caller's tenant. `None` if it does not count.
-    open_stream: Option<OpenStream>,
+    seat: Seat,
     /// `None` after the last request.
-    requests: Option<Streaming<H::In>>,
+    requests: Option<Requests<H::In>>,
     outgoing: Outgoing,
     sender: PollSender,
     receiver: DeliveryReceiver,
@@ -109,27 +115,30 @@ impl<H: StreamHandler> Exchange<H> {
     /// the limit of the caller's tenant.
     ///
     /// # Errors
-    /// If the caller's tenant has too many open streams.
+    /// If the caller's tenant or the process has too many open streams.
     pub(super) fn new(
         router: &Router,
         order: Order,
         is_counted: bool,
         credentials: Option<Box<StreamCredentials>>,
         handler: H,
-        requests: Option<Streaming<H::In>>,
+        requests: Option<Requests<H::In>>,
         outgoing: Outgoing,
     ) -> Result<Exchange<H>, Status> {
         let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
-        let open_stream = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant).open_stream()).transpose();
-        let open_stream = open_stream.map_err(|refused| error::plain(&refused))?;
+        let traffic = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant));
+        let seat = Seat::take(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
-        receiver.bind(&router.connection);
+        // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
+        if order == Order::None || router.connection.peer().is_some() {
+            receiver.bind(&router.connection);
+        }
         receiver.set_origin(&router.origin);
         Ok(Exchange {
             handler,
             published: Arc::clone(published),
             credentials,
-            open_stream,
+            seat,
             requests,
             outgoing,
             sender: PollSender::new(sender),
@@ -141,8 +150,8 @@ impl<H: StreamHandler> Exchange<H> {
 
     /// Reads requests only as fast as the rates of the caller's tenant allow.
     pub(super) fn with_limited_rates(mut self) -> Exchange<H> {
-        if let Some(open_stream) = &self.open_stream {
-            self.sender.limit_rates(Arc::clone(open_stream.traffic()));
+        if let Some(traffic) = self.seat.traffic() {
+            self.sender.limit_rates(Arc::clone(traffic));
         }
         self
     }
@@ -177,13 +186,13 @@ impl<H: StreamHandler> Exchange<H> {
         let batch_max = if self.handler.tenant().is_some() { TENANT_BATCH_REQUESTS_MAX } else { BATCH_REQUESTS_MAX };
         while self.outgoing.len() < batch_max && self.end.is_none() && self.handler.is_ready() {
             let Some(requests) = &mut self.requests else { return false };
-            let flow = match Pin::new(requests).poll_next(cx) {
+            let flow = match requests.poll_next(cx).map(Result::transpose) {
                 Poll::Pending => return false,
                 Poll::Ready(None) => {
                     self.requests = None;
                     return false;
                 }
-                Poll::Ready(Some(Err(failed))) => Flow::Break(Err(receive_failure(failed))),
+                Poll::Ready(Some(Err(failed))) => Flow::Break(Err(failed)),
                 Poll::Ready(Some(Ok(mut message))) => {
                     if let Some(credentials) = &mut self.credentials
                         && let Some(token) = H::take_token(&mut message)
@@ -191,10 +200,7 @@ impl<H: StreamHandler> Exchange<H> {
                     {
                         return false;
                     }
-                    if let Some(open_stream) = &mut self.open_stream
-                        && self.handler.is_probe(&message)
-                        && let Err(refused) = open_stream.make_optional()
-                    {
+                    if let Err(refused) = self.seat.use_for(self.handler.purpose(&message)) {
                         Flow::Break(Err(error::plain(&refused)))
                     } else {
                         self.handler.on_request(message, &self.published, &mut self.outgoing)
@@ -260,18 +266,19 @@ impl<H: StreamHandler> Exchange<H> {
 }
 
 impl<H: StreamHandler> Stream for Exchange<H> {
-    type Item = Result<H::Out, Status>;
+    type Item = Result<Bytes, Status>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
         loop {
             if this.end.is_none() && !this.poll_credentials_ended(cx) {
+                this.handler.leave_if(|| this.seat.poll_leave(cx), &mut this.outgoing);
                 this.poll_requests(cx);
             }
             let is_idle = this.end.is_none() && this.poll_deliveries(cx).is_pending();
             this.end_with_credentials(is_idle);
             if let Some(message) = this.handler.next_response(|| reply_header(&this.published.header())) {
-                return Poll::Ready(Some(Ok(message)));
+                return Poll::Ready(Some(Ok(framing::encode(&message))));
             }
             if is_idle && this.is_finished() {
                 this.end = Some(Ok(()));

@@ -13,6 +13,7 @@ use super::convert::{self, ParsedRequest};
 use super::error::{self, Idempotency};
 use super::exchange::{Flow, StreamHandler};
 use super::options::{self, Call};
+use super::seat::Purpose;
 use super::session;
 
 /// Tag of the request that attaches the stream to its session.
@@ -73,6 +74,8 @@ impl KeepAlive {
 impl StreamHandler for KeepAlive {
     type In = v1::KeepAliveRequest;
     type Out = v1::KeepAliveResponse;
+
+    const PURPOSE: Purpose = Purpose::Session;
 
     fn take_token(message: &mut v1::KeepAliveRequest) -> Option<String> {
         message.token.take()

@@ -13,6 +13,8 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::TryFutureExt as _;
+use futures_util::future::BoxFuture;
 use http::Response;
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
@@ -28,7 +30,8 @@ pub(super) use self::opened_sessions::OpenedSessions;
 use super::convert::{self, ParsedRequest, Refusal};
 use super::error::{self, Idempotency};
 use super::options::{self, Call};
-use super::route::{IncomingCall, Router, reply_header};
+use super::route::{IncomingCall, Router, reply_header, respond_once};
+use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
 
 /// Maximum wait of one call. The call keeps its session alive, so a caller whose death goes unnoticed stays in the queue
@@ -92,20 +95,6 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
     let of_read = |failure: Failure| failure.into_status(&router.handles, Idempotency::Read);
     let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
     Some(match method {
-        "Acquire" => {
-            let mut credentials = call.stream_credentials(ends_with_token);
-            let handler = async move |call, request| {
-                tokio::select! {
-                    biased;
-                    () = router.opened_sessions.stopping() => {
-                        Err(of_write(Error::new(Code::Unavailable, "the server is shutting down").into()))
-                    }
-                    status = ended(&mut credentials, Idempotency::RepeatableWrite) => Err(status),
-                    acquired = acquire(router, call, request) => acquired.map_err(of_write),
-                }
-            };
-            call.unary(handler).await
-        }
         "Renew" => call.unary(async move |call, request| renew(router, call, request).await.map_err(of_read)).await,
         "Release" => {
             call.unary(async move |call, request| release(router, call, request).await.map_err(of_write)).await
@@ -116,6 +105,24 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
                 .await
         }
         _ => return None,
+    })
+}
+
+/// Thousands of these calls may wait at once, so the steps around the wait are boxed.
+pub(super) fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Response<Body>> {
+    let (router, ends_with_token) = (call.router, true);
+    let (mut credentials, received) = (call.stream_credentials(ends_with_token), Box::pin(call.receive()));
+    let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
+    Box::pin(async move {
+        let acquired = tokio::select! {
+            biased;
+            () = router.opened_sessions.stopping() => {
+                Err(of_write(Error::new(Code::Unavailable, "the server is shutting down").into()))
+            }
+            status = ended(&mut credentials, Idempotency::RepeatableWrite) => Err(status),
+            acquired = received.and_then(|(call, request)| acquire(router, call, request).map_err(of_write)) => acquired,
+        };
+        respond_once(&router.connection, acquired)
     })
 }
 
@@ -150,7 +157,7 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         (Some(_), Some(_)) | (None, None) => Ok(()),
     }?;
     traffic.iter().try_for_each(|traffic| traffic.admit(Cost::of(&whole.op)))?;
-    let _counted = traffic.filter(|_| request.wait_ms > 0).map(|traffic| traffic.open_stream()).transpose()?;
+    let _seat = (request.wait_ms > 0).then(|| Seat::take(router, traffic.as_ref(), Purpose::Lock)).transpose()?;
     let _probing = (request.wait_ms > 0 && !wish.has_own_keep_alives).then(|| router.connection.prober().begin());
 
     let id = whole.request_id.unwrap_or(RequestId { client: 0, sequence: 1, acknowledged_through: 0 });

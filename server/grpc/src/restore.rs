@@ -15,9 +15,9 @@ use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
 use quorate_types::{
     Caller, Code, Error, Origin, Path, Reply, Request, Restore, RestoreTarget, TenantName, Update, Zxid,
 };
-use tonic::{Status, Streaming};
+use tonic::Status;
 
-use super::codec::receive_failure;
+use super::codec::Requests;
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::options::Call;
@@ -61,7 +61,7 @@ pub(super) async fn restore(
     handles: Arc<Handles>,
     label: u64,
     call: Call,
-    mut requests: Streaming<v1::RestoreRequest>,
+    mut requests: Requests<v1::RestoreRequest>,
 ) -> Result<v1::RestoreResponse, Status> {
     let mut upload = RestoreUpload {
         handles,
@@ -90,7 +90,7 @@ pub(super) async fn restore(
 }
 
 impl RestoreUpload {
-    async fn run(&mut self, requests: &mut Streaming<v1::RestoreRequest>) -> Result<v1::RestoreResponse, Status> {
+    async fn run(&mut self, requests: &mut Requests<v1::RestoreRequest>) -> Result<v1::RestoreResponse, Status> {
         let mut is_first = true;
         while let Some(request) = next_part(requests).await? {
             match request.part {
@@ -247,9 +247,9 @@ fn incomplete(failed: &Error) -> Error {
 }
 
 /// Receives the next part.
-async fn next_part(requests: &mut Streaming<v1::RestoreRequest>) -> Result<Option<v1::RestoreRequest>, Status> {
+async fn next_part(requests: &mut Requests<v1::RestoreRequest>) -> Result<Option<v1::RestoreRequest>, Status> {
     match tokio::time::timeout(RECEIVE_TIMEOUT, requests.message()).await {
-        Ok(received) => received.map_err(receive_failure),
+        Ok(received) => received,
         Err(_) => {
             let detail = format!("received no part of the backup for {RECEIVE_TIMEOUT:?}; start the restore again");
             Err(error::unanswered(&Error::new(Code::DeadlineExceeded, detail), Idempotency::Write))

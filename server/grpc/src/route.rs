@@ -2,12 +2,14 @@
 //! and credentials.
 
 use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
 use bytes::Bytes;
+use futures_util::future::{BoxFuture, Either, Ready, ready};
+use futures_util::{FutureExt as _, TryStreamExt as _};
 use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use http::{Method, Version};
 use http_body::Frame;
@@ -15,8 +17,12 @@ use prost::{Message, Name};
 use quorate_auth::{Authenticator, basic_credentials, requested_tenant};
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::memory_budget::MemoryBudget;
+use quorate_net::memory::{NoMemory, PROCESS, SMALL_BYTES, Use};
+use quorate_net::subscribers::Subscribers;
+use quorate_proto::framing::{self, Messages};
 use quorate_proto::v1;
 use quorate_replica::Order;
+use quorate_replica::outbox::response_bytes;
 use quorate_runtime::client_origin::ClientOrigin;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
@@ -24,12 +30,11 @@ use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Header;
 use quorate_runtime::telemetry::slow::LoggedOp;
 use quorate_types::{Caller, Code, Error, SessionId, Zxid};
+use tonic::Status;
 use tonic::body::Body;
-use tonic::codec::{EncodeBody, EncodeBuf};
 use tonic::metadata::{MetadataMap, MetadataValue};
-use tonic::{Status, Streaming};
 
-use super::codec::{self, AnyResponse, Decoder, Encoder, receive_failure};
+use super::codec::{self, Requests};
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
 use super::error::{self, Idempotency};
@@ -38,6 +43,7 @@ use super::lock::OpenedSessions;
 use super::options::Call;
 use super::reflection::Reflection;
 use super::request_body::{DrainOnDrop, RequestBody, RequestCount, UndecodedBytes};
+use super::response_body::respond;
 use super::snapshot::SnapshotFiles;
 use super::stream_credentials::StreamCredentials;
 use super::{
@@ -46,12 +52,16 @@ use super::{
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
+/// The response, or a call that may wait for long, and keeps nothing of its way here.
+type Dispatched<'a> = Either<Ready<http::Response<Body>>, BoxFuture<'a, http::Response<Body>>>;
+
 /// Serves the calls of one connection. Holds what their handlers need.
 #[derive(Clone)]
 pub(super) struct Router {
     pub(super) handles: Arc<Handles>,
     pub(super) config: Arc<Config>,
     pub(super) budget: Arc<MemoryBudget>,
+    pub(super) subscribers: Subscribers,
     pub(super) connection: Connection,
     /// The client of this connection.
     pub(super) caller: Arc<Caller>,
@@ -77,28 +87,31 @@ impl Router {
     pub(super) async fn call(&self, request: http::Request<IncomingBody>) -> http::Response<Body> {
         match deadline::timeout_of(request.headers()) {
             Err(refusal) => error::refused(&refusal).into_http(),
-            Ok(None) => self.dispatch(request, u64::MAX).await,
+            Ok(None) => Box::pin(self.dispatch(request, u64::MAX)).flatten().await,
             Ok(Some(timeout)) => {
                 let deadline_ms = self.handles.inbox.deadline_ms(timeout);
                 let idempotency = deadline::idempotency_of(request.uri().path());
-                deadline::enforce(timeout, idempotency, pin!(self.dispatch(request, deadline_ms))).await
+                deadline::enforce(timeout, idempotency, Box::pin(self.dispatch(request, deadline_ms)).flatten()).await
             }
         }
     }
 
     /// The future of every call is as large as the largest of the handlers' futures, and is copied to the heap. So the
     /// handlers of rare calls are boxed.
-    async fn dispatch(&self, request: http::Request<IncomingBody>, deadline_ms: u64) -> http::Response<Body> {
+    async fn dispatch(&self, request: http::Request<IncomingBody>, deadline_ms: u64) -> Dispatched<'_> {
+        let answer = |response| Either::Left(ready(response));
         let uri = request.uri().clone();
         let path = uri.path();
         let Some((service, method)) = path.strip_prefix('/').and_then(|path| path.split_once('/')) else {
-            return unknown_method(path);
+            return answer(unknown_method(path));
         };
         // Open to all callers, for load balancers and tools.
         match service {
-            "grpc.health.v1.Health" => return Box::pin(health::serve(self, request)).await,
-            "grpc.reflection.v1.ServerReflection" => return Box::pin(self.reflection.v1(request)).await,
-            "grpc.reflection.v1alpha.ServerReflection" => return Box::pin(self.reflection.v1alpha(request)).await,
+            "grpc.health.v1.Health" => return answer(Box::pin(health::serve(self, request)).await),
+            "grpc.reflection.v1.ServerReflection" => return answer(Box::pin(self.reflection.v1(request)).await),
+            "grpc.reflection.v1alpha.ServerReflection" => {
+                return answer(Box::pin(self.reflection.v1alpha(request)).await);
+            }
             _ => {}
         }
         let (parts, body) = request.into_parts();
@@ -109,13 +122,14 @@ impl Router {
         };
         let credentials = match authenticated {
             Ok(credentials) => credentials,
-            Err(refused) => return refused.into_http(),
+            Err(refused) => return answer(refused.into_http()),
         };
         let call = IncomingCall { router: self, deadline_ms, credentials, headers: parts.headers, body };
         let response = match service {
             "quorate.v1.ZnodeService" => znode::serve(method, call).await,
             "quorate.v1.SessionService" => Box::pin(session::serve(method, call)).await,
             "quorate.v1.WatchService" => Box::pin(watch::serve(method, call)).await,
+            "quorate.v1.LockService" if method == "Acquire" => return Either::Right(lock::serve_acquire(call)),
             "quorate.v1.LockService" => Box::pin(lock::serve(method, call)).await,
             "quorate.v1.ClusterService" => Box::pin(cluster::serve(method, call)).await,
             "quorate.v1.MonitorService" => Box::pin(monitor::serve(method, call)).await,
@@ -123,7 +137,7 @@ impl Router {
             "quorate.v1.TakeoverService" => Box::pin(takeover::serve(method, call)).await,
             _ => None,
         };
-        response.unwrap_or_else(|| unknown_method(path))
+        answer(response.unwrap_or_else(|| unknown_method(path)))
     }
 
     /// For questions about the auth file, which may be missing.
@@ -171,8 +185,8 @@ fn is_protobuf(content_type: &[u8]) -> bool {
 /// Request body of a call.
 pub(super) enum IncomingBody {
     Plain(DrainOnDrop),
-    /// Decoded from gRPC-Web.
-    FromWeb(Body),
+    /// Decoded from gRPC-Web, or from a caller in this process.
+    Boxed(Body),
 }
 
 impl http_body::Body for IncomingBody {
@@ -182,14 +196,14 @@ impl http_body::Body for IncomingBody {
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         match self.get_mut() {
             IncomingBody::Plain(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
-            IncomingBody::FromWeb(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
+            IncomingBody::Boxed(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
         }
     }
 
     fn is_end_stream(&self) -> bool {
         match self {
             IncomingBody::Plain(body) => body.is_end_stream(),
-            IncomingBody::FromWeb(body) => body.is_end_stream(),
+            IncomingBody::Boxed(body) => body.is_end_stream(),
         }
     }
 }
@@ -204,6 +218,12 @@ pub(super) struct IncomingCall<'a> {
 }
 
 impl IncomingCall<'_> {
+    /// Receives the only request of the call.
+    pub(super) async fn receive<Q: Name + Default>(self) -> Result<(Call, Q), Status> {
+        let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
+        Ok((call, receive_single(&mut requests).await.and_then(codec::decode)?))
+    }
+
     /// Handles one request with one response.
     pub(super) async fn unary<Q, R, F>(self, handler: impl FnOnce(Call, Q) -> F) -> http::Response<Body>
     where
@@ -211,25 +231,27 @@ impl IncomingCall<'_> {
         R: Message + 'static,
         F: Future<Output = Result<R, Status>>,
     {
+        let connection = &self.router.connection;
         let response = async {
-            let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
-            handler(call, receive_single(&mut requests).await.and_then(codec::decode)?).await
+            let (call, request) = self.receive().await?;
+            handler(call, request).await
         };
-        respond_once(response.await)
+        respond_once(connection, response.await)
     }
 
     /// Handles a stream of requests with one response.
-    pub(super) async fn collect<Q, R, F>(self, handler: impl FnOnce(Call, Streaming<Q>) -> F) -> http::Response<Body>
+    pub(super) async fn collect<Q, R, F>(self, handler: impl FnOnce(Call, Requests<Q>) -> F) -> http::Response<Body>
     where
         Q: Name + Default + 'static,
         R: Message + 'static,
         F: Future<Output = Result<R, Status>>,
     {
+        let connection = &self.router.connection;
         let response = async {
             let (call, requests) = self.into_parts(RequestCount::Any, codec::decode)?;
             handler(call, requests).await
         };
-        respond_once(response.await)
+        respond_once(connection, response.await)
     }
 
     /// Handles one request with a stream of responses.
@@ -240,12 +262,13 @@ impl IncomingCall<'_> {
         S: tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
         F: Future<Output = Result<S, Status>>,
     {
+        let connection = &self.router.connection;
         let response = async {
-            let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
-            handler(call, receive_single(&mut requests).await.and_then(codec::decode)?).await
+            let (call, request) = self.receive().await?;
+            handler(call, request).await
         };
         match response.await {
-            Ok(responses) => respond(responses, codec::encode),
+            Ok(responses) => respond(connection, Box::pin(responses.map_ok(|response| framing::encode(&response)))),
             Err(status) => status.into_http(),
         }
     }
@@ -261,15 +284,16 @@ impl IncomingCall<'_> {
         R: Message + 'static,
     {
         // Not through `unary`: each level of async functions keeps, and copies, its arguments once more.
-        let handles = &self.router.handles;
+        let Router { handles, connection, .. } = self.router;
         let (call, mut requests) = match self.into_parts(RequestCount::One, Ok) {
             Ok(parts) => parts,
             Err(status) => return status.into_http(),
         };
-        respond_once(match receive_single(&mut requests).await.and_then(codec::decode) {
+        let response = match receive_single(&mut requests).await.and_then(codec::decode) {
             Ok(message) => call_replica(handles, &call, convert(message), convert_reply).await,
             Err(status) => Err(status),
-        })
+        };
+        respond_once(connection, response)
     }
 
     /// Handles a stream of requests with a stream of responses.
@@ -295,8 +319,8 @@ impl IncomingCall<'_> {
             Exchange::new(router, order, is_counted, credentials, handler, requests, Vec::new())
         });
         match opened {
-            Ok(exchange) if refuses_excess => respond(exchange, codec::encode),
-            Ok(exchange) => respond(exchange.with_limited_rates(), codec::encode),
+            Ok(exchange) if refuses_excess => respond(&router.connection, exchange),
+            Ok(exchange) => respond(&router.connection, exchange.with_limited_rates()),
             Err(status) => status.into_http(),
         }
     }
@@ -312,8 +336,7 @@ impl IncomingCall<'_> {
     {
         let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
         let started = async {
-            let (mut call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
-            let message = receive_single(&mut requests).await.and_then(codec::decode)?;
+            let (mut call, message) = self.receive().await?;
             let (traffic, mut outgoing) = (call.traffic.take(), Outgoing::new());
             let handler = begin(call, message, &mut outgoing)
                 .map_err(|refusal| error::refused_with_options(&refusal, router.handles.published.header()))?;
@@ -330,7 +353,7 @@ impl IncomingCall<'_> {
             Exchange::new(router, Order::None, is_counted, credentials, handler, further_requests, outgoing)
         });
         match opened {
-            Ok(exchange) => respond(exchange, codec::encode),
+            Ok(exchange) => respond(&router.connection, exchange),
             Err(status) => status.into_http(),
         }
     }
@@ -346,7 +369,7 @@ impl IncomingCall<'_> {
         mut self,
         request_count: RequestCount,
         decode: fn(Bytes) -> Result<Q, Status>,
-    ) -> Result<(Call, Streaming<Q>), Status> {
+    ) -> Result<(Call, Requests<Q>), Status> {
         if self.headers.get("grpc-encoding").is_some_and(|encoding| encoding != "identity") {
             let detail = "compressed messages are not supported; use the encoding `identity`";
             let mut status = error::plain(&Error::new(Code::Unimplemented, detail));
@@ -373,20 +396,15 @@ impl IncomingCall<'_> {
             body.reset_on_drop();
         }
         let undecoded = UndecodedBytes::new(Arc::clone(&self.router.budget));
-        let decoder = Decoder { undecoded: Arc::clone(&undecoded), decode };
-        let body = RequestBody::new(self.body, undecoded, self.router.config.receive_timeout, request_count);
-        let compression = None;
-        Ok((call, Streaming::new_request(decoder, body, compression, Some(self.router.config.message_bytes_max))))
+        let body =
+            RequestBody::new(self.body, Arc::clone(&undecoded), self.router.config.receive_timeout, request_count);
+        Ok((call, Requests { messages: Messages::new(body, self.router.config.message_bytes_max), undecoded, decode }))
     }
 }
 
 /// Receives the message of a call with a single request. It is not decoded yet, so that all methods share this code.
-async fn receive_single(requests: &mut Streaming<Bytes>) -> Result<Bytes, Status> {
-    match requests.message().await {
-        Ok(Some(message)) => Ok(message),
-        Ok(None) => Err(error::refused(&Refusal::bad("message", "missing"))),
-        Err(failed) => Err(receive_failure(failed)),
-    }
+async fn receive_single(requests: &mut Requests<Bytes>) -> Result<Bytes, Status> {
+    requests.message().await?.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))
 }
 
 /// Sends a request to the replica, and converts the reply.
@@ -416,6 +434,12 @@ async fn replica_reply(
         (ReplyContext::of(&request.op), Idempotency::of(&request), LoggedOp::of(&request.op));
     let limited = error::limited_field(&request.op);
     let mut answer = handles.inbox.call(request).await;
+    if matches!(idempotency, Idempotency::Read)
+        && response_bytes(&answer.response) > SMALL_BYTES
+        && !PROCESS.has_room(Use::Unsent)
+    {
+        answer.response = Err(NoMemory.into());
+    }
     if let Some(tenant) = &call.caller.tenant {
         tenant_view::translate_response(tenant, &mut answer.response);
     }
@@ -441,22 +465,6 @@ pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
     }
 }
 
-fn respond_once<R: Message + 'static>(response: Result<R, Status>) -> http::Response<Body> {
-    response.map_or_else(Status::into_http, |response| {
-        let response: AnyResponse = Box::new(|into| codec::encode(response, into));
-        respond(tokio_stream::once(Ok(response)), |response, into| response(into))
-    })
-}
-
-fn respond<R: 'static>(
-    responses: impl tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
-    encode: fn(R, &mut EncodeBuf<'_>),
-) -> http::Response<Body> {
-    let (compression, message_bytes_max) = (None, None);
-    let encoder = Encoder(encode);
-    let body = EncodeBody::new_server(encoder, responses, compression, Default::default(), message_bytes_max);
-    let mut response = http::Response::new(Body::new(body));
-    let headers: &mut HeaderMap = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-    response
+pub(super) fn respond_once<R: Message>(connection: &Connection, response: Result<R, Status>) -> http::Response<Body> {
+    response.map_or_else(Status::into_http, |it| respond(connection, tokio_stream::once(Ok(framing::encode(&it)))))
 }

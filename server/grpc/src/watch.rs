@@ -9,6 +9,7 @@ use quorate_proto::v1::watch_request::Action;
 use quorate_replica::{Delivery, Order, WatchItem};
 use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Published;
+use quorate_types::contender::Contender;
 use quorate_types::{Code, Request, Tag, TenantName, WatchId};
 use tonic::body::Body;
 
@@ -18,6 +19,7 @@ use super::error;
 use super::exchange::{Flow, StreamHandler};
 use super::options::Call;
 use super::route::IncomingCall;
+use super::seat::{self, Purpose};
 use super::watch_response::{Item, WatchIdEncoder, WatchResponse};
 use super::watch_tracker::WatchTracker;
 
@@ -40,11 +42,22 @@ struct WatchStream {
     watches: WatchTracker,
     id_encoder: WatchIdEncoder,
     items: Vec<Item>,
+    /// The watches whose initial state is not complete. They could not resume.
+    unsynced: HashSet<WatchId>,
+    /// All watches are being canceled, to learn where they can resume. Then the stream ends.
+    is_leaving: bool,
 }
 
 impl WatchStream {
     fn new(call: Call) -> WatchStream {
-        WatchStream { call, watches: WatchTracker::default(), id_encoder: WatchIdEncoder::default(), items: Vec::new() }
+        WatchStream {
+            call,
+            watches: WatchTracker::default(),
+            id_encoder: WatchIdEncoder::default(),
+            items: Vec::new(),
+            unsynced: HashSet::new(),
+            is_leaving: false,
+        }
     }
 
     fn tenant(&self) -> Option<&TenantName> {
@@ -53,6 +66,7 @@ impl WatchStream {
 
     fn create(&mut self, create: v1::WatchCreate, outgoing: &mut Outgoing) -> Result<(), Refusal> {
         let id = WatchId(create.watch_id);
+        self.unsynced.extend(create.send_initial.then_some(id));
         let request = self.call.build_request(convert::create_watch(create)?)?;
         self.watches.create(id, request, outgoing);
         Ok(())
@@ -68,7 +82,13 @@ impl WatchStream {
         match delivery {
             Delivery::Watch { watches, mut item } => {
                 self.watches.on_item(&watches, &mut item);
-                self.push_item(&watches, item);
+                match item {
+                    WatchItem::Canceled { error: None, resume, .. } if self.is_leaving => {
+                        self.push_item(&watches, WatchItem::Progress(resume));
+                    }
+                    WatchItem::Canceled { error: Some(it), .. } if self.is_leaving && it.code() == Code::NoWatcher => {}
+                    item => self.push_item(&watches, item),
+                }
             }
             Delivery::Reply { tag, response, .. } => {
                 if let Some((id, item)) = self.watches.on_reply(tag, response.err(), &self.call, outgoing) {
@@ -80,10 +100,23 @@ impl WatchStream {
                 return ControlFlow::Break(Err(error::plain(&convert::unexpected_reply())));
             }
         }
+        if self.is_leaving && self.watches.is_empty() {
+            return ControlFlow::Break(Err(error::plain(&seat::left())));
+        }
         ControlFlow::Continue(())
     }
 
+    fn leave_if(&mut self, must_leave: impl FnOnce() -> bool, outgoing: &mut Outgoing) {
+        if self.unsynced.is_empty() && self.watches.pending() == 0 && !self.watches.is_empty() && must_leave() {
+            self.is_leaving = true;
+            self.watches.cancel_all(&self.call, outgoing);
+        }
+    }
+
     fn push_item(&mut self, watches: &[WatchId], item: WatchItem) {
+        if matches!(item, WatchItem::Synced(_) | WatchItem::Canceled { .. }) {
+            watches.iter().for_each(|id| _ = self.unsynced.remove(id));
+        }
         let item = Some(convert::watch_item_content(self.tenant(), item));
         self.items.push(Item { watch_ids: self.id_encoder.encode(watches), item });
     }
@@ -130,8 +163,21 @@ impl StreamHandler for Watch {
         Some(std::mem::take(token))
     }
 
+    /// The recipes of the client libraries wait for a lock by watching the contender before them.
+    fn purpose(&self, message: &v1::WatchRequest) -> Purpose {
+        match &message.action {
+            Some(Action::Create(create)) if Contender::parse(&create.path).is_some() => Purpose::Lock,
+            Some(Action::Create(_)) => Purpose::Subscription,
+            Some(Action::Cancel(_) | Action::Token(_)) | None => Purpose::Other,
+        }
+    }
+
     fn tenant(&self) -> Option<&TenantName> {
         self.stream.tenant()
+    }
+
+    fn leave_if(&mut self, must_leave: impl FnOnce() -> bool, outgoing: &mut Outgoing) {
+        self.stream.leave_if(must_leave, outgoing);
     }
 
     fn on_request(&mut self, message: v1::WatchRequest, _: &Published, outgoing: &mut Outgoing) -> Flow {
@@ -165,7 +211,7 @@ impl StreamHandler for Watch {
     }
 
     fn is_ready(&self) -> bool {
-        self.stream.items.len() + self.held.len() < UNSENT_MAX
+        self.stream.items.len() + self.held.len() < UNSENT_MAX && !self.stream.is_leaving
     }
 
     fn on_delivery(&mut self, delivery: Delivery, _: &Published, outgoing: &mut Outgoing) -> Flow {
@@ -218,8 +264,14 @@ impl StreamHandler for Subscription {
     type In = v1::SubscribeRequest;
     type Out = WatchResponse;
 
+    const PURPOSE: Purpose = Purpose::Subscription;
+
     fn tenant(&self) -> Option<&TenantName> {
         self.stream.tenant()
+    }
+
+    fn leave_if(&mut self, must_leave: impl FnOnce() -> bool, outgoing: &mut Outgoing) {
+        self.stream.leave_if(must_leave, outgoing);
     }
 
     fn on_request(&mut self, _: v1::SubscribeRequest, _: &Published, _: &mut Outgoing) -> Flow {

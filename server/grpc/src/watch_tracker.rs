@@ -48,6 +48,10 @@ impl WatchTracker {
         outgoing.push((self.track(id, false, None), cancel_request(call, id)));
     }
 
+    pub(super) fn cancel_all(&mut self, call: &Call, outgoing: &mut Outgoing) {
+        self.active.clone().into_iter().for_each(|id| self.cancel(id, call, outgoing));
+    }
+
     /// Called when the gRPC API rejects a new watch. Returns the final item of the watch, with the error. Returns
     /// `None` if an active watch has the same id: the active watch is then canceled, and its final item has the error.
     pub(super) fn refuse(

@@ -77,7 +77,7 @@ pub(super) async fn serve(router: &Router, request: Request<DrainOnDrop>) -> Res
 async fn translate(router: Router, request: Request<DrainOnDrop>) -> Response<Body> {
     let call = move |request: Request<Body>| {
         let router = router.clone();
-        async move { Ok::<_, Infallible>(router.call(request.map(IncomingBody::FromWeb)).await) }
+        async move { Ok::<_, Infallible>(router.call(request.map(IncomingBody::Boxed)).await) }
     };
     match GrpcWebLayer::new().layer(tower::util::service_fn(call)).oneshot(request).await {
         Ok(response) => response,

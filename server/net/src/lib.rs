@@ -3,6 +3,8 @@
 //! | module | holds |
 //! | --- | --- |
 //! | [`connections`] | listeners, the limits of connections, and their share of a thread |
+//! | [`memory`] | what the process uses its memory for, and what it has room for |
+//! | [`subscribers`] | how many streams of events there may be, and for how long |
 //! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
 //! | [`address`] | `HOST:PORT` |
@@ -12,5 +14,7 @@
 pub mod address;
 pub mod connections;
 pub mod log_rate_limiter;
+pub mod memory;
+pub mod subscribers;
 pub mod threads;
 pub mod tls;

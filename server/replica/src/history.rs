@@ -10,17 +10,20 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Change, Resume, Zxid};
+use quorate_types::{Change, ChangeKind, Resume, Zxid};
 
 mod acl_log;
 mod changes;
 mod protections;
+mod quiet;
 mod segment;
 mod znode_changes;
 
 pub(crate) use acl_log::LoggedAcl;
 pub(crate) use changes::{ChangeRef, Changes};
 use protections::Protection;
+use quiet::LastChanges;
+pub(crate) use quiet::Prefixes;
 use segment::Segment;
 
 /// Size at which a segment is complete, so that some hundred ordinary changes share its overhead.
@@ -52,6 +55,11 @@ pub struct ChangeHistory {
     protections: VecDeque<Protection>,
     /// Oldest first.
     acl_log: Vec<LoggedAcl>,
+    /// The next two fields cover all changes after this zxid.
+    known_after: Zxid,
+    last_changes: LastChanges,
+    /// Of the changes that no zxid in a stat shows, such as those of ACLs.
+    last_without_stat: LastChanges,
 }
 
 /// A position in the history: before the change with index `from` in the txn with sequence number `txn`.
@@ -76,6 +84,21 @@ pub(crate) struct HistoryReader<'a> {
 impl<'a> HistoryReader<'a> {
     pub(crate) fn cursor(&self) -> HistoryCursor {
         self.cursor
+    }
+
+    /// Moves past the segments that have no change at or below these paths. Returns the last txn that it has skipped.
+    pub(crate) fn skip_others(&mut self, paths: &[Prefixes]) -> Option<Zxid> {
+        let mut skipped = None;
+        while let Some(segment) = self.segments.get(self.segment) {
+            if self.cursor.txn < segment.sequences().end {
+                if paths.iter().any(|path| segment.subtrees.may_contain(*path)) {
+                    break;
+                }
+                (self.cursor, skipped) = (HistoryCursor { txn: segment.sequences().end, from: 0 }, Some(segment));
+            }
+            self.segment += 1;
+        }
+        skipped.map(Segment::last_zxid)
     }
 
     /// Returns the next txn and its changes, at least one; `None` at the end.
@@ -106,18 +129,30 @@ impl ChangeHistory {
             bytes_max,
             protections,
             acl_log: Vec::new(),
+            known_after: start,
+            last_changes: LastChanges::new(bytes_max),
+            last_without_stat: LastChanges::new(bytes_max),
         }
     }
 
     /// Appends the changes of a txn, and drops the oldest segments above the limit.
     pub fn push(&mut self, zxid: Zxid, changes: Vec<Change>) {
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
-        if changes.iter().map(content_bytes).sum::<usize>() > self.bytes_max.min(STORED_TXN_BYTES_MAX) {
-            return self.push_gap(zxid);
-        }
         self.end = zxid;
         if changes.is_empty() {
             return;
+        }
+        for Change { kind, index, path, stat, .. } in &changes {
+            let prefixes = Prefixes::of(path);
+            self.last_changes.add(prefixes, Resume { zxid, index: *index });
+            self.open_segment().subtrees.add(prefixes);
+            // During a takeover, the reserved znodes keep the stats that they have in ZooKeeper.
+            if *kind != ChangeKind::Deleted && stat.mzxid != zxid || path.starts_with("/zookeeper/") {
+                self.last_without_stat.add(prefixes, Resume { zxid, index: u32::MAX });
+            }
+        }
+        if changes.iter().map(content_bytes).sum::<usize>() > self.bytes_max.min(STORED_TXN_BYTES_MAX) {
+            return self.clear(zxid);
         }
         self.open_segment().push(zxid, changes);
         self.next += 1;
@@ -130,7 +165,8 @@ impl ChangeHistory {
     fn open_segment(&mut self) -> &mut Segment {
         let bytes_max = SEGMENT_BYTES.min(self.bytes_max / SEGMENTS_MIN);
         // The capacity of a new segment may already exceed `bytes_max`.
-        let is_open = self.segments.back().is_some_and(|last| last.used_bytes() < bytes_max);
+        let is_open =
+            self.segments.back().is_some_and(|last| last.sequences().is_empty() || last.used_bytes() < bytes_max);
         if !is_open {
             let previous = self.segments.back().filter(|last| last.used_bytes() <= 2 * bytes_max);
             let segment = Segment::new(self.next, previous);
@@ -151,9 +187,14 @@ impl ChangeHistory {
         }
     }
 
-    /// Clears the window, which then begins after `zxid`, because changes up to `zxid` are unknown or too large.
+    /// Clears the window, which then begins after `zxid`, because changes up to `zxid` are unknown.
     pub fn push_gap(&mut self, zxid: Zxid) {
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
+        self.known_after = zxid;
+        self.clear(zxid);
+    }
+
+    fn clear(&mut self, zxid: Zxid) {
         // A new sequence number invalidates cursors at the end, too.
         self.next += 1;
         self.segments.clear();

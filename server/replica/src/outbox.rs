@@ -12,6 +12,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -78,6 +79,8 @@ pub struct Popped {
 struct Entry {
     delivery: Delivery,
     bytes: usize,
+    /// See [`Outbox::own_bytes`].
+    own_bytes: usize,
 }
 
 /// The queued items of a watch.
@@ -105,6 +108,7 @@ pub struct Outbox {
     front: u64,
     /// Size of all queued deliveries.
     bytes: usize,
+    own_bytes: usize,
     /// Size of all queued watch items: an upper bound for each watch.
     watch_bytes: usize,
     /// The zxid at which each watch was created. Events up to that zxid belong to the initial state.
@@ -130,6 +134,7 @@ impl Outbox {
             queue: VecDeque::new(),
             front: 0,
             bytes: 0,
+            own_bytes: 0,
             watch_bytes: 0,
             start_zxids: BTreeMap::new(),
             queued_by_watch: None,
@@ -161,7 +166,7 @@ impl Outbox {
     /// Moves deliveries to `into` until about `bytes_max` bytes are moved, at least one if there is one.
     pub fn pop(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Popped {
         let mut moved = 0;
-        while let Some(Entry { delivery, bytes }) = self.queue.front_mut() {
+        while let Some(Entry { delivery, bytes, own_bytes }) = self.queue.front_mut() {
             let bytes = *bytes;
             let mut has_recipients = true;
             if let Delivery::Watch { watches, item } = delivery {
@@ -176,6 +181,7 @@ impl Outbox {
                 break;
             }
             self.bytes -= bytes;
+            self.own_bytes -= *own_bytes;
             self.read_bytes += bytes;
             self.front += 1;
             let entry = self.queue.pop_front();
@@ -208,7 +214,7 @@ impl Outbox {
         self.is_lost = true;
         self.is_closing = true;
         self.queue = VecDeque::new();
-        (self.bytes, self.watch_bytes, self.queued_by_watch) = (0, 0, None);
+        (self.bytes, self.own_bytes, self.watch_bytes, self.queued_by_watch) = (0, 0, 0, None);
         self.lagged = Vec::new();
         self.append(Delivery::Close(error.with_maybe_applied(true)));
     }
@@ -237,10 +243,27 @@ impl Outbox {
         self.bytes
     }
 
+    /// As [`Outbox::bytes`], with only this outbox's part of the events that it shares with others.
+    #[must_use]
+    pub fn own_bytes(&self) -> usize {
+        self.own_bytes
+    }
+
     fn append(&mut self, delivery: Delivery) {
         let bytes = self.limits.counted_bytes(delivery_bytes(&delivery));
+        self.enqueue(delivery, bytes);
+    }
+
+    fn enqueue(&mut self, delivery: Delivery, bytes: usize) {
+        let own_bytes = match &delivery {
+            Delivery::Watch { item: WatchItem::Events(events), .. } => {
+                (bytes / Arc::strong_count(events)).max(DELIVERY_BYTES)
+            }
+            _ => bytes,
+        };
         self.bytes += bytes;
-        self.queue.push_back(Entry { delivery, bytes });
+        self.own_bytes += own_bytes;
+        self.queue.push_back(Entry { delivery, bytes, own_bytes });
     }
 
     fn push_watch(&mut self, mut watches: WatchIds, item: WatchItem) {
@@ -294,8 +317,7 @@ impl Outbox {
         }
         if !watches.is_empty() {
             self.watch_bytes += bytes;
-            self.bytes += bytes;
-            self.queue.push_back(Entry { delivery: Delivery::Watch { watches, item }, bytes });
+            self.enqueue(Delivery::Watch { watches, item }, bytes);
         }
     }
 
@@ -341,9 +363,8 @@ impl Outbox {
             let item = WatchItem::Canceled { error: Some(error), resume, compacted: None };
             let delivery = Delivery::Watch { watches: watch.into(), item };
             let bytes = delivery_bytes(&delivery);
-            self.bytes += bytes;
             self.watch_bytes += bytes;
-            self.queue.push_back(Entry { delivery, bytes });
+            self.enqueue(delivery, bytes);
             let cancellation = self.canceled.entry(watch).or_default();
             cancellation.dropped.retain(|range| range.end > front);
             cancellation.dropped.push(first..end);
@@ -414,6 +435,7 @@ impl Outbox {
         });
         self.read_bytes += self.bytes - bytes;
         (self.bytes, self.watch_bytes) = (bytes, watch_bytes);
+        self.own_bytes = self.queue.iter().map(|entry| entry.own_bytes).sum();
         // The sequence numbers have shifted. No item of a canceled watch is left, so none has to be dropped.
         self.queued_by_watch = None;
         self.canceled.values_mut().for_each(|cancellation| cancellation.dropped.clear());

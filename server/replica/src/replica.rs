@@ -245,6 +245,8 @@ impl Replica {
     fn control(&mut self, control: Control) {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
+            Control::Room(room) => (self.memory.room, self.watches.room) = (room, room),
+            Control::MarkProgress => self.watches.mark_all(),
             Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
             Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
             Control::TransferLeadership => _ = self.cx.agreement.zab.transfer(None),
@@ -254,6 +256,7 @@ impl Replica {
 
     fn tick(&mut self, received_until_ms: u64) {
         let now_ms = self.cx.now_ms();
+        self.report_sync();
         self.cx.agreement.step(now_ms, quorate_zab::Input::Tick);
         self.settle();
         self.cx.pipeline.load.tick();
@@ -305,8 +308,8 @@ impl Replica {
             DiskInput::Synced { incarnation, token } => {
                 if incarnation == self.cx.config.incarnation {
                     self.in_flight.on_synced(token);
-                    self.cx.agreement.step(now_ms, quorate_zab::Input::Synced(token));
-                    self.snapshots.finish_if_logged(&mut self.cx);
+                    self.memory.withheld_sync = Some(token);
+                    self.report_sync();
                 }
             }
             DiskInput::LogRead { token, read } => {
@@ -344,6 +347,18 @@ impl Replica {
             }
             DiskInput::SnapshotLoading => self.on_loaded(None),
             DiskInput::SnapshotLoaded(LoadedState(tree)) => self.on_loaded(Some(tree)),
+        }
+    }
+
+    /// Passes the last report of the disk on. A learner cannot refuse changes for which its snapshot has no memory. It
+    /// acknowledges nothing then, so that its leader sends no more.
+    fn report_sync(&mut self) {
+        let must_wait = self.installation.is_none()
+            && matches!(self.cx.agreement.zab.role(), Role::Following | Role::Observing)
+            && self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.room.share_bytes;
+        if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
+            self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
+            self.snapshots.finish_if_logged(&mut self.cx);
         }
     }
 

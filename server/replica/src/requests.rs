@@ -235,6 +235,7 @@ impl Replica {
         {
             takeover::check_write(update, &request.caller, &self.cx)?;
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
+            self.memory.check_snapshot(update, self.snapshots.pinned_bytes(&self.cx.tree), &self.cx.tree)?;
             timeline::check_backup(update, &self.cx.tree)?;
             tenants::check_members(update, &self.cx)?;
             protection::check_members(update, &self.cx)?;

@@ -1,7 +1,7 @@
 //! `Snapshots`: writes the exact state at one zxid to disk, in slices, while later writes continue.
 //!
 //! If a znode changes before its slice is written, its old version is kept in memory. So a snapshot takes as much
-//! memory as the znodes that change meanwhile: at most the size of the state.
+//! memory as the znodes that change meanwhile: [`crate::memory`] limits that.
 //!
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
@@ -101,6 +101,11 @@ impl Snapshots {
     /// The zxid of the newest verified snapshot.
     pub(crate) fn newest(&self) -> Zxid {
         self.newest
+    }
+
+    /// Bytes of the old versions of znodes that a snapshot in progress keeps.
+    pub(crate) fn pinned_bytes(&self, tree: &Tree) -> usize {
+        if let State::Writing { encoder, .. } = &self.state { tree.view_bytes(encoder.view()) } else { 0 }
     }
 
     /// Drops a snapshot in progress after a leader's snapshot has replaced the state. The leader's snapshot has used

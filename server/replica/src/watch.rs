@@ -18,6 +18,7 @@
 //! | `job`, `initial`, `tree_stream`, `traversal` | the state of a subtree at one zxid |
 //! | `visibility`, `tenant_counts` | the boundary between tenants, and the number of watches of each tenant |
 //! | `work`, `slice`, `streams` | the work that is done in slices, as fast as the clients read |
+//! | `turns` | which of the large initial states and trees are sent at the same time |
 //! | `access` | ends the watches whose callers have gained or lost access |
 //! | `replaced` | ends all streams when the state is replaced |
 //! | `zookeeper`, `tables` | ZooKeeper watches |
@@ -38,12 +39,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use quorate_tree::Tree;
+use quorate_types::contender::Contender;
 use quorate_types::{
-    Caller, Change, Code, Error, Now, OutboxId, ReadOp, Response, StreamTree, Tag, WatchId, WatchOp, WatchSummary, Zxid,
+    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, WatchId, WatchOp,
+    WatchSummary, Zxid,
 };
 
 use crate::history::{ChangeHistory, Changes};
-use crate::{Effects, Map, limits};
+use crate::{Effects, Map, Room, limits};
 
 mod access;
 mod catchup;
@@ -63,6 +66,7 @@ mod tables;
 mod tenant_counts;
 mod traversal;
 mod tree_stream;
+mod turns;
 mod visibility;
 mod work;
 mod zookeeper;
@@ -85,7 +89,7 @@ pub(crate) struct WatchConfig {
     pub(crate) streaming_max: usize,
     /// Maximum number of paths with ZooKeeper watches of one outbox.
     pub(crate) zookeeper_max: usize,
-    /// Maximum number of views that stay open between slices, and of trees that are streamed to one outbox.
+    /// Maximum number of views that stay open for fast readers, and of trees that are streamed to one outbox.
     pub(crate) views_max: usize,
     /// Maximum number of bytes that one view pins.
     pub(crate) pinned_bytes_max: usize,
@@ -102,6 +106,10 @@ pub(crate) struct WatchConfig {
 /// Maximum number of paths with ZooKeeper watches of one outbox. ZooKeeper has no such limit, and a client that caches
 /// a large tree has two watches for each znode. So this limit is generous: the watches take about 20 MB.
 const ZOOKEEPER_WATCHES_PER_OUTBOX_MAX: usize = 200_000;
+
+/// Estimated memory of a watch, and what a streaming watch adds unless its outbox has an equal one.
+const WATCH_BYTES: usize = 150;
+const GROUP_BYTES: usize = 450;
 
 impl Default for WatchConfig {
     fn default() -> WatchConfig {
@@ -123,6 +131,7 @@ impl Default for WatchConfig {
 #[derive(Debug)]
 pub(crate) struct Watches {
     config: WatchConfig,
+    pub(crate) room: Room,
     history: ChangeHistory,
     live: LiveWatches,
     zookeeper: ZooKeeperWatches,
@@ -133,6 +142,8 @@ pub(crate) struct Watches {
     runnable: VecDeque<OutboxId>,
     /// Outboxes whose first job has a view that stays open between slices.
     viewing: BTreeSet<OutboxId>,
+    /// Number of those whose clients read slowly, at the last tick.
+    slow_viewers: usize,
     /// Outboxes whose first job waits until fewer than `views_max` views are open.
     waiting_for_view: VecDeque<OutboxId>,
     /// Outboxes that were queued because a view is free, and have not run since.
@@ -151,6 +162,7 @@ impl Watches {
         let seed = config.hash_seed;
         Watches {
             config,
+            room: Room::default(),
             history,
             live: LiveWatches::new(seed),
             zookeeper: ZooKeeperWatches::new(seed, config.zookeeper_max),
@@ -158,6 +170,7 @@ impl Watches {
             closed: BTreeMap::new(),
             runnable: VecDeque::new(),
             viewing: BTreeSet::new(),
+            slow_viewers: 0,
             waiting_for_view: VecDeque::new(),
             woken: BTreeSet::new(),
             abandoned: Vec::new(),
@@ -201,7 +214,7 @@ impl Watches {
             | WatchOp::RemoveWatches { .. }
             | WatchOp::Restore(_)
             | WatchOp::UpdateCaller => {
-                let allowance = self.allowance(tree, caller);
+                let allowance = self.allowance(tree, caller, None);
                 return Some(self.zookeeper.operate(tree, allowance, outbox, caller, op, out));
             }
         }
@@ -222,12 +235,17 @@ impl Watches {
         op: &ReadOp,
         response: &Response,
     ) -> Result<(), Error> {
-        let allowance = self.allowance(tree, caller);
+        let path = if let ReadOp::Get { path } | ReadOp::Exists { path } = op { Some(path) } else { None };
+        let allowance = self.allowance(tree, caller, path);
         self.zookeeper.add_read_watch(allowance, outbox, caller, op, response)
     }
 
     /// The number of watches that the caller may add before its tenant reaches its limit.
-    fn allowance(&self, tree: &Tree, caller: &Caller) -> WatchAllowance {
+    fn allowance(&self, tree: &Tree, caller: &Caller, path: Option<&Path>) -> WatchAllowance {
+        // The wait for a lock is a watch of the contender before it.
+        if !self.room.may_add_watches && path.is_none_or(|path| Contender::parse(path.name()).is_none()) {
+            return WatchAllowance::NO_MEMORY;
+        }
         let Some(tenant) = &caller.tenant else { return WatchAllowance::default() };
         let used = self.streaming_by_tenant.of(tenant) + self.zookeeper.tables().paths_of_tenant(tenant);
         tree.tenants().get(tenant).map(|record| WatchAllowance::new(&record.limits, used)).unwrap_or_default()
@@ -266,6 +284,7 @@ impl Watches {
     pub(crate) fn on_ready(&mut self, outbox: OutboxId) {
         if let Some(streams) = self.streams.get_mut(&outbox) {
             streams.free_outbox_bytes = self.config.slice_bytes;
+            streams.blocked_since_ms = None;
             self.queue(outbox);
         }
     }
@@ -286,7 +305,13 @@ impl Watches {
     pub(crate) fn tick(&mut self, tree: &Tree, now: Now, out: &mut Effects) {
         self.live.set_time(now.monotonic_ms);
         self.mark_progress(tree, out);
+        self.find_slow_viewers(now.monotonic_ms, out);
         self.fanout.tick();
+    }
+
+    /// Makes a progress marker due for each watch.
+    pub(crate) fn mark_all(&mut self) {
+        self.live.mark_all();
     }
 
     /// Sends one slice of the progress markers that are due.
@@ -304,6 +329,11 @@ impl Watches {
     /// Number of all watches.
     pub(crate) fn count(&self) -> usize {
         self.streaming + self.zookeeper.count()
+    }
+
+    /// Estimated memory of all watches.
+    pub(crate) fn bytes(&self) -> usize {
+        self.count() * WATCH_BYTES + self.live.registry().group_count() * GROUP_BYTES
     }
 
     /// Counts the ZooKeeper watches, and the connections and paths that have any.

@@ -7,11 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_net::connections::connection::Connection;
+use quorate_net::memory::{Charge, PATIENCE, PROCESS, Place, SMALL_BYTES, Use};
 use quorate_replica::outbox::{OutboxLimits, Popped};
 use quorate_replica::{Delivery, Outbox};
-use quorate_types::{Error, OutboxId, TenantName, WatchId};
+use quorate_types::{Code, Error, OutboxId, TenantName, WatchId};
 
 use crate::inbox::Batch;
 use crate::inbox::handover::Handover;
@@ -28,6 +30,8 @@ pub struct DeliveryQueue {
     pub(crate) origin: OnceLock<Arc<quorate_types::Origin>>,
     /// Of the client's thread. Without it, the driver wakes the client's tasks itself.
     handover: Option<Arc<Handover>>,
+    /// The outbox has the replies of a session or of other calls, which must not wait behind subscribers.
+    is_urgent: bool,
     state: Mutex<State>,
     /// Requests are rejected, and the reader ends after the queued deliveries.
     closed: AtomicBool,
@@ -47,9 +51,19 @@ struct State {
     is_held: bool,
     /// Closed if the client reads too slowly.
     connection: Option<Connection>,
+    /// Set while the reader waits for memory, and not for its client.
+    place: Option<Place>,
+    /// The memory of the outbox, and that of the requests that the driver has not finished.
+    queued: Charge,
+    requests: Charge,
 }
 
 impl State {
+    /// Rounds down, so that ordinary replies do not touch the counter that all threads share.
+    fn count_memory(&mut self) {
+        self.queued.set(self.outbox.own_bytes() / SMALL_BYTES * SMALL_BYTES);
+    }
+
     fn is_writable(&self) -> bool {
         self.outbox.bytes() <= HIGH_WATER_BYTES && !self.is_held
     }
@@ -72,19 +86,23 @@ impl DeliveryQueue {
             unread: None,
             is_held: false,
             connection: None,
+            place: None,
+            queued: PROCESS.charge(Use::Queued, 0),
+            requests: PROCESS.charge(Use::Requests, 0),
         };
         DeliveryQueue {
             id,
             tenant: OnceLock::new(),
             origin: OnceLock::new(),
             handover: None,
+            is_urgent: false,
             state: Mutex::new(state),
             closed: AtomicBool::new(false),
         }
     }
 
-    pub(crate) fn with_handover(self, handover: Arc<Handover>) -> DeliveryQueue {
-        DeliveryQueue { handover: Some(handover), ..self }
+    pub(crate) fn with_handover(self, handover: Arc<Handover>, is_urgent: bool) -> DeliveryQueue {
+        DeliveryQueue { handover: Some(handover), is_urgent, ..self }
     }
 
     /// Wakes a task of the client for the driver.
@@ -119,6 +137,13 @@ impl DeliveryQueue {
         self.state.lock().connection = Some(connection);
     }
 
+    pub(crate) fn until_sent(&self, bytes: Bytes) -> Bytes {
+        match &self.state.lock().connection {
+            Some(connection) => PROCESS.until_sent(bytes, connection),
+            None => bytes,
+        }
+    }
+
     /// Adds all deliveries, and wakes the reader. Appends to `lagged` the watches that the outbox cancels. Returns
     /// whether the outbox has just exceeded its limit, so that the client is disconnected.
     pub fn push(
@@ -138,8 +163,24 @@ impl DeliveryQueue {
         if state.outbox.is_empty() {
             state.unread_since_ms = now_ms;
         }
+        let mut has_only_events = true;
         for delivery in deliveries {
+            has_only_events &= matches!(delivery, Delivery::Watch { .. } | Delivery::Notify { .. });
             state.outbox.push(delivery);
+        }
+        // What can wait has stopped at one share. Events cannot wait, but they leave a share to replies.
+        let half_shares = if has_only_events { 3 } else { 5 };
+        if state.outbox.own_bytes() >= state.queued.bytes() + SMALL_BYTES
+            && state.connection.is_some()
+            && (PROCESS.used(Use::Queued) - state.queued.bytes()) / half_shares > PROCESS.share() / 2
+        {
+            state.outbox.disconnect(no_memory());
+        }
+        if has_only_events
+            && let Some(handover) = &self.handover
+            && let Some(reader) = state.reader.take()
+        {
+            handover.wake_subscriber(reader);
         }
         lagged.extend(state.outbox.take_lagged().into_iter().map(|watch| (self.id, watch)));
         self.finish_push(state)
@@ -160,17 +201,25 @@ impl DeliveryQueue {
     ) -> bool {
         let mut state = self.state.lock();
         state.outbox.release_memory();
-        let is_blocked = !state.outbox.is_empty() && now_ms.saturating_sub(state.unread_since_ms) > blocked_ms_max;
-        if !is_blocked || state.outbox.is_lost() {
+        if state.outbox.is_empty() || state.outbox.is_lost() {
             return false;
         }
-        state.outbox.disconnect(error());
+        let blocked_ms = now_ms.saturating_sub(state.unread_since_ms);
+        let is_in_the_way = state.queued.bytes() > 0 && state.place.is_none() && !PROCESS.has_room(Use::Queued);
+        if blocked_ms > blocked_ms_max {
+            state.outbox.disconnect(error());
+        } else if is_in_the_way && blocked_ms > PATIENCE.as_millis() as u64 {
+            state.outbox.disconnect(no_memory());
+        } else {
+            return false;
+        }
         self.finish_push(state)
     }
 
     /// Wakes the reader. Closes the connection if the outbox is lost, that is, if the client has read too slowly.
     /// Returns whether the outbox is lost.
     fn finish_push(&self, mut state: MutexGuard<'_, State>) -> bool {
+        state.count_memory();
         let reader = if state.outbox.is_empty() { None } else { state.reader.take() };
         let connection = if state.outbox.is_lost() { state.connection.take() } else { None };
         let is_lost = state.outbox.is_lost();
@@ -206,14 +255,18 @@ impl DeliveryQueue {
     }
 
     /// Stops the client from sending requests until the driver has finished the earlier ones.
-    pub fn hold(&self) {
-        self.state.lock().is_held = true;
+    pub fn hold(&self, batch: &Batch) {
+        let bytes: usize = batch.iter().map(|(_, request)| request.memory_bytes()).sum();
+        let mut state = self.state.lock();
+        state.is_held = true;
+        state.requests.set(bytes / SMALL_BYTES * SMALL_BYTES);
     }
 
     /// Allows the client to send requests again.
     pub fn release(&self) {
         let mut state = self.state.lock();
         state.is_held = false;
+        state.requests.set(0);
         let writer = if state.is_writable() { state.writer.take() } else { None };
         drop(state);
         if let Some(writer) = writer {
@@ -240,7 +293,11 @@ impl DeliveryQueue {
             }
             return Poll::Pending;
         }
+        if state.outbox.bytes() > SMALL_BYTES && state.connection.is_some() {
+            std::task::ready!(PROCESS.poll_room_to_send(&mut state.place, self.is_urgent, cx));
+        }
         let popped = state.outbox.pop(into, bytes_max);
+        state.count_memory();
         state.unread_since_ms = now_ms;
         let is_low = state.outbox.bytes() <= HIGH_WATER_BYTES;
         let continued = if is_low { state.unread.take() } else { None };
@@ -275,6 +332,10 @@ impl DeliveryQueue {
         drop(unread);
         wakers.into_iter().flatten().for_each(Waker::wake);
     }
+}
+
+fn no_memory() -> Error {
+    Error::new(Code::Lagged, "the server has no memory for what the client has not read yet; connect again")
 }
 
 #[cfg(test)]

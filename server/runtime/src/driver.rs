@@ -9,13 +9,15 @@ mod surroundings;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use quorate_auth::Authenticator;
+use quorate_net::memory::{PROCESS, Use};
 use quorate_peers::Peers;
 use quorate_peers::relocation::Relocation;
-use quorate_replica::{Control, Halted, Input, Replica};
+use quorate_replica::{Control, Footprint, Halted, Input, Replica, Room};
 use quorate_tree::Tenants;
 use quorate_types::{Code, Error, Now, Role, TenantState, TimelineId};
 use tokio::task::JoinHandle;
@@ -171,6 +173,12 @@ impl Driver {
         let began = Instant::now();
         let now = self.handles.clock.now();
         self.handles.published.set_now(now.monotonic_ms);
+        let [may_stream, may_add_watches] = [Use::Queued, Use::Watches].map(|kind| PROCESS.has_room(kind));
+        let room = Room { share_bytes: PROCESS.share(), may_stream, may_add_watches };
+        self.replica.step(Input::Control(Control::Room(room)), now);
+        if self.handles.inbox.shared().is_progress_due.swap(false, Ordering::Relaxed) {
+            self.replica.step(Input::Control(Control::MarkProgress), now);
+        }
         let ticked = self.scheduler.step(&mut self.drained, &mut self.replica, &mut self.surroundings, now);
         // The published list of members is checked only at ticks, because a check formats the whole list.
         self.peering.publish_members(ticked > Ticked::No, &mut self.replica, now);
@@ -207,6 +215,11 @@ impl Driver {
         expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
         inbox.set_queued(self.scheduler.queues().operations());
         self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
+        let Footprint { znodes, history, watches, old_versions } = self.replica.footprint();
+        PROCESS.set(Use::Znodes, znodes);
+        PROCESS.set(Use::History, history);
+        PROCESS.set(Use::Watches, watches);
+        PROCESS.set(Use::OldVersions, old_versions);
         self.handles.monitor.on_tick(&self.replica, &self.scheduler);
         if let Some(jump) = self.jumps.check(now) {
             jump.log();

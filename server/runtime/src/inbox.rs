@@ -17,17 +17,18 @@ mod token_bucket;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use quorate_net::memory::{PROCESS, SMALL_BYTES, Use};
 use quorate_net::threads;
 use quorate_peers::{Received, Sink};
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, DiskInput, Order};
-use quorate_types::{Code, Error, Op, OutboxId, Request, ServerId, Tag, TenantName, Zxid};
+use quorate_types::{Caller, Code, Error, LocalOp, Op, OutboxId, Request, ServerId, Tag, TenantName, Zxid};
 use quorate_zab::ConnectionId;
 
 pub use self::ends::{DeliveryReceiver, RequestSender};
@@ -69,6 +70,8 @@ pub(crate) struct Shared {
     next_outbox: AtomicU64,
     /// Number of operations in the driver's [`tenant_queues`] at its last tick.
     queued: AtomicUsize,
+    /// See [`Inbox::mark_progress`].
+    pub(crate) is_progress_due: AtomicBool,
     /// Threshold for logging slow requests, in milliseconds.
     slow_ms: u64,
     audit: Option<AuditLog>,
@@ -163,6 +166,7 @@ impl Inbox {
             calls_outbox: OutboxId(options.incarnation),
             next_outbox: AtomicU64::new(options.incarnation.wrapping_add(1)),
             queued: AtomicUsize::new(0),
+            is_progress_due: AtomicBool::new(false),
             slow_ms: options.slow_ms,
             audit: options.audit.clone(),
             sampler: Arc::default(),
@@ -190,6 +194,7 @@ impl Inbox {
         let handover = self.shared.own_handover();
         let ticket = handover.calls.begin(request.deadline_ms);
         let logged_op = LoggedOp::of(&request.op);
+        let _memory = PROCESS.charge(Use::Requests, request.memory_bytes() / SMALL_BYTES * SMALL_BYTES);
         let mut unsent = Some(request);
         let answer = std::future::poll_fn(|cx| {
             if let Poll::Ready(answer) = ticket.poll(cx) {
@@ -218,6 +223,14 @@ impl Inbox {
         answer
     }
 
+    /// Returns when each watch has a progress marker in its outbox, from which it can resume after this server's end.
+    pub async fn mark_progress(&self) {
+        self.shared.is_progress_due.store(true, Ordering::Relaxed);
+        // The reply ends the turn that has the markers, or a later one.
+        let deadline_ms = self.deadline_ms(Duration::from_secs(1));
+        self.call(Request { deadline_ms, ..Request::new(LocalOp::Status, Arc::new(Caller::server())) }).await;
+    }
+
     /// Opens an outbox. Its requests are processed in order; `order` determines the order of replies.
     pub fn open(&self, order: Order) -> (RequestSender, DeliveryReceiver) {
         self.open_in(None, order)
@@ -227,7 +240,8 @@ impl Inbox {
     pub fn open_in(&self, tenant: Option<&TenantName>, order: Order) -> (RequestSender, DeliveryReceiver) {
         let id = OutboxId(self.shared.next_outbox.fetch_add(1, Ordering::Relaxed));
         let handover = self.shared.own_handover();
-        let delivery_queue = DeliveryQueue::new(id, self.shared.outbox_limits).with_handover(Arc::clone(handover));
+        let delivery_queue =
+            DeliveryQueue::new(id, self.shared.outbox_limits).with_handover(Arc::clone(handover), order == Order::Fifo);
         if let Some(tenant) = tenant {
             delivery_queue.enter_tenant(tenant.clone());
         }

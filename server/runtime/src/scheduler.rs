@@ -158,11 +158,13 @@ impl Scheduler {
         self.next_tick_ms = now.monotonic_ms + limits::TICK_MS;
         replica.step(Input::Tick { received_until_ms }, now);
         self.ticks += 1;
+        self.sweep(now);
         if !self.ticks.is_multiple_of(TICKS_PER_SWEEP) {
             return Ticked::Tick;
         }
         drained.clients.shrink_to(IDLE_CAPACITY);
-        self.sweep(replica, now);
+        self.queues.shrink_to(IDLE_CAPACITY);
+        replica.effects_mut().outbox.shrink_to(IDLE_CAPACITY);
         Ticked::Sweep
     }
 
@@ -171,17 +173,17 @@ impl Scheduler {
         [self.queues.oldest_ms(), host.oldest_undrained_ms()].into_iter().flatten().fold(now.monotonic_ms, u64::min)
     }
 
-    /// Disconnects clients that do not read, and releases unused memory.
-    fn sweep(&mut self, replica: &mut Replica, now: Now) {
-        self.queues.shrink_to(IDLE_CAPACITY);
-        replica.effects_mut().outbox.shrink_to(IDLE_CAPACITY);
+    /// Disconnects clients that do not read, and releases unused memory. Each tick checks a part of the outboxes.
+    fn sweep(&mut self, now: Now) {
         let blocked_ms_max = self.blocked_ms_max;
         let error = || {
             let detail = format!("the client has not read its data for {blocked_ms_max} ms; connect again");
             Error::new(Code::Lagged, detail)
         };
         for (outbox, queue) in &self.delivery_queues {
-            if queue.disconnect_if_blocked(now.monotonic_ms, blocked_ms_max, error) {
+            if outbox.0 % TICKS_PER_SWEEP == self.ticks % TICKS_PER_SWEEP
+                && queue.disconnect_if_blocked(now.monotonic_ms, blocked_ms_max, error)
+            {
                 self.lost.push(*outbox);
             }
         }

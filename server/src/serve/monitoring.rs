@@ -22,11 +22,9 @@ use quorate_server::server::Server;
 use quorate_zookeeper::Api;
 use tokio::net::{TcpListener, TcpSocket};
 
-/// Maximum number of connections of each listener. The process reserves file descriptors for them.
+/// Maximum number of connections of each listener. The process reserves file descriptors for them. If it may
+/// open many files, `health` gets more.
 const CONNECTIONS_MAX: usize = 24;
-
-/// Maximum number of connections of one client address, so that no client keeps the probes of others out.
-const CONNECTIONS_PER_ADDRESS_MAX: usize = CONNECTIONS_MAX / 3;
 
 /// Time limit for the first request on a connection. Probes send it at once.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -93,8 +91,7 @@ impl Listeners {
             origins: Origins::Any,
             cors_origins: Vec::new(),
             has_console: false,
-            connections_max: CONNECTIONS_MAX,
-            connections_per_address_max: Some(CONNECTIONS_PER_ADDRESS_MAX),
+            is_for_probes: true,
             header_timeout: HEADER_TIMEOUT,
             idle_timeout: IDLE_TIMEOUT,
             shared_connections: quorate_gateway::Config::default().shared_connections,
@@ -103,8 +100,12 @@ impl Listeners {
         };
         let health = self.health.map(|listener| (listener, health_routes(server, client.clone(), config.clone())));
         let metrics = self.zookeeper_metrics.map(|listener| (listener, metrics_routes(server.zookeeper().clone())));
+        let health_max = CONNECTIONS_MAX + server.descriptors().probes;
         async move {
-            tokio::join!(serve_routes(health, &config), serve_routes(metrics, &config));
+            tokio::join!(
+                serve_routes(health, health_max, config.clone()),
+                serve_routes(metrics, CONNECTIONS_MAX, config)
+            );
         }
     }
 }
@@ -115,9 +116,16 @@ fn warn_on_error<T>(result: std::io::Result<T>) -> Option<T> {
     result.inspect_err(|error| tracing::warn!(%error, "cannot listen for metrics with ZooKeeper's names")).ok()
 }
 
-async fn serve_routes(listening: Option<(TcpListener, Router)>, config: &quorate_gateway::Config) {
+async fn serve_routes(
+    listening: Option<(TcpListener, Router)>,
+    connections_max: usize,
+    config: quorate_gateway::Config,
+) {
+    // No client may keep the probes of others out.
+    let config =
+        quorate_gateway::Config { connections_max, connections_per_address_max: Some(connections_max / 3), ..config };
     if let Some((listener, router)) = listening {
-        quorate_gateway::serve(listener, router, config).await;
+        quorate_gateway::serve(listener, router, &config).await;
     }
 }
 

@@ -397,6 +397,21 @@ impl Tree {
         self.lookup(path).map(|id| self.slab[id].stat())
     }
 
+    /// The stats of a znode and of its descendants, parents first.
+    pub fn subtree_stats(&self, path: &str) -> impl Iterator<Item = Stat> {
+        let (mut top, mut lists) = (self.lookup(path), Vec::new());
+        core::iter::from_fn(move || {
+            let id = loop {
+                match top.take().or_else(|| lists.last_mut().and_then(Iterator::next)) {
+                    Some(id) => break id,
+                    None => drop(lists.pop()?),
+                }
+            };
+            lists.extend(self.slab[id].children().map(|children| children.iter()));
+            Some(self.slab[id].stat())
+        })
+    }
+
     /// At least the length of a znode's data. Needs no lookup while all data are short.
     #[must_use]
     pub fn data_bound(&self, path: &str) -> usize {

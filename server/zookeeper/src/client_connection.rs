@@ -270,7 +270,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 Poll::Ready(0) => return Err(Disconnected),
                 Poll::Ready(more) => written += more,
                 Poll::Pending => {
-                    self.unsent = Bytes::copy_from_slice(&output[written..]);
+                    self.unsent = self.receiver.until_sent(Bytes::copy_from_slice(&output[written..]));
                     output.clear();
                     return Ok(Poll::Pending);
                 }

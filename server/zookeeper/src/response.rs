@@ -96,6 +96,8 @@ pub(super) fn closes_connection(opcode: Option<OpCode>, response: &quorate_types
         | Code::Compacted
         | Code::Lagged
         | Code::DigestMismatch => true,
+        // A lack of memory that passes. ZooKeeper's clients retry after a lost connection, but not after this error.
+        Code::Throttled if failed.retry_after_ms().is_some() => true,
         // A client that restores its watches ignores an error, and would lose these watches unnoticed. It takes any
         // reply to a ping for a sign that its session is alive.
         Code::QuotaExceeded | Code::Throttled => {

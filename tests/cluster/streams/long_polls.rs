@@ -99,6 +99,7 @@ async fn poll_can_be_resumed_if_others_fill_the_history_while_it_waits() {
     };
     put(&rest, "/quiet", 0).await;
     let before = rest.get("/v1/watch?path=/quiet&wait=1ms").await.unwrap().json();
+    put(&rest, "/quiet", 1).await;
     // The header of the response arrives when the watch has started.
     let url = format!("http://{}/v1/watch?path=/quiet&wait=6s", server.address("http"));
     let waiting = reqwest::Client::builder().no_proxy().build().unwrap().get(url).send().await.unwrap();

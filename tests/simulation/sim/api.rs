@@ -57,7 +57,7 @@ impl Api {
     pub(crate) fn read_sockets(&mut self) {
         for ApiConnection { queue, unread } in self.connections.values_mut() {
             if !unread.is_empty() && queue.poll_writable(&mut Context::from_waker(Waker::noop())).is_ready() {
-                queue.hold();
+                queue.hold(unread);
                 let item = ClientItem::Requests { delivery_queue: Arc::clone(queue), batch: std::mem::take(unread) };
                 self.items.push_back(Arrived { item, since_ms: self.now_ms });
             }

@@ -1,5 +1,6 @@
 //! The command `status`.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
@@ -200,11 +201,15 @@ fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
             let share = |limit| format!(" ({} % of limit)", server.memory_bytes.saturating_mul(100) / limit);
             Some(format_size(server.memory_bytes) + &server.memory_limit_bytes.map(share).unwrap_or_default())
         }),
-        ("memory of process", |server| server.process_memory_bytes.map(format_size)),
         ("CPU", |server| server.cpu_percent.map(|percent| format!("{percent:.0} %"))),
         ("number of znodes", |server| Some(server.znodes.to_string())),
         ("streams", |server| Some(server.streams.to_string())),
         ("watches", |server| Some(server.watches.to_string())),
+        ("memory of process", |server| {
+            let bytes = server.process_memory_bytes?;
+            let share = |limit| format!(" ({} % of limit)", bytes.saturating_mul(100) / limit);
+            Some(format_size(bytes) + &server.process_memory_limit_bytes.map(share).unwrap_or_default())
+        }),
     ];
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);
@@ -215,6 +220,13 @@ fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
     add("state", &|server| server.absence.as_ref().map_or(server.role, |absence| absence.reason).replace('_', " "));
     for (name, cell) in rows {
         add(name, &|server| server.figures.as_ref().and_then(cell).unwrap_or_else(|| "-".to_owned()));
+    }
+    let uses = servers.iter().flat_map(|server| &server.figures).flat_map(|figures| &figures.memory_uses);
+    for name in uses.filter(|(_, bytes)| **bytes >= 1 << 20).map(|(name, _)| *name).collect::<BTreeSet<_>>() {
+        add(&format!("  for {}", name.replace('_', " ")), &|server| {
+            let bytes = server.figures.as_ref().and_then(|figures| figures.memory_uses.get(name));
+            bytes.copied().map_or_else(|| "-".to_owned(), format_size)
+        });
     }
     table
 }

@@ -1,5 +1,7 @@
 //! The figures of all servers, side by side.
 
+use std::collections::BTreeMap;
+
 use quorate_client::Role;
 use quorate_client::proto::{self, AbsenceReason};
 use serde::Serialize;
@@ -64,6 +66,11 @@ pub struct FiguresDocument<'a> {
     /// Resident memory of the process; null if it is not known.
     #[schema(required)]
     pub process_memory_bytes: Option<u64>,
+    /// The memory within which the process stays; null if there is no limit.
+    pub process_memory_limit_bytes: Option<u64>,
+    /// The bytes that the process uses for each purpose, by its own estimate. Empty if it has an earlier release.
+    #[schema(required = false, value_type = BTreeMap<String, u64>)]
+    pub memory_uses: BTreeMap<&'a str, u64>,
     /// CPU time of the process, where 100 is one core; null if it is not known.
     #[schema(required)]
     pub cpu_percent: Option<f64>,
@@ -192,6 +199,8 @@ impl<'a> From<&'a proto::ServerFigures> for FiguresDocument<'a> {
             memory_bytes: now.memory_bytes,
             memory_limit_bytes: Some(figures.memory_limit_bytes).filter(|limit| *limit > 0),
             process_memory_bytes: now.process_memory_bytes,
+            process_memory_limit_bytes: Some(figures.process_memory_limit_bytes).filter(|limit| *limit > 0),
+            memory_uses: figures.memory_uses.iter().map(|part| (part.name.as_str(), part.bytes)).collect(),
             cpu_percent: now.cpu_percent,
             disk_available_bytes: now.disk_available_bytes,
             disk_capacity_bytes: Some(disk.capacity_bytes).filter(|capacity| *capacity > 0),

@@ -3,8 +3,10 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use futures_util::future::{BoxFuture, Either};
 use tonic::body::Body;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderValue, Request, Response};
@@ -25,10 +27,20 @@ const FORWARDED_FOR: &str = "quorate-forwarded-for";
 /// Header with the name of the tenant that the caller has chosen.
 const TENANT: &str = "quorate-tenant";
 
+/// Serves the calls to a server in this process: see [`crate::Builder::in_process`].
+#[derive(Clone)]
+pub(crate) struct InProcess(pub(crate) Arc<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync>);
+
+impl std::fmt::Debug for InProcess {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("InProcess")
+    }
+}
+
 /// A connection to one server, for calls with a token.
 #[derive(Clone, Debug)]
 pub struct AuthorizedChannel {
-    channel: Channel,
+    channel: Either<Channel, InProcess>,
     token: Option<Token>,
     tenant: Option<HeaderValue>,
     is_forwarding: bool,
@@ -38,7 +50,7 @@ pub struct AuthorizedChannel {
 
 impl AuthorizedChannel {
     pub(crate) fn new(
-        channel: Channel,
+        channel: Either<Channel, InProcess>,
         token: Option<Token>,
         tenant: Option<HeaderValue>,
         credentials: &Credentials,
@@ -60,7 +72,7 @@ impl Service<Request<Body>> for AuthorizedChannel {
     type Future = CheckedResponse;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        self.channel.poll_ready(context)
+        if let Either::Left(channel) = &mut self.channel { channel.poll_ready(context) } else { Poll::Ready(Ok(())) }
     }
 
     fn call(&mut self, mut request: Request<Body>) -> CheckedResponse {
@@ -76,14 +88,17 @@ impl Service<Request<Body>> for AuthorizedChannel {
         if let Some(address) = &self.forwarded_for {
             request.headers_mut().insert(FORWARDED_FOR, address.clone());
         }
-        CheckedResponse { response: self.channel.call(request), check: self.response_check.clone() }
+        let response = match &mut self.channel {
+            Either::Left(channel) => Either::Left(channel.call(request)),
+            Either::Right(InProcess(serve)) => Either::Right(serve(request)),
+        };
+        CheckedResponse { response, check: self.response_check.clone() }
     }
 }
 
 /// The checked response to a call.
-#[derive(Debug)]
 pub struct CheckedResponse {
-    response: <Channel as Service<Request<Body>>>::Future,
+    response: Either<<Channel as Service<Request<Body>>>::Future, BoxFuture<'static, Response<Body>>>,
     check: ResponseCheck,
 }
 
@@ -91,7 +106,10 @@ impl Future for CheckedResponse {
     type Output = Result<Response<Body>, tonic::transport::Error>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let received = ready!(Pin::new(&mut self.response).poll(context));
+        let received = match &mut self.response {
+            Either::Left(response) => ready!(Pin::new(response).poll(context)),
+            Either::Right(response) => Ok(ready!(response.as_mut().poll(context))),
+        };
         Poll::Ready(received.map(|response| self.check.convert(response)))
     }
 }

@@ -45,7 +45,7 @@ impl ConnectionPool {
         let has_capacity = |connections: &Arc<ConnectionManager>| Arc::strong_count(connections) <= STREAMS_MAX;
         let mut more = self.more.lock();
         more.retain(|connections| connections.strong_count() > 0);
-        if has_capacity(&self.first) {
+        if has_capacity(&self.first) || self.first.dialer.in_process.is_some() {
             return Arc::clone(&self.first);
         }
         if let Some(free) = more.iter().filter_map(Weak::upgrade).find(has_capacity) {

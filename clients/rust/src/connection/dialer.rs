@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tonic::transport::{Channel, Endpoint};
 
 use super::address::{is_exposed, parse_address};
+use super::authorized_channel::InProcess;
 use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
 use crate::connection::standard_services;
@@ -42,6 +43,7 @@ pub(crate) struct Dialer {
     /// Number of failed attempts to connect to each address.
     failures: Arc<[AtomicUsize]>,
     connector: Connector,
+    pub(super) in_process: Option<InProcess>,
     /// Settings of encrypted connections. If set, addresses without a scheme use TLS.
     tls: Option<Tls>,
     timeout: Duration,
@@ -52,7 +54,11 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
         let failures = addresses.iter().map(|_| AtomicUsize::new(0)).collect();
-        Dialer { addresses, failures, connector, tls, timeout, needs_token_support: false }
+        Dialer { addresses, failures, connector, in_process: None, tls, timeout, needs_token_support: false }
+    }
+
+    pub(crate) fn with_in_process(self, in_process: Option<InProcess>) -> Dialer {
+        Dialer { in_process, ..self }
     }
 
     /// Sets whether connections to servers that ignore tokens fail.

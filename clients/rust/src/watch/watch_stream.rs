@@ -5,25 +5,23 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_channel::mpsc;
 use futures_util::FutureExt as _;
-use quorate_proto::v1;
-use tokio::sync::mpsc;
+use quorate_proto::{framing, v1};
 use tokio::time::timeout;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::{Request, Status, Streaming};
 
-use super::codec::{self, WatchCodec};
 use super::event::WatchEvent;
 use super::state::{Action, WatchState};
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX};
+use crate::connection::streaming::{self, Responses};
+use crate::connection::{Connection, ConnectionManager};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::credentials::token::Token;
 use crate::health::Upkeep;
 use crate::{Error, Reason, Timeline};
+
+const PATH: &str = "/quorate.v1.WatchService/Watch";
 
 /// An item of one of the watches.
 #[derive(Debug)]
@@ -60,8 +58,8 @@ pub(super) struct WatchStream {
 #[derive(Debug)]
 struct OpenStream {
     connection: Arc<Connection>,
-    requests: mpsc::Sender<v1::WatchRequest>,
-    items: Streaming<v1::WatchResponse>,
+    requests: mpsc::Sender<Bytes>,
+    items: Responses,
     next_id: u64,
     /// Token of the RPC.
     first_token: Option<Token>,
@@ -74,7 +72,7 @@ impl OpenStream {
     fn renew_token(&mut self, token: Token) {
         let action = v1::watch_request::Action::Token(token.text().to_owned());
         // If the connection takes no requests, the watches continue on another stream after the expiry.
-        let _ = self.requests.try_send(v1::WatchRequest { action: Some(action) });
+        let _ = self.requests.try_send(framing::encode(&v1::WatchRequest { action: Some(action) }));
         self.newest_token = Some(token);
     }
 
@@ -127,8 +125,9 @@ impl WatchStream {
         }
     }
 
+    /// All but the wait for a message is boxed, so that a stream that waits is small.
     async fn advance(&mut self) {
-        let Some(open) = &mut self.stream else { return self.open_stream().await };
+        let Some(open) = &mut self.stream else { return Box::pin(self.open_stream()).await };
         if self.watches.iter().any(WatchState::is_local) && self.watches.iter().all(|it| it.is_live() || it.has_ended())
         {
             return self
@@ -138,8 +137,8 @@ impl WatchStream {
         tokio::select! {
             biased;
             received = next_message(&mut open.items, self.stall_timeout) => match received {
-                Ok(message) => self.on_message(message).await,
-                Err(error) => self.on_stream_end(&error).await,
+                Ok(message) => Box::pin(self.on_message(message)).await,
+                Err(error) => Box::pin(self.on_stream_end(&error)).await,
             },
             token = self.core.credentials.next_token(open.newest_token.as_ref()) => open.renew_token(token),
         }
@@ -168,7 +167,7 @@ impl WatchStream {
         };
         let token = channel.token().cloned();
         // Space for a first request and a restart of each watch, and for a newer token.
-        let (requests, outgoing) = mpsc::channel(2 * self.watches.len() + 1);
+        let (mut requests, outgoing) = mpsc::channel(2 * self.watches.len() + 1);
         let mut next_id = 1;
         for (watch, id) in self.watches.iter().zip(&mut self.ids).filter(|(watch, _)| !watch.has_ended()) {
             *id = next_id;
@@ -178,7 +177,7 @@ impl WatchStream {
             // Cannot fail: the queue has space for the requests of all watches.
             let _ = requests.try_send(create_request(create));
         }
-        match timeout(self.core.stall_timeout, start_rpc(channel, outgoing)).await {
+        match timeout(self.core.stall_timeout, streaming::open(channel, PATH, None, outgoing)).await {
             Ok(Ok(items)) => {
                 let (first_token, newest_token) = (token.clone(), token);
                 self.stream = Some(OpenStream { connection, requests, items, next_id, first_token, newest_token });
@@ -282,7 +281,7 @@ impl WatchStream {
     /// Leaves the present stream because of a retryable error.
     async fn on_break(&mut self, error: &Error) {
         if let Some(open) = self.stream.take() {
-            self.change_stream(&open.connection, error).await;
+            Box::pin(self.change_stream(&open.connection, error)).await;
         }
     }
 
@@ -337,24 +336,11 @@ impl WatchStream {
     }
 }
 
-async fn start_rpc(
-    channel: AuthorizedChannel,
-    outgoing: mpsc::Receiver<v1::WatchRequest>,
-) -> Result<Streaming<v1::WatchResponse>, Status> {
-    let mut grpc = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let (path, outgoing) = (PathAndQuery::from_static(codec::PATH), ReceiverStream::new(outgoing));
-    Ok(grpc.streaming(Request::new(outgoing), path, WatchCodec).await?.into_inner())
+fn create_request(create: v1::WatchCreate) -> Bytes {
+    framing::encode(&v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) })
 }
 
-fn create_request(create: v1::WatchCreate) -> v1::WatchRequest {
-    v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) }
-}
-
-async fn next_message(
-    items: &mut Streaming<v1::WatchResponse>,
-    stall_timeout: Duration,
-) -> Result<v1::WatchResponse, Error> {
+async fn next_message(items: &mut Responses, stall_timeout: Duration) -> Result<v1::WatchResponse, Error> {
     match timeout(stall_timeout, items.message()).await {
         Ok(Ok(Some(message))) => Ok(message),
         Ok(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),

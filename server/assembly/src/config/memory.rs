@@ -1,4 +1,4 @@
-//! Default of `memory_limit`, from the memory of the machine and the limits of the process.
+//! The memory that the process may use, from the machine and the limits of the process, and the share of the znodes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,16 @@ const STATE_BYTES_MIN: u64 = 16 << 20;
 /// Default memory limit of the state: three quarters of the memory that the history and the rest of the program leave.
 /// The allocator takes an eighth more than the state, and writes in flight also need memory. Returns 0 for no limit if
 /// the available memory is unknown.
-pub(super) fn state_limit(history_bytes: u64) -> u64 {
-    let limits = [machine_memory(), control_group_limit(Path::new("/sys/fs/cgroup")), address_space_limit()];
-    let available = limits.into_iter().flatten().min();
+pub(super) fn state_limit(process_limit: u64, history_bytes: u64) -> u64 {
+    let available = available().into_iter().chain((process_limit > 0).then_some(process_limit)).min();
     available.map_or(0, |available| state_share(available, history_bytes))
+}
+
+pub(super) fn available() -> Option<u64> {
+    [machine_memory(), control_group_limit(Path::new("/sys/fs/cgroup")), address_space_limit()]
+        .into_iter()
+        .flatten()
+        .min()
 }
 
 fn state_share(available: u64, history_bytes: u64) -> u64 {
@@ -85,6 +91,6 @@ mod tests {
             assert!(limit + limit / 8 + (16 << 20) + OTHER_BYTES <= available, "{limit} of {available}");
         }
         assert_eq!(state_share(0, 0), STATE_BYTES_MIN);
-        assert!(state_limit(0) > 0, "this machine has memory");
+        assert!(state_limit(0, 0) > 0, "this machine has memory");
     }
 }

@@ -212,9 +212,25 @@ pub struct Settings {
     #[cfg_attr(not(feature = "otel"), arg(skip), serde(skip))]
     pub otlp_endpoint: Option<String>,
 
-    /// Maximum connections of each API; further ones are closed at once [default: 20000]
+    /// Maximum connections of each API; further ones are closed at once [default: 10000 more than subscribers_max, at
+    /// least 20000]
     #[arg(long, env = "QUORATE_CONNECTIONS_MAX", value_name = "COUNT")]
     pub connections_max: Option<usize>,
+
+    /// Maximum event streams, long polls and streams of watches [default: one for each 16KiB of memory, at most 64 for
+    /// each open file, at least 10000]
+    #[arg(long, env = "QUORATE_SUBSCRIBERS_MAX", value_name = "COUNT")]
+    pub subscribers_max: Option<usize>,
+
+    /// Age at which watches and event streams end after a bookmark, so that they spread over the servers again, in
+    /// milliseconds; 0: never [default: 0]
+    #[arg(long, env = "QUORATE_WATCH_AGE_MAX_MS", value_name = "MS")]
+    pub watch_age_max_ms: Option<u64>,
+
+    /// Memory of the whole process, at which clients have to wait or retry; 0: no limit [default: the memory of the
+    /// machine or the control group]
+    #[arg(long, env = "QUORATE_PROCESS_MEMORY_LIMIT", value_name = "SIZE")]
+    pub process_memory_limit: Option<Size>,
 
     /// Memory limit of the znodes, beyond which writes that need more are refused; 0: no limit [default: about 3/4 of
     /// the memory of the machine or the control group]
@@ -337,6 +353,9 @@ impl Settings {
             log_format: self.log_format.or(other.log_format),
             otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
             connections_max: self.connections_max.or(other.connections_max),
+            subscribers_max: self.subscribers_max.or(other.subscribers_max),
+            watch_age_max_ms: self.watch_age_max_ms.or(other.watch_age_max_ms),
+            process_memory_limit: self.process_memory_limit.or(other.process_memory_limit),
             memory_limit: self.memory_limit.or(other.memory_limit),
             history_bytes: self.history_bytes.or(other.history_bytes),
             enforce_quotas: self.enforce_quotas.or(other.enforce_quotas),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_auth::Authenticator;
 use quorate_grpc::Api;
+use quorate_net::connections::connection::{HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
 use quorate_net::connections::listener;
 use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::Acceptor;
@@ -35,7 +36,7 @@ pub(super) struct Running {
 /// Connects clients in this process to the gRPC API.
 #[derive(Clone)]
 pub struct LocalConnector {
-    pub(super) api: Api,
+    pub api: Api,
     pub(super) tasks: Tasks,
 }
 
@@ -56,13 +57,16 @@ impl Socket {
     ) -> Result<(Running, ListenerSet), StartError> {
         let listener = listener::listen_with_fallback(self.socket, config.port_fallback);
         let (listener, address) = ports::with_local_address(API, config.grpc, listener)?;
-        let api =
-            Api::new(Arc::clone(handles), api_config(config), snapshots).with_authenticator(authenticator.clone());
+        let api = Api::new(Arc::clone(handles), api_config(config), snapshots)
+            .with_authenticator(authenticator.clone())
+            .with_subscribers(ports.subscribers.clone());
         self.tls.iter().for_each(|tls| ports.keep_fresh("grpc", tls, &handles.metrics));
         let (ports, running) = (ports.clone(), Running { api: api.clone(), address });
         let accept = move |listener| {
             let (api, tls) = (api.clone(), self.tls.clone());
-            ports.accept(listener, move |stream, connection, stop| {
+            listener::limit_unsent_bytes(&listener);
+            let bytes = PLAIN_BYTES + HTTP2_BYTES + tls.as_ref().map_or(0, |_| TLS_BYTES);
+            ports.accept(listener, bytes, move |stream, connection, stop| {
                 api.serve_socket(tls.clone(), stream, connection, stop)
             })
         };

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_net::connections::admission::Admission;
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::listener::{self, ConnectionCounts, Listener};
+use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::Acceptor;
 use quorate_runtime::telemetry::metrics::Metrics;
@@ -25,6 +27,7 @@ pub(super) struct ClientPorts {
     pub(super) tasks: Tasks,
     /// One for each connection.
     pub(super) permits: Arc<Semaphore>,
+    pub(super) subscribers: Subscribers,
     threads: ApiThreads,
     /// Of each port.
     connections_max: usize,
@@ -43,8 +46,9 @@ impl ClientPorts {
         ClientPorts {
             tasks: tasks.clone(),
             permits: descriptors.client_permits(),
+            subscribers: config.capacity.subscribers(),
             threads: threads.clone(),
-            connections_max: config.connections_max,
+            connections_max: config.capacity.connections_max,
             read_timeout: config.read_timeout,
             counts: metrics.connections.clone(),
         }
@@ -54,12 +58,14 @@ impl ClientPorts {
     pub(super) fn accept(
         &self,
         socket: TcpListener,
+        connection_bytes: usize,
         serve: impl Fn(TcpStream, Connection, CancellationToken) -> BoxFuture<'static, ()> + Send + Sync + 'static,
     ) -> CancellationToken {
         listener::detect_vanished_hosts(&socket, self.read_timeout);
         let ClientPorts { tasks: Tasks { tracker, stop, abort }, permits, threads, connections_max, counts, .. } =
             self.clone();
-        let listener = Listener { threads, connections_max, permits, counts, tasks: tracker, abort };
+        let admission = Admission::new(connections_max, &permits, Some(connection_bytes));
+        let listener = Listener { threads, admission, counts, tasks: tracker, abort };
         listener.start(
             socket,
             &self.tasks.stop,

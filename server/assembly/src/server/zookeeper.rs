@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use quorate_auth::Authenticator;
+use quorate_net::connections::connection::{PLAIN_BYTES, TLS_BYTES};
 use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::Acceptor;
 use quorate_peers::PeerTlsFiles;
@@ -106,5 +107,8 @@ fn server_info(config: &Config) -> ServerInfo {
 }
 
 fn accept(ports: &ClientPorts, listener: TcpListener, api: Api, tls: Option<Acceptor>) -> CancellationToken {
-    ports.accept(listener, move |stream, connection, stop| api.serve_socket(tls.clone(), stream, connection, stop))
+    let bytes = PLAIN_BYTES + tls.as_ref().map_or(0, |_| TLS_BYTES);
+    ports.accept(listener, bytes, move |stream, connection, stop| {
+        api.serve_socket(tls.clone(), stream, connection, stop)
+    })
 }

@@ -108,21 +108,21 @@ impl Attempt {
         &mut self.directory
     }
 
-    pub(super) async fn acquire(mut self, wish: &Wish) -> Result<Held, Failure> {
-        self.join(wish).await?;
+    pub(super) async fn acquire(&mut self, wish: &Wish) -> Result<Held, Failure> {
+        Box::pin(self.join(wish)).await?;
         let session = self.directory.call.session;
         let acquired = self.wait_for_turn(wish).await;
         if self.last_touch.is_some() && matches!(acquired, Err(Failure::Lost(_))) {
             // The end of the session is the better explanation.
             self.directory.call.session = session;
-            self.directory.call(LocalOp::Sync).await?;
+            Box::pin(self.directory.call(LocalOp::Sync)).await?;
         }
         acquired
     }
 
     async fn wait_for_turn(&mut self, wish: &Wish) -> Result<Held, Failure> {
         loop {
-            let place = self.find_place().await?;
+            let place = Box::pin(self.find_place()).await?;
             if place.mode != wish.mode {
                 let detail = "this request id names an attempt with another mode: use a new one";
                 return Err(self.error(Code::RequestIdReused, detail).into());
@@ -144,7 +144,8 @@ impl Attempt {
                 return Err(failure);
             }
             // The caller has listed the blocker, so it need not be allowed to read it.
-            match self.write_with_free_end(vec![delete(place.held.znode), check(blocker.clone())], None).await {
+            match Box::pin(self.write_with_free_end(vec![delete(place.held.znode), check(blocker.clone())], None)).await
+            {
                 Ok(()) => return Err(failure),
                 Err(error) if error.code() == Code::NoNode => {}
                 Err(error) => return Err(error.into()),
@@ -153,7 +154,7 @@ impl Attempt {
     }
 
     pub(super) async fn renew(&mut self) -> Result<Held, Failure> {
-        let place = self.find_place().await?;
+        let place = Box::pin(self.find_place()).await?;
         if place.blocker.is_none() { Ok(place.held) } else { Err(self.held_by_another()) }
     }
 
@@ -255,8 +256,8 @@ impl Attempt {
     async fn find_place(&mut self) -> Result<Place, Failure> {
         let sent = Instant::now();
         let first = if self.last_touch.is_some() { LocalOp::Sync } else { LocalOp::Touch };
-        let requests = [self.directory.request(first)?, self.read_znode()?, self.directory.list()?];
-        let [touched, znode, listed] = self.directory.call_all(requests).await?;
+        let requests = [self.directory.request(first)?, self.read_znode()?];
+        let [touched, znode] = self.directory.call_all(requests).await?;
         let (session_timeout, valid_until) = match touched.response? {
             Reply::Touched { timeout_ms } => {
                 let timeout = Duration::from_millis(timeout_ms.into());
@@ -264,19 +265,31 @@ impl Attempt {
             }
             _ => self.last_touch.ok_or_else(unexpected_reply)?,
         };
-        let (znode, names) = (self.znode_in(znode.response)?, names_in(listed.response)?);
-        let Some(Child { name, stat, .. }) = znode else { return Err(self.lost()) };
+        let Some(Child { name, stat, .. }) = self.znode_in(znode.response)? else { return Err(self.lost()) };
+        let (zxid, names) = self.names_up_to(&name).await?;
         let stat = stat.ok_or_else(|| self.error(Code::NoAuth, "you may no longer read the znode of this attempt"))?;
-        let is_in_queue = stat.ephemeral_owner == self.session && names.iter().any(|listed| listed == name);
+        let is_in_queue = stat.ephemeral_owner == self.session && names.iter().any(|listed| *listed == name);
         let own = Contender::parse(&name).filter(|_| is_in_queue).ok_or_else(|| self.lost())?;
-        let blocker = names.iter().filter_map(Contender::parse).filter(|other| other.blocks(&own)).max();
+        let blocker = names.iter().filter_map(|it| Contender::parse(it)).filter(|other| other.blocks(&own)).max();
         Ok(Place {
-            zxid: listed.zxid,
+            zxid,
             mode: own.mode,
             blocker: blocker.map(|blocker| self.directory.child(blocker.name)).transpose()?,
             session_timeout,
             held: Held { znode: self.directory.child(&name)?, token: stat.czxid, valid_until },
         })
+    }
+
+    /// Returns names among which are the contender and its blocker, and their state. If each of thousands of contenders
+    /// listed the whole queue, the lists would fill the memory.
+    async fn names_up_to(&mut self, contender: &str) -> Result<(Zxid, Vec<String>), Error> {
+        let blocker = ReadOp::Blocker { path: self.directory.path.clone(), contender: contender.to_owned() };
+        let [found] = self.directory.call_all([self.directory.read(blocker)?]).await?;
+        if let Ok(Reply::Children { children, more: false, .. }) = found.response {
+            return Ok((found.zxid, children.into_iter().map(|child| child.name).collect()));
+        }
+        let [listed] = self.directory.call_all([self.directory.list()?]).await?;
+        Ok((listed.zxid, names_in(listed.response)?.iter().map(str::to_owned).collect()))
     }
 
     /// Waits until the blocker or the contender itself may be gone. Returns `false` if the time is up.
@@ -291,7 +304,7 @@ impl Attempt {
                 Ok(changed) => return changed.map(|()| true),
                 Err(_) if touch_at >= until => return Ok(false),
                 Err(_) if self.last_touch.is_some() => {}
-                Err(_) => _ = self.directory.call(LocalOp::Touch).await?,
+                Err(_) => _ = Box::pin(self.directory.call(LocalOp::Touch)).await?,
             }
         }
     }

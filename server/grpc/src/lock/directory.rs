@@ -74,7 +74,8 @@ impl Directory {
         while self.answers.len() < N {
             self.receive().await?;
         }
-        Ok(std::array::from_fn(|_| self.answers.pop_front().expect("all answers have arrived")))
+        let mut answers = std::mem::take(&mut self.answers);
+        Ok(std::array::from_fn(|_| answers.pop_front().expect("all answers have arrived")))
     }
 
     /// Watches these znodes from the state `since`, in place of those before. The caller must have listed the directory in
@@ -160,6 +161,8 @@ pub(super) fn names_in(listed: Response) -> Result<Names, Error> {
 
 /// Lets a request pass all ACLs. Each use has to say why its caller gains nothing by that.
 pub(super) fn ignoring_acls(mut request: Request) -> Request {
-    Arc::make_mut(&mut request.caller).identities.extend(Caller::server().identities);
+    let identities = &mut Arc::make_mut(&mut request.caller).identities;
+    identities.reserve_exact(1);
+    identities.extend(Caller::server().identities);
     request
 }

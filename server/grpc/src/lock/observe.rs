@@ -1,12 +1,13 @@
 //! `LockService.Observe`: the stream of the holders of a lock.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
-use quorate_runtime::inbox::tenant_traffic::OpenStream;
 use quorate_types::contender::{Contender, LockMode};
 use quorate_types::{Code, Consistency, Error, LocalOp, Names, ReadOp, Reply, Request, Stat, WatchScope, Zxid};
 use tokio::time::{Instant, sleep_until};
@@ -18,6 +19,7 @@ use crate::convert::{self, ParsedRequest, unexpected_reply};
 use crate::error::Idempotency;
 use crate::options::Call;
 use crate::route::{Router, reply_header};
+use crate::seat::{self, Purpose, Seat};
 use crate::stream_credentials::StreamCredentials;
 
 /// Maximum number of holders in a message. The replica reads them without a pause.
@@ -37,7 +39,7 @@ struct Observer {
     looked: (Zxid, Instant),
     /// The holders in the last message, and the number of further ones.
     sent: Option<(Vec<v1::Holder>, u32)>,
-    _counted: Option<OpenStream>,
+    seat: Seat,
 }
 
 pub(super) fn begin(
@@ -58,7 +60,7 @@ pub(super) fn begin(
     call.session = None;
     let observer = Observer {
         handles: Arc::clone(&router.handles),
-        _counted: call.traffic.as_ref().map(|traffic| traffic.open_stream()).transpose()?,
+        seat: Seat::take(router, call.traffic.as_ref(), Purpose::Other)?,
         directory: Directory::open(router, call, path),
         first_list: Some(list),
         looked: (Zxid::ZERO, Instant::now()),
@@ -81,6 +83,8 @@ impl Observer {
             let list = match self.first_list.take() {
                 Some(list) => list,
                 None => {
+                    // Not earlier: a caller that only asks who holds the lock needs no more than the first message.
+                    self.seat.use_for(Purpose::Subscription)?;
                     self.wait().await?;
                     self.directory.list()?
                 }
@@ -108,7 +112,11 @@ impl Observer {
     async fn wait(&mut self) -> Result<(), Error> {
         let (path, (zxid, next_at)) = (self.directory.path.clone(), self.looked);
         self.directory.watch(&[&path], WatchScope::Children, zxid).await?;
-        self.directory.changed().await?;
+        let leaves = poll_fn(|cx| if self.seat.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
+        tokio::select! {
+            changed = self.directory.changed() => changed?,
+            () = leaves => return Err(seat::left()),
+        }
         self.directory.watch(&[], WatchScope::Children, zxid).await?;
         sleep_until(next_at).await;
         Ok(())

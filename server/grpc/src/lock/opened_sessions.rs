@@ -67,7 +67,10 @@ impl OpenedSessions {
                 return;
             }
             // As long as the server runs, because a session does not expire while there is no leader.
-            while handles.inbox.call(close.clone()).await.response.is_err_and(|error| error.code().is_retryable())
+            while Box::pin(handles.inbox.call(close.clone()))
+                .await
+                .response
+                .is_err_and(|error| error.code().is_retryable())
                 && !stop.is_cancelled()
             {
                 sleep(CLOSE_PAUSE).await;

@@ -138,7 +138,7 @@ impl MockOutbox {
 
     /// Makes further requests wait, as the driver does while earlier ones wait for another turn.
     pub(super) fn hold(&self) {
-        self.delivery_queue.hold();
+        self.delivery_queue.hold(&[].into());
     }
 
     /// Whether the unread data exceeds the limit above which no more requests are read (1 MiB).

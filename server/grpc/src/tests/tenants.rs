@@ -59,7 +59,7 @@ impl tower::Service<http::Request<Body>> for ShopClient {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let router = self.0.clone();
-        Box::pin(async move { Ok(router.call(request.map(IncomingBody::FromWeb)).await) })
+        Box::pin(async move { Ok(router.call(request.map(IncomingBody::Boxed)).await) })
     }
 }
 

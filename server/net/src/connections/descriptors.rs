@@ -27,6 +27,8 @@ pub struct Descriptors {
     pub clients: usize,
     /// Maximum connections from other servers.
     pub peers: usize,
+    /// Connections that the port for probes gets beyond those in the reserved files.
+    pub probes: usize,
 }
 
 impl Descriptors {
@@ -43,7 +45,9 @@ impl Descriptors {
         let clients = limit.saturating_sub(peers + server_files).max(limit / 4);
         tracing::info!(open_files_max = limit, connections_max = clients, "file descriptors");
         let count = |files| usize::try_from(files).unwrap_or(usize::MAX);
-        Descriptors { limit, clients: count(clients), peers: count(peers) }
+        // Other servers need far fewer than their share.
+        let probes = peers.saturating_sub(128) / 4;
+        Descriptors { limit, clients: count(clients), peers: count(peers - probes), probes: count(probes) }
     }
 
     /// Returns one permit for each client connection.
@@ -75,12 +79,12 @@ mod tests {
     #[test]
     fn connections_leave_descriptors_for_the_log_and_for_peers() {
         for (limit, segments_between_snapshots) in [(1_024, 4), (1_024, 64), (4_096, 256), (1 << 20, 4)] {
-            let Descriptors { clients, peers, .. } = Descriptors::divide(limit, segments_between_snapshots, 4);
-            let taken = clients as u64 + peers as u64 + LOG_INTERVALS * segments_between_snapshots + RESERVED_FILES;
+            let Descriptors { clients, peers, probes, .. } = Descriptors::divide(limit, segments_between_snapshots, 4);
+            let taken = (clients + peers + probes) as u64 + LOG_INTERVALS * segments_between_snapshots + RESERVED_FILES;
             assert!(taken + 4 * THREAD_FILES <= limit, "{taken} of {limit}");
             assert!(clients as u64 >= limit / 2, "{clients} of {limit}");
         }
         assert_eq!(Descriptors::divide(64, 4, 0).clients, 16);
-        assert_eq!(Descriptors::divide(u64::MAX, 4, 0).peers, 1_024);
+        assert_eq!(Descriptors::divide(u64::MAX, 4, 0).peers, 800);
     }
 }

@@ -14,16 +14,16 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::connections::admission::{Admission, Admitted};
 use crate::connections::connection::Connection;
 use crate::log_rate_limiter::LogRateLimiter;
 use crate::threads::ApiThreads;
 
 /// Length of the accept queue, for many clients that reconnect at the same time.
-pub const BACKLOG: u32 = 1_024;
+pub const BACKLOG: u32 = 8_192;
 
 /// Pause after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -118,6 +118,15 @@ pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
     }
 }
 
+/// Keeps the system from holding megabytes for each client that reads slowly, which a control group counts as memory of
+/// the process. Data that is on its way does not count here, so distant clients lose no speed.
+pub fn limit_unsent_bytes(listener: &TcpListener) {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = SockRef::from(listener).set_tcp_notsent_lowat(32 * 1024) {
+        tracing::debug!(%error, "cannot limit the unsent bytes of sockets");
+    }
+}
+
 /// Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct ConnectionCounts {
@@ -132,9 +141,7 @@ pub type Serve = Arc<dyn Fn(TcpStream, Connection) -> BoxFuture<'static, ()> + S
 /// The limits of a listening socket, and where its connections run.
 pub struct Listener {
     pub threads: ApiThreads,
-    pub connections_max: usize,
-    /// Permits shared by all listeners of the process, see [`crate::connections::descriptors`].
-    pub permits: Arc<Semaphore>,
+    pub admission: Admission,
     pub counts: ConnectionCounts,
     /// Tracks the tasks of all connections.
     pub tasks: TaskTracker,
@@ -153,7 +160,6 @@ impl Listener {
 
     /// Accepts connections until `stop`, and runs `serve` for each in a task.
     async fn run(self, socket: TcpListener, stop: CancellationToken, serve: Serve) {
-        let permits = Arc::new(Semaphore::new(self.connections_max.min(Semaphore::MAX_PERMITS)));
         let log_limiter = LogRateLimiter::default();
         loop {
             let accepted = tokio::select! {
@@ -170,17 +176,9 @@ impl Listener {
                     continue;
                 }
             };
-            let acquired = [&permits, &self.permits].map(|permits| Arc::clone(permits).try_acquire_owned());
-            let is_full = acquired[0].is_err();
-            let [Ok(permit), Ok(shared)] = acquired else {
+            let connection = Connection::new(Some(client), &self.abort);
+            let Some(admitted) = self.admission.admit(&connection) else {
                 self.counts.refused.inc();
-                let remedy = match is_full {
-                    true => "raise connections_max",
-                    false => "too many open files: raise the limit (`ulimit -n`; LimitNOFILE in systemd)",
-                };
-                if log_limiter.allow(remedy.to_owned(), Instant::now()) {
-                    tracing::warn!(%client, "connection refused: {remedy}");
-                }
                 continue;
             };
             if let Err(error) = stream.set_nodelay(true) {
@@ -188,9 +186,8 @@ impl Listener {
                 tracing::debug!(error = %error, client = %client, "connection setup failed");
                 continue;
             }
-            let open = OpenConnection::new(self.counts.open.clone(), [permit, shared]);
+            let open = OpenConnection::new(self.counts.open.clone(), admitted);
             let (serve, tracked) = (Arc::clone(&serve), self.tasks.token());
-            let connection = Connection::new(Some(client), &self.abort);
             let serve = move |stream| serve(stream, connection).map(|()| drop((open, tracked))).boxed();
             self.threads.spawn_connection(stream, Box::new(serve));
         }
@@ -200,13 +197,13 @@ impl Listener {
 /// Holds the permits of an open connection, and counts it in the metrics, until dropped.
 struct OpenConnection {
     open: Gauge,
-    _permits: [OwnedSemaphorePermit; 2],
+    _admitted: Admitted,
 }
 
 impl OpenConnection {
-    fn new(open: Gauge, permits: [OwnedSemaphorePermit; 2]) -> OpenConnection {
+    fn new(open: Gauge, admitted: Admitted) -> OpenConnection {
         open.inc();
-        OpenConnection { open, _permits: permits }
+        OpenConnection { open, _admitted: admitted }
     }
 }
 
@@ -231,8 +228,7 @@ mod tests {
         let socket = std::net::TcpListener::from(socket.as_fd().try_clone_to_owned().unwrap());
         let listener = Listener {
             threads: ApiThreads::start(0).unwrap(),
-            connections_max: 1,
-            permits: Arc::new(Semaphore::new(1)),
+            admission: Admission::new(1, &Arc::new(tokio::sync::Semaphore::new(1)), None),
             counts: ConnectionCounts::default(),
             tasks: TaskTracker::new(),
             abort: CancellationToken::new(),

@@ -13,7 +13,7 @@
 //! Nothing interrupts a poll: code whose work a client decides has to yield after a slice, or use another thread.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
@@ -75,6 +75,15 @@ pub(crate) struct TimeShared<F> {
 /// Spawns a task of a client.
 pub fn spawn(task: impl Future<Output = ()> + Send + Unpin + 'static) {
     tokio::spawn(TimeShared::new(task));
+}
+
+/// Wakes tasks of this thread only as fast as the rounds serve them. If thousands were woken at once, each other task
+/// would have to queue behind all of them.
+pub fn wake_gradually(tasks: Vec<Waker>) {
+    if !tasks.is_empty() {
+        ROUND.with_borrow_mut(|round| round.crowd.extend(tasks));
+        request_end();
+    }
 }
 
 /// Call it before a task closes its connection. If tasks wait for a round, the rest of the task waits with the
@@ -145,6 +154,8 @@ struct Round {
     unqueued_time: Duration,
     /// By [`Class`].
     queues: [Queue; 3],
+    /// See [`wake_gradually`].
+    crowd: VecDeque<Waker>,
     next_place: u64,
     /// An [`Ender`] exists.
     is_ending: bool,
@@ -184,7 +195,7 @@ impl Round {
 
     /// Begins the next round. Returns the tasks to wake; `None` if no task waits.
     fn begin_next(&mut self) -> Option<Vec<Waker>> {
-        if self.queues.iter().all(|queue| queue.waiting.is_empty()) {
+        if self.crowd.is_empty() && self.queues.iter().all(|queue| queue.waiting.is_empty()) {
             return None;
         }
         self.unqueued_time = Duration::ZERO;
@@ -197,6 +208,9 @@ impl Round {
                 woken.extend(std::iter::from_fn(|| waiting.pop_first()).take(count).map(|(_, waker)| waker));
             }
         }
+        // Some in each round, so that busy clients cannot starve the crowd.
+        let count = WOKEN_MAX.saturating_sub(woken.len()).max(WOKEN_MAX / 8);
+        woken.extend(self.crowd.drain(..count.min(self.crowd.len())));
         Some(woken)
     }
 }

@@ -7,9 +7,9 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use quorate_tree::acl;
-use quorate_types::{Acl, AclChange, Caller, Perms, Txn, TxnBody, TxnOp, Zxid, codec, path};
+use quorate_types::{Acl, AclChange, Caller, Perms, Resume, Txn, TxnBody, TxnOp, Zxid, codec, path};
 
-use super::ChangeHistory;
+use super::{ChangeHistory, Prefixes};
 
 /// Maximum number of entries. Each watch that resumes is compared with those that it has missed.
 const ENTRIES_MAX: usize = 512;
@@ -35,6 +35,7 @@ impl ChangeHistory {
             if before == after || is_public(before) && is_public(after) {
                 continue;
             }
+            self.last_without_stat.add(Prefixes::of(path), Resume { zxid, index: u32::MAX });
             if self.acl_log.len() >= ENTRIES_MAX {
                 self.shorten_acl_log();
             }

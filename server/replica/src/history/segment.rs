@@ -15,6 +15,8 @@ use core::mem::size_of;
 use bytes::Bytes;
 use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, SessionId, Stat, Zxid};
 
+use super::quiet::ChangedSubtrees;
+
 /// Estimated overhead of an allocation, in bytes.
 const ALLOCATION_BYTES: usize = 16;
 
@@ -42,6 +44,7 @@ mod flags {
 pub(super) struct Segment {
     /// The sequence number of the first txn, as counted by [`super::ChangeHistory`].
     first: u64,
+    pub(super) subtrees: ChangedSubtrees,
     txns: Vec<TxnHeader>,
     changes: Vec<ChangeHeader>,
     paths: String,
@@ -79,6 +82,7 @@ impl Segment {
         let capacity = |len: fn(&Segment) -> usize| previous.map_or(0, |previous| len(previous) + len(previous) / 8);
         Segment {
             first,
+            subtrees: ChangedSubtrees::default(),
             txns: Vec::with_capacity(capacity(|previous| previous.txns.len())),
             changes: Vec::with_capacity(capacity(|previous| previous.changes.len())),
             paths: String::with_capacity(capacity(|previous| previous.paths.len())),

@@ -23,6 +23,13 @@ impl Replica {
         takeover::decides(&self.cx)
     }
 
+    #[must_use]
+    pub fn footprint(&self) -> crate::Footprint {
+        let old_versions = self.cx.tree.memory().views;
+        let (history, watches) = (self.watches.history().bytes(), self.watches.bytes());
+        crate::Footprint { znodes: self.cx.tree.memory_in_use() - old_versions, history, watches, old_versions }
+    }
+
     /// Whether this server keeps anything about a session that has ended.
     #[must_use]
     pub fn has_ended_sessions(&self) -> bool {

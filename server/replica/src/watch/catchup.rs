@@ -14,10 +14,13 @@ use super::event_fanout::EventFanout;
 use super::registry::{Group, GroupKey, GroupMember, Registry, Removed};
 use super::slice::Slice;
 use crate::Effects;
-use crate::history::{ChangeHistory, HistoryCursor};
+use crate::history::{ChangeHistory, HistoryCursor, Prefixes};
 
 /// The time of all items in cohorts. It is not used, because only live watches get progress markers at intervals.
 const UNUSED_TIME_MS: u64 = 0;
+
+/// Maximum number of groups for which a cohort skips the segments without their paths. Many groups share one reading.
+const SKIPPING_GROUPS_MAX: usize = 32;
 
 /// The id of a cohort within its outbox.
 pub(super) type CohortId = u32;
@@ -116,7 +119,14 @@ impl CatchUp {
             let Cohort { registry, sent_zxid, cursor: _ } = self.cohorts.remove(id);
             return Outcome::Lost { groups: registry.into_groups().collect(), sent_zxid };
         };
+        let groups = cohort.registry.groups().take(SKIPPING_GROUPS_MAX + 1);
+        let paths: Vec<_> = groups.map(|group| Prefixes::of(&group.key.path)).collect();
         while slice.has_budget() && next.is_none_or(|cursor| cohort.cursor < cursor) {
+            if let Some(skipped) = (paths.len() <= SKIPPING_GROUPS_MAX).then(|| reader.skip_others(&paths)).flatten() {
+                (cohort.cursor, cohort.sent_zxid) = (reader.cursor(), cohort.sent_zxid.max(skipped));
+                slice.charge(1, 0);
+                continue;
+            }
             let Some((zxid, changes)) = reader.next() else {
                 let cohort = self.cohorts.remove(id);
                 return Outcome::CaughtUp(cohort.registry.into_groups().collect());

@@ -14,6 +14,9 @@ use super::traversal::Traversal;
 use super::visibility::{Visibility, stat_of_hidden_root};
 use crate::outbox::event_bytes;
 
+/// Size at which an item is complete. An API encodes whole items, and keeps the result until the client has read it.
+const ITEM_BYTES: usize = 32 * 1024;
+
 /// A watch whose initial state has to be sent.
 #[derive(Debug)]
 pub(super) struct InitialState {
@@ -24,8 +27,8 @@ pub(super) struct InitialState {
 impl InitialState {
     /// Returns the next events of the initial state, and whether they are the last ones.
     pub(super) fn read(&self, traversal: &mut Traversal, tree: &Tree, slice: &mut Slice) -> (Vec<Event>, bool) {
-        let mut events = Vec::new();
-        while slice.has_budget() {
+        let (mut events, bytes_before) = (Vec::new(), slice.bytes);
+        while slice.has_budget() && bytes_before - slice.bytes < ITEM_BYTES {
             let Some(mut item) = traversal.next(tree, slice) else { return (events, true) };
             let is_visible = Visibility::new(tree.tenants(), &item.path).includes(&self.key.caller);
             let may_read = is_visible && self.key.may_read(&item.acl);

@@ -87,9 +87,13 @@ impl Job {
                 if !traversal.has_begun() {
                     emit(WatchItem::Created(zxid, initial.key.access));
                 }
-                let (events, is_done) = initial.read(traversal, tree, slice);
-                if !events.is_empty() {
-                    emit(WatchItem::Events(events.into()));
+                let mut is_done = false;
+                while !is_done && slice.has_budget() {
+                    let events;
+                    (events, is_done) = initial.read(traversal, tree, slice);
+                    if !events.is_empty() {
+                        emit(WatchItem::Events(events.into()));
+                    }
                 }
                 if is_done {
                     emit(WatchItem::Synced(zxid));

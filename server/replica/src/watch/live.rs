@@ -19,12 +19,20 @@ pub(super) struct LiveWatches {
     due: BTreeSet<(u64, GroupId)>,
     /// Whether the last [`LiveWatches::mark_progress`] has left groups to check.
     has_unmarked: bool,
+    /// Whether the next one marks all groups, at once.
+    marks_all: bool,
     now_ms: u64,
 }
 
 impl LiveWatches {
     pub(super) fn new(hash_seed: u64) -> LiveWatches {
-        LiveWatches { registry: Registry::new(hash_seed), due: BTreeSet::new(), has_unmarked: false, now_ms: 0 }
+        LiveWatches {
+            registry: Registry::new(hash_seed),
+            due: BTreeSet::new(),
+            has_unmarked: false,
+            marks_all: false,
+            now_ms: 0,
+        }
     }
 
     /// Adds watches with the same key. Returns the slot of the first one; the others are in the slots after it.
@@ -67,6 +75,12 @@ impl LiveWatches {
     /// Sends a progress marker to groups without events during their interval: they have everything up to `applied`.
     /// Checks at most `groups_max` groups.
     pub(super) fn mark_progress(&mut self, applied: Zxid, groups_max: usize, out: &mut Effects) {
+        if core::mem::take(&mut self.marks_all) {
+            for (_, id) in &self.due {
+                let (group, item) = (self.registry.group(*id), WatchItem::Progress(applied));
+                out.outbox.push((group.key.outbox, Delivery::Watch { watches: group.recipients(), item }));
+            }
+        }
         for _ in 0..groups_max {
             let Some(id) = self.first_due() else { break };
             self.due.pop_first();
@@ -81,6 +95,10 @@ impl LiveWatches {
             self.due.insert((group.due_ms, id));
         }
         self.has_unmarked = self.first_due().is_some();
+    }
+
+    pub(super) fn mark_all(&mut self) {
+        (self.marks_all, self.has_unmarked) = (true, true);
     }
 
     pub(super) fn has_unmarked(&self) -> bool {

@@ -226,7 +226,6 @@ impl Registry {
         self.watches == 0
     }
 
-    #[cfg(test)]
     pub(super) fn group_count(&self) -> usize {
         self.groups.len()
     }

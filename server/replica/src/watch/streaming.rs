@@ -85,7 +85,7 @@ impl Watches {
             return Err(refuse(Error::new(Code::QuotaExceeded, detail)));
         }
         let weight = tenant_counts::weight(watch.path.as_str());
-        self.allowance(tree, caller).check(weight).map_err(refuse)?;
+        self.allowance(tree, caller, Some(&watch.path)).check(weight).map_err(refuse)?;
         let mut key = GroupKey::new(outbox, watch, progress_ms, caller);
         if let Some(expected) = watch.access {
             let found = *key.access.insert(key.find_access(tree));
@@ -139,6 +139,15 @@ impl Watches {
                 start.zxid
             );
             return Err(Rejection { error: Error::new(Code::ZxidUnknown, detail), resume: sent_zxid, compacted: None });
+        }
+        if start.zxid >= tree.visible_since(&key.path, &key.caller)
+            && self.history.is_quiet(&key.path, key.scope, start, tree)
+        {
+            out.outbox.push((key.outbox, Delivery::to_watch(watch, WatchItem::Created(sent_zxid, key.access))));
+            if sent_zxid < applied {
+                out.outbox.push((key.outbox, Delivery::to_watch(watch, WatchItem::Progress(applied))));
+            }
+            return Ok(WatchProgress::Live(self.live.add(key, &[watch])));
         }
         let oldest = self.history.start_for(&key.path, &key.caller, tree);
         let Some(cursor) = self.history.cursor_after(start).filter(|_| start.zxid >= oldest) else {

@@ -34,6 +34,8 @@ pub(super) struct Streams {
     pub(super) waiting_job: Option<u64>,
     /// Bytes that jobs and cohorts may still add to the outbox until its client has read most deliveries.
     pub(super) free_outbox_bytes: usize,
+    /// The first tick at which a job with a view was found waiting for that.
+    pub(super) blocked_since_ms: Option<u64>,
     /// Whether the outbox is in [`Watches::runnable`](super::Watches).
     pub(super) is_queued: bool,
 }
@@ -62,6 +64,7 @@ impl Streams {
             last_job: 0,
             waiting_job: None,
             free_outbox_bytes,
+            blocked_since_ms: None,
             is_queued: false,
         }
     }

@@ -62,16 +62,19 @@ pub(super) struct WatchAllowance {
     max: Option<u64>,
     /// The watches that count towards the limit.
     used: usize,
+    lacks_memory: bool,
 }
 
 impl WatchAllowance {
+    pub(super) const NO_MEMORY: WatchAllowance = WatchAllowance { max: None, used: 0, lacks_memory: true };
+
     pub(super) fn new(limits: &TenantLimits, used: usize) -> WatchAllowance {
         let derived = limits.bytes.map(|bytes| (bytes / DATA_BYTES_PER_WATCH).max(DERIVED_MAX_MIN));
-        WatchAllowance { max: limits.watches.or(derived), used }
+        WatchAllowance { max: limits.watches.or(derived), used, lacks_memory: false }
     }
 
     /// # Errors
-    /// [`Code::QuotaExceeded`] if the caller may not add `new` watches.
+    /// [`Code::QuotaExceeded`] if the caller may not add `new` watches, and [`Code::Throttled`] if no caller may.
     pub(super) fn check(self, new: usize) -> Result<(), Error> {
         match self.max {
             Some(max) if new > 0 && (self.used + new) as u64 > max => {
@@ -81,6 +84,10 @@ impl WatchAllowance {
                      service for a higher limit `watches`"
                 );
                 Err(Error::new(Code::QuotaExceeded, detail))
+            }
+            _ if new > 0 && self.lacks_memory => {
+                let detail = "the server has no memory for further watches (process_memory_limit); use another server";
+                Err(Error::new(Code::Throttled, detail))
             }
             _ => Ok(()),
         }

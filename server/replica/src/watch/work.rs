@@ -1,11 +1,10 @@
 //! Work that is done in slices: watches that catch up, and *jobs*, which are initial states and streamed trees.
 //! Outboxes take turns, and each gets a limited number of bytes until its client has read them.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use quorate_tree::{Tenants, Tree};
-use quorate_types::{Code, Error, OutboxId, TenantName, Zxid};
+use quorate_types::{Code, Error, OutboxId, Zxid};
 
 use super::Watches;
 use super::catchup::Outcome;
@@ -13,8 +12,9 @@ use super::initial::InitialState;
 use super::job::{JobKind, OpenJob};
 use super::slice::Slice;
 use super::streams::WatchProgress;
+use super::turns::ViewShares;
 use crate::pipeline::interleave;
-use crate::{Delivery, Effects, WatchItem, limits};
+use crate::{Delivery, Effects, WatchItem};
 
 /// While tenants share the server, each byte of an initial state or a tree uses up this many bytes of a slice, so that
 /// the streams of one tenant do not delay the requests of others for long. Watches that catch up get whole slices,
@@ -41,7 +41,7 @@ impl Watches {
         let mut shares = self.view_shares(tree.tenants(), self.viewing.iter());
         let mut slice =
             Slice { items: self.config.slice_items, bytes: self.config.slice_bytes, outbox_bytes: usize::MAX };
-        while slice.has_budget() {
+        while slice.has_budget() && self.room.may_stream {
             let Some(outbox) = self.runnable.pop_front() else { break };
             self.woken.remove(&outbox);
             self.check_lagging_access(outbox, tree, out);
@@ -56,7 +56,7 @@ impl Watches {
         }
         self.close_abandoned_views(tree);
         self.wake_waiting(tree.tenants());
-        !self.runnable.is_empty() || has_closed || self.live.has_unmarked()
+        !self.runnable.is_empty() && self.room.may_stream || has_closed || self.live.has_unmarked()
     }
 
     /// Interleaves the outboxes of tenants in the queue for the next slices.
@@ -232,7 +232,7 @@ impl Watches {
     }
 
     /// Aborts the first job of an outbox.
-    fn abort_job(&mut self, outbox: OutboxId, error: Error, out: &mut Effects) {
+    pub(super) fn abort_job(&mut self, outbox: OutboxId, error: Error, out: &mut Effects) {
         let Some((id, job)) = self.streams_of(outbox).jobs.first_key_value() else { return };
         let (id, zxid) = (*id, job.zxid().unwrap_or_default());
         let delivery = match &job.kind {
@@ -251,134 +251,9 @@ impl Watches {
             }
         }
     }
-
-    /// Aborts jobs whose views pin too many old versions of znodes, because their clients read too slowly.
-    fn abort_pinning_jobs(&mut self, tree: &Tree, out: &mut Effects) {
-        let pins_too_much = |outbox: &OutboxId| {
-            let job = self.streams.get(outbox).and_then(|streams| streams.jobs.values().next());
-            job.is_some_and(|job| job.pinned_bytes(tree) > self.config.pinned_bytes_max)
-        };
-        let slowest: Vec<OutboxId> = self.viewing.iter().copied().filter(pins_too_much).collect();
-        for outbox in slowest {
-            let detail =
-                "the client read too slowly while too many znodes changed; request the tree or the watch again";
-            self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
-            self.queue(outbox);
-        }
-    }
-
-    /// Queues as many waiting outboxes as there are free views. Each outbox in `woken` will probably use one of them.
-    fn wake_waiting(&mut self, tenants: &Tenants) {
-        if self.waiting_for_view.is_empty() {
-            return;
-        }
-        let mut shares = self.view_shares(tenants, self.viewing.iter().chain(&self.woken));
-        let mut open = self.viewing.len() + self.woken.len();
-        for _ in 0..self.waiting_for_view.len() {
-            if open >= self.config.views_max {
-                return;
-            }
-            let Some(outbox) = self.waiting_for_view.pop_front() else { return };
-            let Some(streams) = self.streams.get_mut(&outbox) else { continue };
-            if !streams.has_work() || streams.free_outbox_bytes == 0 {
-                // If the outbox has spent its budget of bytes, it is queued when its client has read them.
-                streams.waiting_job = None;
-                continue;
-            }
-            let tenant = streams.served_tenant(tenants);
-            if shares.allows(open, tenant) {
-                shares.add(tenant);
-                open += 1;
-                streams.waiting_job = None;
-                self.woken.insert(outbox);
-                self.queue(outbox);
-            } else {
-                self.waiting_for_view.push_back(outbox);
-            }
-        }
-    }
-
-    /// Returns the shares of the tenants, with one view for each of these outboxes.
-    fn view_shares<'a>(&self, tenants: &Tenants, outboxes: impl Iterator<Item = &'a OutboxId>) -> ViewShares {
-        let mut shares = ViewShares::new(self.config.views_max, !tenants.is_empty());
-        if shares.has_tenants() {
-            for outbox in outboxes {
-                shares.add(self.streams.get(outbox).and_then(|streams| streams.served_tenant(tenants)));
-            }
-        }
-        shares
-    }
 }
 
 fn history_lost() -> Error {
     let detail = "the client read the watch too slowly, and the history has moved past it; create another watch";
     Error::new(Code::Lagged, detail)
-}
-
-/// How many views of the tree each tenant has open.
-#[derive(Debug)]
-struct ViewShares {
-    /// Maximum number of open views.
-    max: usize,
-    /// The views of each tenant, and of callers without one. `None` on a server without tenants.
-    by_tenant: Option<BTreeMap<Option<TenantName>, usize>>,
-}
-
-impl ViewShares {
-    fn new(max: usize, has_tenants: bool) -> ViewShares {
-        ViewShares { max, by_tenant: has_tenants.then(BTreeMap::new) }
-    }
-
-    fn has_tenants(&self) -> bool {
-        self.by_tenant.is_some()
-    }
-
-    /// Adds an open view.
-    fn add(&mut self, tenant: Option<&TenantName>) {
-        if let Some(by_tenant) = &mut self.by_tenant {
-            *by_tenant.entry(tenant.cloned()).or_default() += 1;
-        }
-    }
-
-    /// Whether the tenant may open another view while `open` views are open.
-    fn allows(&self, open: usize, tenant: Option<&TenantName>) -> bool {
-        let is_within_share = |by_tenant: &BTreeMap<Option<TenantName>, usize>| {
-            let own = by_tenant.get(&tenant.cloned()).copied().unwrap_or_default();
-            own < limits::share(self.max, open, own)
-        };
-        open < self.max && self.by_tenant.as_ref().is_none_or(is_within_share)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn with_tenants(max: usize) -> ViewShares {
-        let has_tenants = true;
-        ViewShares::new(max, has_tenants)
-    }
-
-    #[test]
-    fn each_tenant_gets_half_of_the_views_that_are_left() {
-        let (mut shares, mut open) = (with_tenants(8), 0);
-        let mut open_all = |tenant: Option<&str>| {
-            let tenant = tenant.map(|name| TenantName::new(name).unwrap());
-            let before = open;
-            while shares.allows(open, tenant.as_ref()) {
-                shares.add(tenant.as_ref());
-                open += 1;
-            }
-            open - before
-        };
-        assert_eq!([Some("a"), Some("b"), None, Some("c"), Some("d")].map(&mut open_all), [4, 2, 1, 1, 0]);
-    }
-
-    #[test]
-    fn all_views_are_free_without_tenants() {
-        let has_tenants = false;
-        let mut shares = ViewShares::new(2, has_tenants);
-        shares.add(None);
-        assert!(shares.allows(1, None) && !shares.allows(2, None));
-    }
 }

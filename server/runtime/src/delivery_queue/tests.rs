@@ -153,7 +153,7 @@ fn deliveries_after_loss_are_discarded() {
 #[test]
 fn held_client_cannot_send_requests() {
     let fixture = Fixture::new();
-    fixture.delivery_queue.hold();
+    fixture.delivery_queue.hold(&[].into());
     assert!(!fixture.is_writable());
     // Reading does not release the client.
     fixture.push(1, 10, 0);
@@ -164,7 +164,7 @@ fn held_client_cannot_send_requests() {
     assert_eq!(fixture.wakes(), 1);
     assert!(fixture.is_writable());
     fixture.push(2, HIGH_WATER_BYTES, 0);
-    fixture.delivery_queue.hold();
+    fixture.delivery_queue.hold(&[].into());
     fixture.delivery_queue.release();
     assert!(!fixture.is_writable());
 }

@@ -41,9 +41,10 @@ impl RequestSender {
     /// # Errors
     /// [`Closed`] if the requests will not be answered.
     pub(crate) fn push(&self, batch: Vec<(Tag, Request)>) -> Result<(), Closed> {
-        self.delivery_queue.hold();
+        let batch = batch.into();
+        self.delivery_queue.hold(&batch);
         let delivery_queue = Arc::clone(&self.delivery_queue);
-        self.shared.add_client_item(&self.handover, ClientItem::Requests { delivery_queue, batch: batch.into() })
+        self.shared.add_client_item(&self.handover, ClientItem::Requests { delivery_queue, batch })
     }
 
     /// Sends requests in order, once that is possible.
@@ -99,6 +100,11 @@ impl DeliveryReceiver {
     /// Sets the client's connection, which is closed if this outbox is read too slowly.
     pub fn bind(&self, connection: &Connection) {
         self.delivery_queue.bind(connection.clone());
+    }
+
+    /// Counts encoded deliveries until the client's connection has taken them.
+    pub fn until_sent(&self, bytes: bytes::Bytes) -> bytes::Bytes {
+        self.delivery_queue.until_sent(bytes)
     }
 
     /// Moves the outbox to the queue of a tenant. Must be called at most once, when the outbox has had at least one

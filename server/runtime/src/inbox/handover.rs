@@ -8,11 +8,12 @@
 //!
 //! The driver's own thread needs no courier.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Waker};
 
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use quorate_net::connections::time_shared;
 use quorate_net::threads;
 
 use super::Closed;
@@ -21,6 +22,9 @@ use crate::pending_calls::PendingCalls;
 
 /// Capacity that the list of items keeps after a burst.
 const IDLE_CAPACITY: usize = 256;
+
+/// Number of subscribers in a turn above which they are woken gradually.
+const CROWD_MIN: usize = 256;
 
 /// Aligned, so that no two threads share a cache line.
 #[repr(align(128))]
@@ -31,7 +35,10 @@ pub(crate) struct Handover {
     items: Mutex<Items>,
     /// The tasks that the courier has to wake.
     woken: Mutex<Vec<Waker>>,
-    /// The driver has added to `woken` in this turn.
+    /// More of them, which have got nothing but events.
+    crowd: Mutex<Vec<Waker>>,
+    subscribers_in_turn: AtomicUsize,
+    /// The driver has added to these lists in this turn.
     has_woken: AtomicBool,
     courier: AtomicWaker,
 }
@@ -51,6 +58,8 @@ impl Handover {
             calls: PendingCalls::new(thread),
             items: Mutex::default(),
             woken: Mutex::default(),
+            crowd: Mutex::default(),
+            subscribers_in_turn: AtomicUsize::new(0),
             has_woken: AtomicBool::new(false),
             courier: AtomicWaker::new(),
         }
@@ -84,6 +93,7 @@ impl Handover {
         self.courier.register(cx.waker());
         std::mem::swap(&mut *self.woken.lock(), buffer);
         buffer.drain(..).for_each(Waker::wake);
+        self.wake_crowd();
         std::mem::take(&mut self.items.lock().are_new)
     }
 
@@ -117,10 +127,24 @@ impl Handover {
         self.has_woken.store(true, Ordering::Relaxed);
     }
 
+    /// As [`Handover::wake`], for a task that may be one of thousands.
+    pub(crate) fn wake_subscriber(&self, task: Waker) {
+        if self.subscribers_in_turn.fetch_add(1, Ordering::Relaxed) < CROWD_MIN {
+            return self.wake(task);
+        }
+        self.crowd.lock().push(task);
+        self.has_woken.store(true, Ordering::Relaxed);
+    }
+
+    fn wake_crowd(&self) {
+        time_shared::wake_gradually(std::mem::take(&mut self.crowd.lock()));
+    }
+
     pub(super) fn end_turn(&self) {
+        self.subscribers_in_turn.store(0, Ordering::Relaxed);
         if self.has_woken.load(Ordering::Relaxed) {
             self.has_woken.store(false, Ordering::Relaxed);
-            self.courier.wake();
+            if self.has_courier() { self.courier.wake() } else { self.wake_crowd() }
         }
     }
 }

@@ -81,9 +81,8 @@ pub struct TenantTraffic {
     tenant: TenantName,
     /// Contains the limits.
     registry: Registry,
-    open_streams: AtomicU64,
-    /// See [`OpenStream::make_optional`].
-    optional_streams: AtomicU64,
+    /// By [`StreamKind`].
+    streams: [AtomicU64; 3],
     buckets: Mutex<Buckets>,
     requests: AtomicU64,
     written_bytes: AtomicU64,
@@ -119,8 +118,7 @@ impl TenantTraffic {
         TenantTraffic {
             tenant,
             registry,
-            open_streams: AtomicU64::new(0),
-            optional_streams: AtomicU64::new(0),
+            streams: Default::default(),
             buckets: Mutex::new(buckets),
             requests: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
@@ -137,11 +135,12 @@ impl TenantTraffic {
     /// # Errors
     /// [`Code::QuotaExceeded`] if the tenant has too many.
     pub fn open_stream(self: &Arc<Self>) -> Result<OpenStream, Error> {
-        self.count_stream(false)
+        self.open_stream_of(StreamKind::Ordinary)
     }
 
-    fn count_stream(self: &Arc<Self>, is_optional: bool) -> Result<OpenStream, Error> {
-        let stream = OpenStream { traffic: Arc::clone(self), is_optional };
+    /// As [`TenantTraffic::open_stream`], for any kind.
+    pub fn open_stream_of(self: &Arc<Self>, kind: StreamKind) -> Result<OpenStream, Error> {
+        let stream = OpenStream { traffic: Arc::clone(self), kind };
         let earlier = stream.counter().fetch_add(1, Ordering::Relaxed);
         match self.limits().streams {
             Some(max) if earlier >= max => {
@@ -235,11 +234,20 @@ impl TenantTraffic {
     }
 }
 
+/// Each kind has the limit `streams` for itself, so that none takes the places of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StreamKind {
+    Ordinary,
+    /// Its client can do without it.
+    Optional,
+    Subscriber,
+}
+
 /// An open stream or connection of a tenant.
 #[derive(Debug)]
 pub struct OpenStream {
     traffic: Arc<TenantTraffic>,
-    is_optional: bool,
+    kind: StreamKind,
 }
 
 impl OpenStream {
@@ -247,18 +255,17 @@ impl OpenStream {
         &self.traffic
     }
 
-    /// Counts this stream among those that their clients can do without. They have the limit `streams` for themselves,
-    /// so that they never take the place of a session or a watch.
+    /// Counts this stream among those of another kind.
     ///
     /// # Errors
     /// [`Code::QuotaExceeded`] if the tenant has too many of them.
-    pub fn make_optional(&mut self) -> Result<(), Error> {
-        *self = self.traffic.count_stream(true)?;
+    pub fn change_to(&mut self, kind: StreamKind) -> Result<(), Error> {
+        *self = self.traffic.open_stream_of(kind)?;
         Ok(())
     }
 
     fn counter(&self) -> &AtomicU64 {
-        if self.is_optional { &self.traffic.optional_streams } else { &self.traffic.open_streams }
+        &self.traffic.streams[self.kind as usize]
     }
 }
 

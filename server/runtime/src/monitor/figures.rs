@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use parking_lot::Mutex;
+use quorate_net::memory::PROCESS;
 use quorate_proto::v1;
 use quorate_types::{Role, Status};
 
@@ -99,6 +100,8 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         clock_ahead_ms: 0,
         now: Some(measure(handles, &status, &since).1),
         memory_limit_bytes: status.memory_limit,
+        process_memory_limit_bytes: PROCESS.limit() as u64,
+        memory_uses: PROCESS.uses().map(|(name, bytes)| v1::MemoryUse { name: name.to_owned(), bytes }).collect(),
         data_bytes: status.data_bytes,
         storage: Some(v1::StorageSummary {
             logged_zxid: status.logged.0,

@@ -26,6 +26,8 @@ pub struct SnapshotEncoder {
     acls: GradualMap<Acl, u32>,
     /// Encoded bytes that were not returned yet.
     buffer: Vec<u8>,
+    /// Precedes `buffer`: whole chunks of a long record, whose rest is not copied again for each of them.
+    long: Bytes,
 }
 
 /// The records that are encoded next.
@@ -63,7 +65,17 @@ impl SnapshotEncoder {
         let (sessions, clients) = (sessions.into_iter(), tree.results.share().into_iter());
         // The map is never iterated over, so its seed has no effect on the output.
         let acls = GradualMap::new(tree.hash_seed);
-        SnapshotEncoder { header, view, state: EncoderState::Sessions, sessions, clients, walk, acls, buffer }
+        SnapshotEncoder {
+            header,
+            view,
+            state: EncoderState::Sessions,
+            sessions,
+            clients,
+            walk,
+            acls,
+            buffer,
+            long: Bytes::new(),
+        }
     }
 
     #[must_use]
@@ -80,13 +92,14 @@ impl SnapshotEncoder {
     /// than the chunk needs.
     pub fn next_chunk(&mut self, tree: &Tree, bytes_max: usize) -> Option<Bytes> {
         let bytes_max = bytes_max.clamp(1, CHUNK_BYTES_MAX);
-        self.buffer.reserve(bytes_max.saturating_sub(self.buffer.len()));
-        while self.buffer.len() < bytes_max && self.put_next(tree) {}
-        if self.buffer.is_empty() {
-            return None;
+        if self.long.is_empty() {
+            self.buffer.reserve(bytes_max.saturating_sub(self.buffer.len()));
+            while self.buffer.len() < bytes_max && self.put_next(tree) {}
+            let whole_chunks = (self.buffer.len() / bytes_max).max(1) * bytes_max;
+            let rest = self.buffer.split_off(whole_chunks.min(self.buffer.len()));
+            self.long = core::mem::replace(&mut self.buffer, rest).into();
         }
-        let rest = self.buffer.split_off(bytes_max.min(self.buffer.len()));
-        Some(Bytes::from(core::mem::replace(&mut self.buffer, rest)))
+        (!self.long.is_empty()).then(|| self.long.split_to(bytes_max.min(self.long.len())))
     }
 
     /// Closes the view, whether or not the snapshot is complete.

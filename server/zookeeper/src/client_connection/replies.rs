@@ -204,7 +204,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     pub(super) fn poll_large_reply(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if let Some(LargeReply { xid, opcode, received_ms, encoded }) = self.large_reply.as_deref_mut() {
             let (xid, opcode, received_ms) = (*xid, *opcode, *received_ms);
-            self.unsent = ready!(encoded.as_mut().poll(cx));
+            self.unsent = self.receiver.until_sent(ready!(encoded.as_mut().poll(cx)));
             self.large_reply = None;
             self.record_reply(xid, opcode, received_ms, self.unsent.len());
         }

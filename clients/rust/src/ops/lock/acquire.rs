@@ -1,21 +1,26 @@
 //! `AcquireLock`: joins the queue of a lock, and waits.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_proto::v1;
+use quorate_proto::{framing, v1};
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
+use tonic::Status;
 
 use super::attempts::{Answered, Attempts, Effect};
 use super::{Hold, LockMode};
+use crate::connection::streaming;
 use crate::core::TIMEOUT_MAX;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
 use crate::session::{SessionHandle, clock};
-use crate::transport::CallTransport;
-use crate::transport::unary::request;
+use crate::transport::{CallTransport, SessionTransport};
 use crate::{Acl, CallOptions, Client, Data, Error, Reason, SessionCredential};
+
+const PATH: &str = "/quorate.v1.LockService/Acquire";
 
 /// The longest wait that the servers accept in one call.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -120,12 +125,8 @@ impl AcquireLock {
         AcquireLock { options, ..self }
     }
 
-    async fn send(mut self) -> Result<Acquired, Error> {
+    async fn send_in_session(mut self, transport: Arc<SessionTransport>) -> Result<Acquired, Error> {
         let started = Instant::now();
-        let transport = match &self.client.transport {
-            CallTransport::Session(transport) if self.options.session.is_none() => transport.clone(),
-            _ => return self.call(started, self.wait).await,
-        };
         self.options.session = Some(transport.credential.clone());
         let session = SessionHandle::new(self.client.clone(), &transport);
         self.message.own_keep_alives = true;
@@ -184,14 +185,20 @@ impl AcquireLock {
             attempts = attempts.lasting(lease, wait);
         }
         let wait_until = Instant::now() + wait;
-        let acquired = attempts.send(|mut service, remaining| async move {
+        let acquired = attempts.send_on_channel(|channel, remaining| {
             // A wait above the limit is refused however long the connection has taken.
             let wait_ms = millis(if wait > WAIT_MAX { wait } else { wait_until - Instant::now() });
             let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());
             let message =
                 v1::AcquireRequest { path, wait_ms, options: client.wire_options(options), ..message.clone() };
-            let response = service.acquire(request(message, remaining)).await?.into_inner();
-            Ok((response.header, (response, delay)))
+            let opening =
+                streaming::open(channel, PATH, Some(remaining), tokio_stream::once(framing::encode(&message)));
+            opening.and_then(async move |mut responses| {
+                let response: Option<v1::AcquireResponse> = responses.message().await?;
+                let response = response.ok_or_else(|| Status::internal("the response has no message"))?;
+                responses.message::<()>().await?;
+                Ok((response.header, (response, delay)))
+            })
         });
         let Answered { content: (response, delay), zxid, .. } = acquired.await?;
         let (Some(v1::Hold { session: Some(session), sequence, owns_session, .. }), Some(check)) =
@@ -221,7 +228,12 @@ impl IntoFuture for AcquireLock {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.send())
+        match self.client.transport.clone() {
+            CallTransport::Session(transport) if self.options.session.is_none() => {
+                Box::pin(self.send_in_session(transport))
+            }
+            _ => Box::pin(async move { self.call(Instant::now(), self.wait).await }),
+        }
     }
 }
 

@@ -54,9 +54,18 @@ impl<'a> Attempts<'a> {
     }
 
     /// `call` gets the time until the deadline.
-    pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
+    pub(super) fn send<T, C: Future<Output = Reply<T>>>(
         self,
         call: impl Fn(LockServiceClient<AuthorizedChannel>, Duration) -> C,
+    ) -> impl Future<Output = Result<Answered<T>, Error>> {
+        let service = |channel| LockServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        self.send_on_channel(move |channel, remaining| call(service(channel), remaining))
+    }
+
+    /// For a call that waits for long, and has to be smaller than one of the generated client.
+    pub(super) async fn send_on_channel<T, C: Future<Output = Reply<T>>>(
+        self,
+        call: impl Fn(AuthorizedChannel, Duration) -> C,
     ) -> Result<Answered<T>, Error> {
         let Attempts { client: Client { core, root, .. }, effect, deadline, .. } = self;
         let (mut failures, mut in_doubt) = (0, false);
@@ -86,17 +95,16 @@ impl<'a> Attempts<'a> {
     /// Sets `token` to the one that it has sent.
     async fn attempt<T, C: Future<Output = Reply<T>>>(
         &self,
-        call: &impl Fn(LockServiceClient<AuthorizedChannel>, Duration) -> C,
+        call: &impl Fn(AuthorizedChannel, Duration) -> C,
         token: &mut Option<Token>,
     ) -> Result<Answered<T>, Error> {
         let Attempts { client: Client { core, .. }, connections, effect, wait_until, deadline } = *self;
         let connection = core.connection_of(connections, deadline).await?;
         let channel = core.authorize(deadline, &connection).await?;
         *token = channel.token().cloned();
-        let service = LockServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let due = wait_until.max(Instant::now());
         let leave_at = if effect == Effect::EachTime { deadline } else { deadline.min(due + core.stall_timeout) };
-        let error = match timeout_at(leave_at, call(service, deadline - Instant::now())).await {
+        let error = match timeout_at(leave_at, call(channel, deadline - Instant::now())).await {
             Ok(Ok((header, content))) => {
                 connections.record_header(&connection, header.as_ref());
                 let zxid = header.map_or(0, |header| header.zxid);

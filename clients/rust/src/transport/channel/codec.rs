@@ -5,9 +5,7 @@
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use prost::Message as _;
-use quorate_proto::v1;
-use tonic::Status;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use quorate_proto::{framing, v1};
 
 use crate::credentials::token::Token;
 
@@ -37,42 +35,11 @@ pub(super) fn put_token(message: &mut BytesMut, token: &Token) {
     field.encode(message).expect("a BytesMut grows");
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct ChannelCodec;
-
-impl Codec for ChannelCodec {
-    type Encode = Bytes;
-    type Decode = v1::ChannelResponse;
-    type Encoder = ChannelCodec;
-    type Decoder = ChannelCodec;
-
-    fn encoder(&mut self) -> ChannelCodec {
-        ChannelCodec
-    }
-
-    fn decoder(&mut self) -> ChannelCodec {
-        ChannelCodec
-    }
-}
-
-impl Encoder for ChannelCodec {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put(message);
-        Ok(())
-    }
-}
-
-impl Decoder for ChannelCodec {
-    type Item = v1::ChannelResponse;
-    type Error = Status;
-
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<v1::ChannelResponse>, Status> {
-        let decoded = v1::ChannelResponse::decode(message);
-        decoded.map(Some).map_err(|error| Status::internal(format!("cannot decode the server's response: {error}")))
-    }
+/// Puts the prefix of gRPC before an encoded `ChannelRequest`.
+pub(super) fn frame(message: Bytes) -> Bytes {
+    let mut frame = framing::prefix(message.len());
+    frame.put(message);
+    frame.into()
 }
 
 #[cfg(test)]

@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::Stream;
+use futures_util::StreamExt as _;
 use quorate_proto::v1;
 use tokio::time::{Instant, sleep_until};
 use tonic::Code;
-use tonic::codegen::http::uri::PathAndQuery;
 
-use super::codec::{self, ChannelCodec};
+use super::codec;
 use super::shared::{Shared, StallTimeout, StreamTaskGuard};
 use super::state::{Deferred, State};
 use super::unary_calls::UnaryCalls;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, MESSAGE_BYTES_MAX};
+use crate::connection::{Connection, streaming};
 use crate::core::backoff::Backoff;
 use crate::transport::operation::WireReply;
 use crate::{Error, Reason, SessionState};
@@ -144,12 +144,9 @@ async fn run_stream(
             shared.state.lock().set_refusal(None);
             return UnaryCalls::new(shared, connection).run(outgoing, has_received).await.map(|()| StreamEnd::Finished);
         }
-        let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        grpc.ready().await.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
-        let path = PathAndQuery::from_static(codec::PATH);
         let opened = tokio::select! {
             biased;
-            opened = grpc.streaming(tonic::Request::new(outgoing), path, ChannelCodec) => opened,
+            opened = streaming::open(channel, codec::PATH, None, outgoing.map(codec::frame)) => opened,
             () = detect_buffering_proxy(connection) => {
                 connection.use_unary_calls();
                 return Ok(StreamEnd::Blocked(Error::new(Reason::ConnectionLost, "a proxy holds the Channel back")));
@@ -170,7 +167,7 @@ async fn run_stream(
         // A broken connection is no refusal by the server.
         let refusal = opened.as_ref().err().filter(|error| error.reason() != Reason::ConnectionLost);
         shared.state.lock().set_refusal(refusal.cloned());
-        let mut incoming = opened?.into_inner();
+        let mut incoming = opened?;
         let mut deferred = Deferred::default();
         while let Some(message) = incoming.message().await? {
             *has_received = true;

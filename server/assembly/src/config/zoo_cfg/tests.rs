@@ -262,7 +262,7 @@ fn strings_of_quorate_need_no_quotes() {
     for (text, quoted) in [("west", "\"west\""), ("2024", "\"2024\""), ("true", "\"true\"")] {
         assert_eq!(cluster(text), cluster(quoted), "{text}");
     }
-    assert_eq!(resolve_lines("quorate.connections_max=7").connections_max, 7);
+    assert_eq!(resolve_lines("quorate.connections_max=7").capacity.connections_max, 7);
     let error = ConfigDir::with("clientPort=2181\nquorate.connections_max=many", None).error(&[]);
     assert!(error.contains("connections_max"), "{error}");
 }
@@ -319,11 +319,11 @@ fn file_overrides_java_properties() {
         "-Djute.maxbuffer=0x1fffff",
     ];
     let config = config_dir.resolve(&java);
-    assert_eq!((config.connections_max, config.snapshot_records), (7, Some(5_000)));
+    assert_eq!((config.capacity.connections_max, config.snapshot_records), (7, Some(5_000)));
     assert!(config.zookeeper.api.serves_read_only);
     assert_eq!((config.zookeeper.api.message_bytes_max, config.warnings), (0x1f_ffff, Vec::new()));
     let alone = parse_flags(&java).resolve(std::iter::empty()).unwrap();
-    assert_eq!((alone.connections_max, alone.http.to_string()), (8, "127.0.0.1:7180".into()));
+    assert_eq!((alone.capacity.connections_max, alone.http.to_string()), (8, "127.0.0.1:7180".into()));
     assert_eq!(alone.zookeeper.plain_address, Some("127.0.0.1:2181".parse().unwrap()));
     let wrong = parse_flags(&["-Dzookeeper.snapCount=many"]).resolve(std::iter::empty()).unwrap_err().to_string();
     assert!(wrong.contains("Java properties") && wrong.contains("snapCount"), "{wrong}");

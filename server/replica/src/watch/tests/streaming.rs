@@ -158,8 +158,8 @@ fn watch_that_cannot_begin_is_canceled_with_a_reason() {
         assert_eq!(world.watches.count(), expected_count);
     };
     let whole = u32::MAX;
-    check(0, &resume(spec(7, Node, "/a"), 4, whole), "1: w7 canceled COMPACTED resume@4 oldest@5");
-    check(0, &resume(spec(7, Node, "/a"), 5, 3), "1: w7 canceled COMPACTED resume@4 oldest@5");
+    check(0, &resume(spec(7, Node, "/5"), 4, whole), "1: w7 canceled COMPACTED resume@4 oldest@5");
+    check(0, &resume(spec(7, Node, "/5"), 4, 3), "1: w7 canceled COMPACTED resume@3 oldest@5");
     check(1 << 20, &resume(spec(7, Node, "/a"), 6, whole), "1: w7 canceled ZXID_UNKNOWN resume@6");
     let both = StreamWatch { send_initial: true, ..resume(spec(7, Node, "/a"), 4, whole) };
     check(1 << 20, &both, "1: w7 canceled BAD_ARGUMENTS resume@4");

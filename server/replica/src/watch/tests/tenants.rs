@@ -313,12 +313,12 @@ fn caller_without_a_tenant_cannot_resume_from_before_a_tenant_was_forgotten() {
         (1, anyone(), "/tenants/a", created, "1: w1 canceled COMPACTED resume@3 oldest@6"),
         (2, anyone(), "/", created, "2: w1 canceled COMPACTED resume@3 oldest@6"),
         (3, anyone(), "/tenants/a", forgotten, "3: w1 created@6"),
-        (4, anyone(), "/o", created, "4: w1 created@3"),
+        (4, anyone(), "/o", created, "4: w1 created@3; 4: w1 progress@6"),
         (5, super_user(), "/tenants/a", created, "5: w1 created@3"),
     ] {
         let start = Some(Resume { zxid, index: u32::MAX });
         world.create_watch(outbox, &caller, &StreamWatch { start, ..spec(1, Recursive, at) });
-        assert_eq!(world.take_lines(), [expected]);
+        assert_eq!(world.take_lines().join("; "), expected);
     }
 }
 

@@ -364,3 +364,20 @@ fn outbox_waits_for_a_view_only_once() {
     world.settle();
     assert_eq!(world.take_lines().last().map(String::as_str), Some("2: w4 synced@1"));
 }
+
+#[test]
+fn readers_that_stall_do_not_keep_others_waiting() {
+    // The first few lose only their turn. If there are more, some lose their views, too.
+    for (stalled, wait_ms, is_any_aborted) in [(2, 1_000, false), (8, 15_000, true)] {
+        let mut world = world(100, WatchConfig { views_max: 2, slice_bytes: 1_000, ..WatchConfig::default() });
+        (0..=stalled).for_each(|outbox| world.create_watch(outbox, &anyone(), &initial(7, Recursive, "/t")));
+        for _ in 0..wait_ms / 20 {
+            world.tick(20);
+            world.ready(stalled);
+            while world.work() {}
+        }
+        let lines = world.take_lines();
+        assert!(lines.contains(&format!("{stalled}: w7 synced@1")), "{lines:#?}");
+        assert_eq!(lines.iter().any(|line| line.contains("LAGGED")), is_any_aborted, "{lines:#?}");
+    }
+}

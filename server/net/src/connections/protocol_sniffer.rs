@@ -2,7 +2,8 @@
 //! HTTP/2; browsers use HTTP/1 if the connection has no TLS.
 //!
 //! `hyper_util::server::conn::auto` does the same, but its callers cannot limit the time until the version is known: a
-//! silent client could keep its connection forever.
+//! silent client could keep its connection forever. It also replays the bytes in a read of their own, after which hyper
+//! doubles its buffer.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,13 +14,13 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum HttpVersion {
+pub enum HttpVersion {
     Http1,
     Http2,
 }
 
 /// A byte stream that starts again with the inspected bytes.
-pub(super) struct ProtocolSniffer<I> {
+pub struct ProtocolSniffer<I> {
     io: I,
     first: [u8; PREFACE.len()],
     /// Number of bytes in `first`.
@@ -30,7 +31,7 @@ pub(super) struct ProtocolSniffer<I> {
 
 impl<I: AsyncRead + Unpin> ProtocolSniffer<I> {
     /// Waits until the HTTP version is known. Returns `None` if the client disconnects first.
-    pub(super) async fn sniff(mut io: I) -> Option<(HttpVersion, ProtocolSniffer<I>)> {
+    pub async fn sniff(mut io: I) -> Option<(HttpVersion, ProtocolSniffer<I>)> {
         let mut first = [0; PREFACE.len()];
         let mut count = 0;
         let version = loop {
@@ -56,6 +57,9 @@ impl<I: AsyncRead + Unpin> AsyncRead for ProtocolSniffer<I> {
             let replayed = &replayed[..replayed.len().min(into.remaining())];
             into.put_slice(replayed);
             self.replayed_bytes += replayed.len() as u8;
+            if into.remaining() > 0 {
+                let _ = Pin::new(&mut self.io).poll_read(cx, into)?;
+            }
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.io).poll_read(cx, into)

@@ -1,0 +1,57 @@
+//! The text of the events that this thread has encoded last, for the other streams that get the same events.
+//!
+//! Invariant: a stream gets a text only for an event that its own watch has delivered, and that is equal in every byte.
+//! So the server alone decides who sees what.
+
+use std::cell::RefCell;
+
+use bytes::{Bytes, BytesMut};
+use quorate_client::Event;
+
+use super::EventFormat;
+
+/// Together, these limit the memory of a thread to 1 MiB.
+const SLOTS: usize = 32;
+const TEXT_BYTES_MAX: usize = 16 * 1024;
+
+/// What decides the text, besides the event.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Form {
+    pub(super) format: EventFormat,
+    pub(super) timeline: Option<u64>,
+    pub(super) is_child: bool,
+    pub(super) with_data: bool,
+}
+
+struct Encoded {
+    event: Event,
+    form: Form,
+    text: Box<[u8]>,
+}
+
+thread_local! {
+    static RECENT: RefCell<[Option<Encoded>; SLOTS]> = const { RefCell::new([const { None }; SLOTS]) };
+}
+
+/// Appends the text of the event to `out`. Returns `false` if it is not known.
+pub(super) fn copy(event: &Event, form: Form, out: &mut BytesMut) -> bool {
+    RECENT.with_borrow(|recent| {
+        let known = recent[slot(event, form)].as_ref().filter(|known| known.form == form && known.event == *event);
+        known.map(|known| out.extend_from_slice(&known.text)).is_some()
+    })
+}
+
+pub(super) fn keep(event: &Event, form: Form, text: &[u8]) {
+    if text.len() <= TEXT_BYTES_MAX {
+        // The data is a part of a message, which would stay in memory.
+        let own = Event { data: event.data.as_deref().map(Bytes::copy_from_slice), ..event.clone() };
+        RECENT.with_borrow_mut(|recent| {
+            recent[slot(event, form)] = Some(Encoded { event: own, form, text: text.into() })
+        });
+    }
+}
+
+fn slot(event: &Event, form: Form) -> usize {
+    let variant = 2 * form.format as usize + usize::from(form.with_data);
+    (event.zxid as usize).wrapping_add(event.index as usize + variant * SLOTS / 4) % SLOTS
+}

@@ -1,0 +1,183 @@
+//! Decides which of the large initial states and trees are sent at the same time. Each needs a view of the tree, and
+//! memory for the part that its client has not read. The others wait for their turn, which tenants share fairly.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use quorate_tree::{Tenants, Tree};
+use quorate_types::{Code, Error, OutboxId, TenantName};
+
+use super::Watches;
+use crate::{Effects, limits};
+
+/// A client that takes longer to read a slice is slow. It goes on, but another one gets its turn.
+const SLOW_MS: u64 = 250;
+
+/// Slow clients can raise the number of views to this many times that for fast ones.
+const SLOW_FACTOR: usize = 3;
+
+/// A client that takes longer to read a slice may lose its view to those that wait.
+const STUCK_MS: u64 = 5_000;
+
+/// Slices of one job that may be in memory: in the outbox, and left there by the job that had the turn before.
+const SLICES_PER_VIEW: usize = 3;
+
+/// Views that are allowed with any memory. Each tenant gets half of what the others leave.
+const VIEWS_MIN: usize = 4;
+
+impl Watches {
+    fn views_max(&self) -> usize {
+        let affordable = (self.room.share_bytes / SLICES_PER_VIEW / self.config.slice_bytes).max(VIEWS_MIN);
+        (self.config.views_max + self.slow_viewers).min(SLOW_FACTOR * self.config.views_max).min(affordable)
+    }
+
+    /// Counts the slow clients, and aborts the jobs that are stuck while others wait. The jobs of the oldest outboxes
+    /// always go on, so that a crowd of slow clients makes progress.
+    pub(super) fn find_slow_viewers(&mut self, now_ms: u64, out: &mut Effects) {
+        let mut stuck = Vec::new();
+        self.slow_viewers = 0;
+        for outbox in &self.viewing {
+            let Some(streams) = self.streams.get_mut(outbox).filter(|it| it.free_outbox_bytes == 0) else { continue };
+            let blocked_ms = now_ms.saturating_sub(*streams.blocked_since_ms.get_or_insert(now_ms));
+            self.slow_viewers += usize::from(blocked_ms > SLOW_MS);
+            stuck.extend((blocked_ms > STUCK_MS).then_some(*outbox));
+        }
+        for outbox in stuck.into_iter().skip(self.views_max().div_ceil(4)).take(self.waiting_for_view.len()) {
+            let detail = "the client read too slowly while others were waiting; request the tree or the watch again";
+            self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
+        }
+    }
+
+    /// Aborts jobs whose views pin too many old versions of znodes, because their clients read too slowly.
+    pub(super) fn abort_pinning_jobs(&mut self, tree: &Tree, out: &mut Effects) {
+        let bytes_max = self.config.pinned_bytes_max.min(self.room.share_bytes);
+        if self.viewing.is_empty() || tree.memory().views <= bytes_max {
+            return;
+        }
+        let pins_too_much = |outbox: &OutboxId| {
+            let job = self.streams.get(outbox).and_then(|streams| streams.jobs.values().next());
+            job.is_some_and(|job| job.pinned_bytes(tree) > bytes_max)
+        };
+        let slowest: Vec<OutboxId> = self.viewing.iter().copied().filter(pins_too_much).collect();
+        for outbox in slowest {
+            let detail =
+                "the client read too slowly while too many znodes changed; request the tree or the watch again";
+            self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
+            self.queue(outbox);
+        }
+    }
+
+    /// Queues as many waiting outboxes as there are free views. Each outbox in `woken` will probably use one of them.
+    pub(super) fn wake_waiting(&mut self, tenants: &Tenants) {
+        if self.waiting_for_view.is_empty() {
+            return;
+        }
+        let mut shares = self.view_shares(tenants, self.viewing.iter().chain(&self.woken));
+        let mut open = self.viewing.len() + self.woken.len();
+        for _ in 0..self.waiting_for_view.len() {
+            if open >= self.views_max() {
+                return;
+            }
+            let Some(outbox) = self.waiting_for_view.pop_front() else { return };
+            let Some(streams) = self.streams.get_mut(&outbox) else { continue };
+            if !streams.has_work() || streams.free_outbox_bytes == 0 {
+                // If the outbox has spent its budget of bytes, it is queued when its client has read them.
+                streams.waiting_job = None;
+                continue;
+            }
+            let tenant = streams.served_tenant(tenants);
+            if shares.allows(open, tenant) {
+                shares.add(tenant);
+                open += 1;
+                streams.waiting_job = None;
+                self.woken.insert(outbox);
+                self.queue(outbox);
+            } else {
+                self.waiting_for_view.push_back(outbox);
+            }
+        }
+    }
+
+    /// Returns the shares of the tenants, with one view for each of these outboxes.
+    pub(super) fn view_shares<'a>(
+        &self,
+        tenants: &Tenants,
+        outboxes: impl Iterator<Item = &'a OutboxId>,
+    ) -> ViewShares {
+        let mut shares = ViewShares::new(self.views_max(), !tenants.is_empty());
+        if shares.has_tenants() {
+            for outbox in outboxes {
+                shares.add(self.streams.get(outbox).and_then(|streams| streams.served_tenant(tenants)));
+            }
+        }
+        shares
+    }
+}
+
+/// How many views of the tree each tenant has open.
+#[derive(Debug)]
+pub(super) struct ViewShares {
+    /// Maximum number of open views.
+    max: usize,
+    /// The views of each tenant, and of callers without one. `None` on a server without tenants.
+    by_tenant: Option<BTreeMap<Option<TenantName>, usize>>,
+}
+
+impl ViewShares {
+    fn new(max: usize, has_tenants: bool) -> ViewShares {
+        ViewShares { max, by_tenant: has_tenants.then(BTreeMap::new) }
+    }
+
+    pub(super) fn has_tenants(&self) -> bool {
+        self.by_tenant.is_some()
+    }
+
+    /// Adds an open view.
+    pub(super) fn add(&mut self, tenant: Option<&TenantName>) {
+        if let Some(by_tenant) = &mut self.by_tenant {
+            *by_tenant.entry(tenant.cloned()).or_default() += 1;
+        }
+    }
+
+    /// Whether the tenant may open another view while `open` views are open.
+    pub(super) fn allows(&self, open: usize, tenant: Option<&TenantName>) -> bool {
+        let is_within_share = |by_tenant: &BTreeMap<Option<TenantName>, usize>| {
+            let own = by_tenant.get(&tenant.cloned()).copied().unwrap_or_default();
+            own < limits::share(self.max, open, own)
+        };
+        open < self.max && self.by_tenant.as_ref().is_none_or(is_within_share)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_tenants(max: usize) -> ViewShares {
+        let has_tenants = true;
+        ViewShares::new(max, has_tenants)
+    }
+
+    #[test]
+    fn each_tenant_gets_half_of_the_views_that_are_left() {
+        let (mut shares, mut open) = (with_tenants(8), 0);
+        let mut open_all = |tenant: Option<&str>| {
+            let tenant = tenant.map(|name| TenantName::new(name).unwrap());
+            let before = open;
+            while shares.allows(open, tenant.as_ref()) {
+                shares.add(tenant.as_ref());
+                open += 1;
+            }
+            open - before
+        };
+        assert_eq!([Some("a"), Some("b"), None, Some("c"), Some("d")].map(&mut open_all), [4, 2, 1, 1, 0]);
+    }
+
+    #[test]
+    fn all_views_are_free_without_tenants() {
+        let has_tenants = false;
+        let mut shares = ViewShares::new(2, has_tenants);
+        shares.add(None);
+        assert!(shares.allows(1, None) && !shares.allows(2, None));
+    }
+}
