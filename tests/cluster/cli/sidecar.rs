@@ -107,7 +107,7 @@ fn command_runs_with_combined_changes_also_after_a_compaction() {
     server.restart();
     let filler = format!("set /go {}", "x".repeat(8_000));
     cli.run_lines(&["delete /app/b", &filler, &filler, &filler, &filler]);
-    check_exit(cli.start(&["watch", "/app", "--from", position["zxid"].as_str().unwrap()]), 1, "use --initial");
+    check_exit(cli.start(&["watch", "/app/b", "--from", position["zxid"].as_str().unwrap()]), 1, "use --initial");
     watching.signal("CONT");
     assert_eq!(next_state(&mut watching), json!({"/app": "0", "/app/a": "2"}));
     expect_message("exit code 3");
