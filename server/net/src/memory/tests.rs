@@ -1,3 +1,5 @@
+//! Tests of the room that the uses of memory leave each other.
+
 use std::future::poll_fn;
 
 use tokio::time::Instant;
