@@ -118,6 +118,7 @@ fn run(seed: u64) -> usize {
             world.crash(server);
         }
         for _ in 0..40 {
+            live.call(world, random_write(rng));
             live.call(world, Update::Multi((0..=rng.below(2)).map(|_| random_write(rng)).collect()));
         }
         assert!(world.advance_until(60_000, |world| status(world, server).is_some_and(|status| status.serving)));
