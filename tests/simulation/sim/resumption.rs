@@ -108,6 +108,7 @@ impl Watcher {
 fn run(seed: u64) -> usize {
     let world = &mut World::serving(seed, 3, |swarm| {
         (swarm.observers, swarm.history_bytes) = (1, 2_000 << (seed % 5));
+        swarm.clients.count = 0;
     });
     let status = |world: &World, id: Id| world.servers[id.0].process.as_ref().map(|process| process.replica.status());
     let (rng, mut shortcuts) = (&mut Rng::new(seed.rotate_left(8)), 0);
