@@ -117,6 +117,7 @@ fn run(seed: u64) -> usize {
         let server = Id(1 + rng.below(3) as usize);
         if rng.coin() && status(world, server).is_some_and(|status| status.role != Role::Leading) {
             world.crash(server);
+            world.start(server);
         }
         for _ in 0..40 {
             live.call(world, random_write(rng));
