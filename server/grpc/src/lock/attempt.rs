@@ -268,7 +268,7 @@ impl Attempt {
         let Some(Child { name, stat, .. }) = self.znode_in(znode.response)? else { return Err(self.lost()) };
         let (zxid, names) = self.names_up_to(&name).await?;
         let stat = stat.ok_or_else(|| self.error(Code::NoAuth, "you may no longer read the znode of this attempt"))?;
-        let is_in_queue = stat.ephemeral_owner == self.session && names.iter().any(|listed| *listed == name);
+        let is_in_queue = stat.ephemeral_owner == self.session && names.contains(&name);
         let own = Contender::parse(&name).filter(|_| is_in_queue).ok_or_else(|| self.lost())?;
         let blocker = names.iter().filter_map(|it| Contender::parse(it)).filter(|other| other.blocks(&own)).max();
         Ok(Place {
