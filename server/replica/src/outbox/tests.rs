@@ -5,8 +5,9 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec;
+use bytes::Bytes;
 use proptest::prelude::*;
-use quorate_types::{ChangeKind, Epoch, Stat, Tag};
+use quorate_types::{ChangeKind, Epoch, Event, Reply, Stat, Tag};
 
 use super::*;
 
