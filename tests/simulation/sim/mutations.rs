@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, failure_summary, progress, takeover};
+use super::{THREADS, failure_summary, progress, resumption, takeover};
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found.
@@ -97,6 +97,10 @@ const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
     ("stands-without-quorum", "a server that reaches no quorum keeps the votes of those that it reaches"),
 ];
 
+/// Errors that the test of resumption finds.
+const RESUMPTION_MUTATIONS: &[(&str, &str)] =
+    &[("quiet-despite-deletion", "a subtree counts as unchanged if none of its remaining znodes has new data")];
+
 /// Errors that no run has found yet. They are enabled only if `QUORATE_MUTATION` names them.
 const RARE: &[(&str, &str)] =
     &[("error-unconfirmed", "a leader returns an error without confirming that it still leads")];
@@ -145,6 +149,7 @@ fn each_is_found() {
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),
         find(PROGRESS_MUTATIONS, progress::failure),
+        find(RESUMPTION_MUTATIONS, resumption::failure),
     ]
     .concat();
     drop(std::panic::take_hook());

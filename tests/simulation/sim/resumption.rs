@@ -24,7 +24,7 @@ type Seen = (Resume, ChangeKind, String);
 
 /// Some paths are far more frequent than others, and some are deeper than the levels that servers tell apart.
 fn random_path(rng: &mut Rng) -> String {
-    let top = if rng.below(4) == 0 { "/r/1/2/3/4/5" } else { "/r" };
+    let top = if rng.below(4) == 0 { "/watched/1/2/3/4/5" } else { "/watched" };
     (0..=rng.below(3)).fold(top.to_owned(), |path, _| format!("{path}/n{}", (rng.below(31) + 1).trailing_zeros()))
 }
 
@@ -108,11 +108,11 @@ impl Watcher {
 fn run(seed: u64) -> usize {
     let world = &mut World::serving(seed, 3, |swarm| {
         (swarm.observers, swarm.history_bytes) = (1, 2_000 << (seed % 5));
-        swarm.clients.count = 0;
+        swarm.clients.count = swarm.clients.count.min(1);
     });
     let status = |world: &World, id: Id| world.servers[id.0].process.as_ref().map(|process| process.replica.status());
     let (rng, mut shortcuts) = (&mut Rng::new(seed.rotate_left(8)), 0);
-    let mut live = Watcher::start(world, Id(0), "/r", WatchScope::Recursive, None);
+    let mut live = Watcher::start(world, Id(0), "/watched", WatchScope::Recursive, None);
     for _ in 0..ROUNDS {
         let server = Id(1 + rng.below(3) as usize);
         if rng.coin() && status(world, server).is_some_and(|status| status.role != Role::Leading) {
@@ -147,6 +147,11 @@ fn run(seed: u64) -> usize {
         }
     }
     shortcuts
+}
+
+#[cfg(quorate_mutations)]
+pub(super) fn failure(seed: u64) -> Option<String> {
+    std::panic::catch_unwind(|| run(seed)).err().map(|panic| super::failure_summary(&*panic))
 }
 
 #[test]
