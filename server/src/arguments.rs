@@ -7,7 +7,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_server::config::Settings;
 
-use crate::{backups, dev_cluster, gateway, import_zookeeper, logs, manuals, token, zookeeper_cli};
+use crate::{backups, dev_cluster, gateway, import_zookeeper, logs, manuals, serve, token, zookeeper_cli};
 
 /// Quorate: a coordination service with ZooKeeper's model. Without a command it runs a server, as `quorate serve` does:
 /// with its data in ./quorate-data.
@@ -24,6 +24,7 @@ const SERVE_EXAMPLES: &str = "\
 Examples:
   quorate serve --data-dir /var/lib/quorate
   quorate serve --config /etc/quorate/quorate.toml
+  quorate serve --temporary                 for a test
   quorate serve --config zoo.cfg --check    prints the effective addresses";
 
 #[derive(Subcommand)]
@@ -73,6 +74,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
             "sync",
             "export",
             "import",
+            "apply",
         ],
     ),
     (
@@ -151,7 +153,11 @@ fn rejects(command: &str, option: &str) -> bool {
 pub(crate) fn parse_arguments(
     arguments: impl IntoIterator<Item = OsString>,
 ) -> Result<(Command, quorate_cli::Global), clap::Error> {
-    let matches = command_line().try_get_matches_from(arguments)?;
+    let (arguments, mut definition) = (Vec::from_iter(arguments), command_line());
+    if arguments.iter().any(|argument| argument == "--temporary") {
+        definition = definition.mut_subcommand("serve", serve::temporary::isolate);
+    }
+    let matches = definition.try_get_matches_from(arguments)?;
     let cli = Cli::from_arg_matches(&matches)?;
     let name = match matches.subcommand() {
         None => "serve".to_owned(),

@@ -4,6 +4,7 @@
 mod addresses;
 mod monitoring;
 mod service_manager;
+pub(crate) mod temporary;
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -24,7 +25,8 @@ pub(crate) use self::addresses::example_address;
 use self::addresses::{Addresses, print_addresses};
 use self::monitoring::Sockets;
 use self::service_manager::{SOCKET_VARIABLE, ServiceManager};
-use crate::shutdown::{Signals, exit_on_signal, stdin_ended};
+use self::temporary::Temporary;
+use crate::shutdown::{Signals, exit_on_signal, parent_ended, stdin_ended};
 use crate::{EXIT_CONFIG, EXIT_FAILURE, fail, gateway, krb5_conf, run_daemon};
 
 /// Interval between attempts to resolve the server's own host name.
@@ -40,10 +42,16 @@ const HTTP_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// a server with a full disk accepts no writes.
 const SERVING_WAIT: Duration = Duration::from_secs(5);
 
-pub(crate) fn serve(settings: Settings) -> ExitCode {
+pub(crate) fn serve(mut settings: Settings) -> ExitCode {
+    let parent = std::os::unix::process::parent_id();
+    let _directory = match settings.temporary.then(|| Temporary::create(&mut settings)).transpose() {
+        Ok(directory) => directory,
+        Err(error) => return fail(EXIT_FAILURE, &error),
+    };
     krb5_conf::apply(settings.property.iter().map(String::as_str));
     let is_check = settings.check;
-    let service_manager = ServiceManager::connect(std::env::var_os(SOCKET_VARIABLE).filter(|_| !is_check));
+    let is_service = !is_check && !settings.temporary;
+    let service_manager = ServiceManager::connect(std::env::var_os(SOCKET_VARIABLE).filter(|_| is_service));
     let config = match resolve(&settings, &service_manager) {
         Ok(config) => config,
         Err(error) => {
@@ -61,7 +69,11 @@ pub(crate) fn serve(settings: Settings) -> ExitCode {
             print_settings(&config).context("cannot print the settings")?;
             return Ok(Server::check_certificates(&config)?);
         }
-        run(config, service_manager).await
+        let is_temporary = config.is_temporary;
+        tokio::select! {
+            result = run(config, service_manager) => result,
+            () = parent_ended(parent), if is_temporary => anyhow::bail!("the process that started this server has ended"),
+        }
     })
 }
 
@@ -70,7 +82,7 @@ pub(crate) fn serve(settings: Settings) -> ExitCode {
 fn resolve(settings: &Settings, service_manager: &ServiceManager) -> Result<Config, ConfigError> {
     let mut attempt = 1;
     loop {
-        match settings.clone().resolve(std::env::vars_os().map(|(name, _)| name)) {
+        match settings.clone().resolve(std::env::vars_os().map(|(name, _)| name).filter(|_| !settings.temporary)) {
             Err(error) if !settings.check && error.is_retryable(attempt) => {
                 if attempt % RESOLVE_REPORT_ATTEMPTS == 1 {
                     let error = format!("{:#}", anyhow::Error::from(error));
@@ -204,6 +216,10 @@ async fn run_once(
         }
         () = service_manager.follow(&api) => unreachable!("`follow` reports the state until the server ends"),
     };
+    // The test that waits for the end may have clients that it no longer runs.
+    if config.is_temporary && failure.is_none() {
+        return Ok(None);
+    }
     // A server whose state has diverged starts again in the same process.
     if !matches!(failure, Some(Failure::Diverged(_))) {
         service_manager.stopping();

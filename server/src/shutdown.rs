@@ -1,10 +1,11 @@
-//! Requests to stop: the signals SIGINT and SIGTERM, and the end of standard input.
+//! Requests to stop: the signals SIGINT and SIGTERM, and the end of standard input or of the parent process.
 //!
 //! SIGHUP does not end the process: administrators and service managers send it so that a process reads its files
 //! again, which needs no signal here. A closed terminal ends the process, unless it was started with SIGHUP ignored.
 
 use std::io;
 use std::io::{IsTerminal as _, Read as _};
+use std::time::Duration;
 
 use quorate_cli::ignores_hangup;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -85,6 +86,14 @@ pub(crate) fn exit_on_signal() -> io::Result<oneshot::Sender<()>> {
         });
     });
     Ok(sender)
+}
+
+/// Waits until the process has another parent. Linux can signal that, but also does so when a thread of the parent ends.
+pub(crate) async fn parent_ended(parent: u32) {
+    const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+    while std::os::unix::process::parent_id() == parent {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
 }
 
 /// Waits until standard input is closed.

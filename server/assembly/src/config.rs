@@ -103,6 +103,8 @@ pub struct Config {
     /// `None` for a standalone server.
     pub ensemble: Option<Ensemble>,
     pub stop_with_stdin: bool,
+    /// The data ends with the process.
+    pub is_temporary: bool,
     /// The HTTP and gRPC APIs may listen on non-loopback addresses: clients are authenticated, or the operator has set
     /// `insecure`.
     pub allow_remote: bool,
@@ -301,6 +303,7 @@ impl Settings {
         Ok(Config {
             ensemble,
             stop_with_stdin: self.stop_with_stdin.unwrap_or(false),
+            is_temporary: self.temporary,
             data_dir,
             zoo_cfg_dirs: data_dirs,
             lost_data,

@@ -28,6 +28,7 @@ pub struct RealDisk {
     path: Arc<PathBuf>,
     /// The access mode with which [`Disk::open`] opens files.
     access: OFlags,
+    is_durable: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +59,14 @@ impl RealDisk {
         RealDisk::open_existing(path, OFlags::RDONLY)
     }
 
+    /// Opens an existing directory whose data ends with the process, so that nothing has to be synced.
+    pub fn open_temporary(path: &Path) -> io::Result<RealDisk> {
+        Ok(RealDisk { is_durable: false, ..RealDisk::open_existing(path, OFlags::RDWR)? })
+    }
+
     fn open_existing(path: &Path, access: OFlags) -> io::Result<RealDisk> {
         let root = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(RealDisk { root: Arc::new(root), path: Arc::new(std::path::absolute(path)?), access })
+        Ok(RealDisk { root: Arc::new(root), path: Arc::new(std::path::absolute(path)?), access, is_durable: true })
     }
 
     /// The size of the file system, and its free space.
@@ -104,7 +110,7 @@ pub struct RealLock {
 
 impl Disk for RealDisk {
     type File = RealFile;
-    type Dir = OwnedFd;
+    type Dir = File;
     type Lock = RealLock;
 
     fn lock(&self, path: &str) -> io::Result<RealLock> {
@@ -120,11 +126,11 @@ impl Disk for RealDisk {
 
     fn create(&self, path: &str) -> io::Result<RealFile> {
         let file = self.open_at(path, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL)?;
-        Ok(RealFile { file: File::from(file) })
+        Ok(RealFile { file: File::from(file), is_durable: self.is_durable })
     }
 
     fn open(&self, path: &str) -> io::Result<RealFile> {
-        Ok(RealFile { file: File::from(self.open_at(path, self.access)?) })
+        Ok(RealFile { file: File::from(self.open_at(path, self.access)?), is_durable: self.is_durable })
     }
 
     fn list(&self, dir: &str) -> io::Result<Vec<String>> {
@@ -155,12 +161,12 @@ impl Disk for RealDisk {
         Ok(rustix::fs::unlinkat(&self.root, dir, AtFlags::REMOVEDIR)?)
     }
 
-    fn open_dir(&self, dir: &str) -> io::Result<OwnedFd> {
-        self.open_at(dir, OFlags::DIRECTORY)
+    fn open_dir(&self, dir: &str) -> io::Result<File> {
+        self.open_at(dir, OFlags::DIRECTORY).map(File::from)
     }
 
-    fn sync_opened_dir(&self, dir: &OwnedFd) -> io::Result<()> {
-        Ok(rustix::fs::fsync(dir)?)
+    fn sync_opened_dir(&self, dir: &File) -> io::Result<()> {
+        if self.is_durable { dir.sync_all() } else { Ok(()) }
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
@@ -215,6 +221,7 @@ fn parent_of(dir: &Path) -> &Path {
 #[derive(Debug)]
 pub struct RealFile {
     file: File,
+    is_durable: bool,
 }
 
 impl DiskFile for RealFile {
@@ -261,7 +268,7 @@ impl DiskFile for RealFile {
     }
 
     fn sync_data(&mut self) -> io::Result<()> {
-        self.file.sync_data()
+        if self.is_durable { self.file.sync_data() } else { Ok(()) }
     }
 
     #[cfg(target_os = "linux")]

@@ -28,6 +28,12 @@ pub struct Settings {
     #[serde(skip)]
     pub check: bool,
 
+    /// Run a server for a test: on free ports, with data that ends with it, and no longer than the process that has
+    /// started it. Of the environment variables, only those for the log and the threads apply
+    #[arg(long)]
+    #[serde(skip)]
+    pub temporary: bool,
+
     /// Start with an empty tree although the `dataDir` of the `zoo.cfg` has ZooKeeper data that was not imported
     #[arg(long, env = "QUORATE_LEAVE_ZOOKEEPER_DATA", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub leave_zookeeper_data: Option<bool>,
@@ -309,6 +315,7 @@ impl Settings {
             config: self.config.or(other.config),
             property: self.property,
             check: self.check,
+            temporary: self.temporary,
             leave_zookeeper_data: self.leave_zookeeper_data.or(other.leave_zookeeper_data),
             // At most one source has a `zoo.cfg`.
             zoo_cfg: if self.zoo_cfg == ZooCfgExtras::default() { other.zoo_cfg } else { self.zoo_cfg },

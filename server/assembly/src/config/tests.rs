@@ -192,6 +192,8 @@ fn rejects_invalid_values() {
     check(&["--watch-bytes", "1KiB"], "256KiB");
     check(&["--outbox-bytes", "1MiB"], "twice watch_bytes");
     check(&["--connections-max", "0"], "at least 1");
+    check(&["--process-memory-limit", "512"], "at least 128MiB");
+    check(&["--watch-age-max-ms", "30"], "at least 1000");
     check(&["--snapshot-records", "0"], "at least 1000");
     check(&["--snapshot-bytes", "0"], "at least 1MiB");
     check(&["--read-timeout-ms", "0"], "time to read");

@@ -139,7 +139,8 @@ fn random_salt() -> Result<Salt, StartError> {
 fn open_disk(config: &Config) -> Result<(RealDisk, DiskLimits), StartError> {
     let path = &config.data_dir;
     let failed = |source| StartError::DataDir { path: path.clone(), source };
-    let disk = RealDisk::open(path).map_err(failed)?;
+    let disk = if config.is_temporary { RealDisk::open_temporary(path) } else { RealDisk::open(path) };
+    let disk = disk.map_err(failed)?;
     let volume = disk.volume().map_err(failed)?;
     let limits = DiskLimits::of(config, volume).map_err(|source| StartError::Volume { path: path.clone(), source })?;
     limits.log(config, volume);

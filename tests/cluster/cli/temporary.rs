@@ -1,0 +1,40 @@
+//! `quorate serve --temporary` leaves nothing behind, however its test ends.
+
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use quorate_tests::harness::server_binary;
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use serde_json::Value;
+
+use super::{Cli, RunningCommand, program, run_to_end};
+
+#[test]
+fn nothing_stays_after_a_killed_test() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir_all(dir.path().join("quorate-temporary-abandoned/data")).unwrap();
+    let wait_for_entries = |count| {
+        let began = Instant::now();
+        while fs::read_dir(&dir).unwrap().count() != count {
+            assert!(began.elapsed() < Duration::from_secs(20), "not {count} entries");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    };
+    let mut test = Command::new("sh");
+    test.args(["-c", r#""$0" serve --temporary --print-addresses json; exit"#]).arg(server_binary()).process_group(0);
+    test.env("TMPDIR", dir.path()).env("QUORATE_DATA_DIR", dir.path().join("lasting")).env("QUORATE_CONFIG", "missing");
+    let tests = [(); 3].map(|()| RunningCommand::start(test.current_dir(&dir)));
+    let tests = tests.map(|mut test| (serde_json::from_str::<Value>(&test.next_line()).unwrap(), test));
+    for (left, (addresses, mut test)) in (0..3).rev().zip(tests) {
+        Cli::at(addresses["grpc"].as_str().unwrap()).run_ok(&["create", "/a"]);
+        wait_for_entries(left + 1);
+        let kill = if left == 2 { kill_process } else { kill_process_group };
+        kill(Pid::from_child(&test.child), if left == 1 { Signal::TERM } else { Signal::KILL }).unwrap();
+        assert_eq!(test.next_line(), "", "the server has ended");
+        wait_for_entries(left);
+    }
+    let refused = run_to_end(program(&["serve", "--temporary", "--data-dir", "data"]), b"");
+    assert!(refused.code == 2 && refused.stderr.contains("cannot be used with"), "{refused:?}");
+}
