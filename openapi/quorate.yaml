@@ -6,7 +6,7 @@ info:
 
     **Paths of znodes** are part of the URL, `/v1/znodes/app/config`, with raw or percent-encoded slashes. OpenAPI has no path parameter with slashes, so tools that follow this document encode them. The root is `/v1/znodes/`. Paths with an empty segment, `.`, `..`, a control character or invalid UTF-8 are rejected.
 
-    **Media types**: each body has one type in `content`, for generated clients. Name it in `Content-Type` and `Accept`. The other types, such as raw data and event streams, are in `x-other-content`.
+    **Media types**: each body has one type in `content`, for generated clients. Only the operations whose ids end with `Negotiated` need it in `Content-Type` and `Accept`; their counterparts below `/v1/json/` do not. The other types, such as raw data and event streams, are in `x-other-content`.
 
     **64-bit ids** (zxids, sessions) are strings `0x..`. Times are in the format of RFC 3339, and also in milliseconds.
 
@@ -1993,6 +1993,1037 @@ paths:
             text/event-stream:
               schema:
                 $ref: '#/components/schemas/LockHolders'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+  /v1/json/watch:
+    get:
+      tags:
+      - watch
+      summary: Watch znodes.
+      description: 'A long poll: it returns as soon as there is an event, or after `wait`, which is 30 s by default. `next` is the `from` of the next request, so that no event is lost. `/v1/watch` describes the events.'
+      operationId: watch
+      parameters:
+      - name: path
+        in: query
+        description: The znode to watch, which need not exist. Repeat the parameter for several watches on one stream.
+        required: true
+        schema:
+          type: array
+          items:
+            type: string
+          minItems: 1
+        example:
+        - /app/config
+      - name: recursive
+        in: query
+        description: Watch all descendants of each path too.
+        required: false
+        schema:
+          type: boolean
+      - name: children
+        in: query
+        description: Watch the creation and deletion of the znode at each path and of its children, but not their data.
+        required: false
+        schema:
+          type: boolean
+      - name: initial
+        in: query
+        description: Send the present state first, as `created` events and a `bookmark`, then changes.
+        required: false
+        schema:
+          type: boolean
+      - name: data
+        in: query
+        description: Include the znode's data in events.
+        required: false
+        schema:
+          type: boolean
+      - name: from
+        in: query
+        description: Start with the first change after this event id or zxid. Ignored if `Last-Event-ID` is present.
+        required: false
+        schema:
+          type: string
+          minLength: 1
+        example: 0x100000007.0
+      - name: wait
+        in: query
+        description: |-
+          Long poll: return one JSON document as soon as there is an event, or after this time: `500ms`, `30s`, `1m`; at
+          most one minute.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]+(ms|s|m)$
+        example: 30s
+      - name: keep_session
+        in: query
+        description: Keep the session in `Quorate-Session` alive while a long poll waits. If that fails, the poll returns early.
+        required: false
+        schema:
+          type: boolean
+      - name: consistency
+        in: query
+        description: |-
+          With `local`, the watch also starts without a quorum, from a state that may be old. Bookmarks and long polls then
+          have `stale`.
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: Last-Event-ID
+        in: header
+        description: The id of the last received event
+        required: false
+        schema:
+          type:
+          - string
+          - 'null'
+        example: 0x100000007.0
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      responses:
+        '200':
+          description: OK
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Events'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '410':
+          description: The servers' history no longer includes the changes since `from`
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+  /v1/json/znodes/{path}:
+    get:
+      tags:
+      - znodes
+      summary: Read a znode.
+      description: Returns the data and the stat. `encoding` says whether `data` is text, or bytes in Base64.
+      operationId: getZnode
+      parameters:
+      - name: consistency
+        in: query
+        description: 'Required freshness of the state. Default: `session`.'
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      - name: If-None-Match
+        in: header
+        description: Entity tags of representations that the client has. If one of them is current, the response is 304.
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      - name: If-Match
+        in: header
+        description: Entity tags of acceptable representations. If none of them is current, the response is 412.
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      responses:
+        '200':
+          description: OK
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Znode'
+        '304':
+          description: Not modified (`If-None-Match`)
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    put:
+      tags:
+      - znodes
+      summary: Write a znode.
+      description: |-
+        Without a condition, a missing znode is created. With `If-Match` and the entity tag of a read, the write fails if
+        the data has changed since that read. With `If-None-Match: *`, the write fails if the znode exists.
+
+        With `mode=ttl`, the request is a heartbeat: it restarts the time to live, or creates a missing TTL znode.
+      operationId: putZnode
+      parameters:
+      - name: version
+        in: query
+        description: |-
+          Expected `version` of the stat. Unlike a version, `If-Match` also detects that the znode was deleted and created
+          again.
+        required: false
+        schema:
+          type: integer
+          format: int32
+        example: 3
+      - name: parents
+        in: query
+        description: Create missing ancestors too.
+        required: false
+        schema:
+          type: boolean
+      - name: mode
+        in: query
+        description: Kind of the znode if this request creates it. An existing znode keeps its kind and its `ttl_ms`.
+        required: false
+        schema:
+          type: string
+          description: The kinds of znodes that a write can create.
+          enum:
+          - persistent
+          - ttl
+      - name: ttl_ms
+        in: query
+        description: 'For the mode `ttl`: the znode is deleted after this number of milliseconds without children and changes.'
+        required: false
+        schema:
+          type: integer
+          format: int64
+          maximum: 1099511627775
+          minimum: 1
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      - name: If-Match
+        in: header
+        description: 'Write only if the data has not changed since the response with this entity tag. `*`: only if the znode exists. A recursive delete accepts only `*`.'
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      - name: If-None-Match
+        in: header
+        description: '`*`: only if the znode does not exist.'
+        required: false
+        schema:
+          type: string
+          pattern: ^\*$
+        example: '*'
+      - name: Idempotency-Key
+        in: header
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[!-~]{1,255}$
+        example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Prefer
+        in: header
+        description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
+        required: false
+        schema:
+          type: string
+        example: return=minimal
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ZnodeData'
+        required: true
+      responses:
+        '200':
+          description: Written
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Preference-Applied:
+              schema:
+                type: string
+              description: The applied part of `Prefer`.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Written'
+        '201':
+          description: Created
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Location:
+              schema:
+                type: string
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
+            Preference-Applied:
+              schema:
+                type: string
+              description: The applied part of `Prefer`.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Written'
+        '204':
+          description: 'Written, with `Prefer: return=minimal`'
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Preference-Applied:
+              schema:
+                type: string
+              description: The applied part of `Prefer`.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    post:
+      tags:
+      - znodes
+      summary: Create a znode.
+      description: A sequential mode appends digits to the path, which may then end with `/`. `Location` has the URL of the new znode.
+      operationId: createZnode
+      parameters:
+      - name: mode
+        in: query
+        description: Kind of znode.
+        required: false
+        schema:
+          type: string
+          description: The kind of a new znode.
+          enum:
+          - persistent
+          - sequential
+          - ephemeral
+          - ephemeral-sequential
+          - container
+          - ttl
+          - ttl-sequential
+      - name: ttl_ms
+        in: query
+        description: 'For the TTL modes: the znode is deleted after this number of milliseconds without children and changes.'
+        required: false
+        schema:
+          type: integer
+          format: int64
+          maximum: 1099511627775
+          minimum: 1
+        example: 60000
+      - name: parents
+        in: query
+        description: Create missing ancestors too.
+        required: false
+        schema:
+          type: boolean
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      - name: If-None-Match
+        in: header
+        description: '`*`: only if the znode does not exist.'
+        required: false
+        schema:
+          type: string
+          pattern: ^\*$
+        example: '*'
+      - name: Idempotency-Key
+        in: header
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[!-~]{1,255}$
+        example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Prefer
+        in: header
+        description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
+        required: false
+        schema:
+          type: string
+        example: return=minimal
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ZnodeData'
+        required: true
+      responses:
+        '201':
+          description: Created
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Location:
+              schema:
+                type: string
+              description: Absolute path of the new resource. Behind a proxy, a URL relative to that of the request.
+            Preference-Applied:
+              schema:
+                type: string
+              description: The applied part of `Prefer`.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Written'
         '401':
           description: The token is missing or not valid
           headers:
@@ -4647,7 +5678,7 @@ paths:
         With `Accept: application/x-ndjson` the same events are lines of JSON, each with its `type` and `id`. With `wait`,
         or `Accept: application/json`, the request is a long poll: it returns one document as soon as there is an event.
         `next` in the document is the `from` of the next request. No event between the two requests is lost.
-      operationId: watch
+      operationId: watchNegotiated
       parameters:
       - name: path
         in: query
@@ -4933,7 +5964,7 @@ paths:
         Returns the raw data, or with `Accept: application/vnd.quorate+json` the envelope, which includes the stat. The
         servers do not store a media type, so raw data is `application/octet-stream`, with two exceptions: JSON is
         `application/json` for browsers and for callers that accept this type, and other text is `text/plain` for browsers.
-      operationId: getZnode
+      operationId: getZnodeNegotiated
       parameters:
       - name: consistency
         in: query
@@ -5192,7 +6223,7 @@ paths:
         the data has changed since that read. With `If-None-Match: *`, the write fails if the znode exists.
 
         With `mode=ttl`, the request is a heartbeat: it restarts the time to live, or creates a missing TTL znode.
-      operationId: putZnode
+      operationId: putZnodeNegotiated
       parameters:
       - name: version
         in: query
@@ -5571,7 +6602,7 @@ paths:
       - znodes
       summary: Create a znode.
       description: A sequential mode appends digits to the path, which may then end with `/`. `Location` has the URL of the new znode.
-      operationId: createZnode
+      operationId: createZnodeNegotiated
       parameters:
       - name: mode
         in: query

@@ -29,7 +29,7 @@ mod tests;
 use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{self, MethodRouter};
+use axum::routing;
 use http::StatusCode;
 use http::header::LOCATION;
 use quorate_client::Client;
@@ -78,7 +78,7 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
     };
     routes
         // The wildcard of a path matches at least one character, so the root znode has routes of its own.
-        .route(znodes::PREFIX, znode_methods())
+        .route(znodes::PREFIX, znodes::methods())
         .route("/v1/children/", routing::get(children::get))
         .route("/v1/stats/", routing::get(stats::get))
         .route("/v1/acls/", routing::get(acls::get).put(acls::put))
@@ -86,6 +86,7 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
         .route("/v1/search/", routing::get(search::get))
         .route("/v1/history/", routing::get(history::get))
         .route("/v1/sizes/", routing::get(sizes::get))
+        .merge(routes::json::routes())
         .with_state(gateway.clone())
         .merge(others)
         .fallback(async move |request| reject_unknown_path(&request, home))
@@ -138,10 +139,6 @@ fn api_without_metrics() -> OpenApiRouter<Gateway> {
         .routes(routes!(operations::readyz_local))
         .routes(routes!(operations::openapi))
         .routes(routes!(operations::docs))
-}
-
-fn znode_methods() -> MethodRouter<Gateway> {
-    routing::get(znodes::get).head(znodes::head).put(znodes::put).post(znodes::post).delete(znodes::delete)
 }
 
 /// Browsers are led from `/` to the page `home`.

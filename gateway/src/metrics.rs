@@ -73,6 +73,8 @@ impl Resource {
             "sizes" => Resource::Sizes,
             "multi" => Resource::Multi,
             "watch" => Resource::Watch,
+            "json" if rest == "json/watch" => Resource::Watch,
+            "json" => Resource::Znodes,
             "locks" => Resource::Locks,
             "holders" => Resource::Holders,
             "sessions" => Resource::Sessions,

@@ -2,6 +2,7 @@
 
 mod discriminator;
 pub(crate) mod docs;
+mod json_routes;
 mod media_types;
 
 use std::collections::BTreeMap;
@@ -25,7 +26,8 @@ same order.\n\n\
 **Paths of znodes** are part of the URL, `/v1/znodes/app/config`, with raw or percent-encoded slashes. OpenAPI \
 has no path parameter with slashes, so tools that follow this document encode them. The root is `/v1/znodes/`. \
 Paths with an empty segment, `.`, `..`, a control character or invalid UTF-8 are rejected.\n\n\
-**Media types**: each body has one type in `content`, for generated clients. Name it in `Content-Type` and `Accept`. \
+**Media types**: each body has one type in `content`, for generated clients. Only the operations whose ids end \
+with `Negotiated` need it in `Content-Type` and `Accept`; their counterparts below `/v1/json/` do not. \
 The other types, such as raw data and event streams, are in `x-other-content`.\n\n\
 **64-bit ids** (zxids, sessions) are strings `0x..`. Times are in the format of RFC 3339, and also in \
 milliseconds.\n\n\
@@ -104,6 +106,7 @@ pub fn openapi() -> OpenApi {
             media_types::leave_one(path, operation);
         }
     }
+    json_routes::add(&mut document.paths);
     document
 }
 

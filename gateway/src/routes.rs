@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod gateway_info;
 pub(crate) mod history;
 pub(crate) mod holders;
+pub(crate) mod json;
 pub(crate) mod locks;
 pub(crate) mod members;
 pub(crate) mod monitor;

@@ -21,6 +21,7 @@ pub(crate) fn is_event_source(request: &Request) -> bool {
     let accept = request.headers().get(ACCEPT).map(HeaderValue::as_bytes).unwrap_or_default();
     accept.starts_with(EVENT_STREAM.as_bytes())
         && matches!(Resource::of(request.uri().path()), Resource::Watch | Resource::Holders)
+        && !request.uri().path().starts_with(crate::routes::json::PREFIX)
 }
 
 /// Whether the client should reconnect after this problem.

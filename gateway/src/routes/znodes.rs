@@ -3,6 +3,7 @@
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use axum::routing::{self, MethodRouter};
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
 use http::{StatusCode, Uri};
@@ -116,6 +117,10 @@ pub(crate) struct DeleteParameters {
     /// Default and maximum: 10,000.
     #[param(minimum = 1, maximum = 10_000, example = 100)]
     max: Option<u32>,
+}
+
+pub(crate) fn methods() -> MethodRouter<Gateway> {
+    routing::get(get).head(head).put(put).post(post).delete(delete)
 }
 
 /// Read a znode.
