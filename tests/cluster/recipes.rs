@@ -1,7 +1,9 @@
 //! The client's recipes on real servers: their guarantees hold while servers and leaders are killed and clients are
 //! paused.
 
+mod balanced_channels;
 mod barriers;
+mod candidates;
 mod elections;
 mod lock_calls;
 mod locks;

@@ -47,6 +47,7 @@ mod cluster;
 mod connection;
 mod core;
 mod credentials;
+mod environment;
 mod error;
 #[cfg(test)]
 mod fake;
@@ -56,6 +57,7 @@ mod options;
 pub mod recipes;
 pub mod reply;
 mod session;
+pub mod testing;
 #[cfg(test)]
 mod tests;
 mod transport;

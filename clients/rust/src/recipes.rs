@@ -15,8 +15,11 @@
 //! - Each waiting client watches one znode where possible, so that a change does not wake all of them.
 
 mod atomic;
+#[cfg(feature = "balance")]
+mod balanced_channel;
 mod barrier;
 mod cache;
+mod candidate;
 mod changes;
 mod configuration;
 mod discovery;
@@ -45,8 +48,11 @@ mod wait_queue;
 mod znodes;
 
 pub use self::atomic::{Atomic, Counter, Versioned};
+#[cfg(feature = "balance")]
+pub use self::balanced_channel::BalancedChannel;
 pub use self::barrier::Barrier;
 pub use self::cache::{Cache, CacheState, CachedChildren, CachedNode, CachedTree, CachedZnode};
+pub use self::candidate::Candidate;
 pub use self::configuration::{Configuration, Setting};
 pub use self::discovery::{Instances, Services};
 pub use self::double_barrier::{DoubleBarrier, Inside};

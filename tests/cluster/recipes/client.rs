@@ -2,6 +2,7 @@
 //! that it would make to a resource protected by the lock.
 //!
 //! `recipes-client ADDRESSES PATH careful|careless`: only the careful client checks that it still holds the lock.
+//! Without arguments, it prints who it is with the settings of its environment.
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -20,6 +21,9 @@ const PAUSE: Duration = Duration::from_millis(5);
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if arguments.is_empty() {
+        return Ok(print_line(&format!("{:?}", Client::from_env()?.who_am_i().await?.identities))?);
+    }
     let [addresses, path, mode] = &arguments[..] else { return Err("ADDRESSES PATH careful|careless".into()) };
     let client = Client::builder().addresses(addresses.split(',')).build();
     loop {
