@@ -55,7 +55,6 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     });
     let writer = at_voter.clone().request_timeout(Duration::from_secs(60)).build();
     try_join_all(["/app", "/other"].map(|path| writer.create(path, "").into_future())).await.unwrap();
-    let epoch = writer.newest_zxid() >> 32;
     at_observers.clone().build().sync().await.unwrap();
 
     let http = EventStreams {
@@ -74,6 +73,8 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
         crowd.until_started().await;
     }
 
+    // Not sooner, because the founding of an ensemble takes several epochs.
+    let epoch = writer.set("/other", "").await.unwrap().zxid >> 32;
     let (reads, mut times) =
         (repeat(at_observers, 200, async |client| drop(client.get("/other").await.unwrap())), vec![]);
     for count in 1..=CHANGES {
@@ -105,6 +106,7 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     writer.sync().await.unwrap();
     let expected = ((CHANGES + 1) * (streams + watches), epoch);
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
+    assert!(tally.resets == 0 || is_secure || streams + watches > SUBSCRIBERS, "{note}");
     table.add_at_most(&format!("{name}: current at a second observer"), 30.0, took, "s", &note);
     let peak = (ensemble.server(OBSERVERS[1]).stats().peak_bytes >> 20) as f64;
     table.add_at_most(

@@ -17,6 +17,7 @@
 //! | `events` | server-sent events of the gateway |
 //! | `crowds` | 50,000 subscribers on an observer, and their move to another |
 //! | `memory` | the peak memory under the loads that need the most |
+//! | `development` | the start of a temporary server, and `quorate apply` |
 //! | `sessions` | memory and CPU time of idle sessions |
 //! | `serial_channel` | a client that sends one operation at a time over `SessionService.Channel` |
 //! | `locks` | a thousand contenders for a lock, compared with etcd |
@@ -46,6 +47,7 @@ mod channel_comparison;
 mod churn;
 mod comparison;
 mod crowds;
+mod development;
 mod ensemble;
 mod events;
 mod failover;
@@ -105,6 +107,8 @@ enum Group {
     Crowds,
     /// Peak memory with many initial states, a full server, and many waits.
     Memory,
+    /// The start of a temporary server, and `quorate apply`.
+    Development,
     /// Memory of idle sessions.
     Sessions,
     /// Short sessions, compared with ZooKeeper.
@@ -291,6 +295,9 @@ fn main() {
         }
         if is_selected(Group::Sessions) {
             sessions::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Development) {
+            development::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Churn) {
             churn::measure(&plan, &mut table).await;

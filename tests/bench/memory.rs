@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_client::{Client, WatchKind};
-use quorate_tests::harness::{Crowd, EventStreams, RestClient, Server};
+use quorate_tests::harness::{Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
@@ -30,6 +30,17 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     run("full of large values, with 16 threads", 1024, "16", &|server| Box::pin(fill_and_replace(server))).await;
     run("10,000 requests wait for locks", 384, "0", &|server| Box::pin(wait_for_locks(server))).await;
     run("the same with less memory", 290, "0", &|server| Box::pin(wait_for_locks(server))).await;
+
+    // Followers cannot refuse the changes during their snapshots.
+    let arguments = ["--process-memory-limit", "512MiB"].map(str::to_owned).into();
+    let dir = tempfile::tempdir_in(&plan.dir).unwrap();
+    let ensemble =
+        Ensemble::start_with(EnsembleOptions { arguments, dir: Some(dir.path().into()), ..Default::default() });
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let note = fill_and_replace(ensemble.server(ensemble.leader().await)).await;
+    let peaks = [1, 2, 3].map(|id| (ensemble.server(id).stats().peak_bytes >> 20) as f64);
+    let highest = peaks.into_iter().fold(0.0, f64::max);
+    table.add_at_most("three servers full of large values", 512.0, highest, "MiB", &format!("{note}; {peaks:?}"));
 }
 
 /// Returns a note.

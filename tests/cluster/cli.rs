@@ -1,5 +1,6 @@
 //! The client commands of `quorate`, run against real servers.
 
+mod apply;
 mod backups;
 mod bench;
 mod changes;
@@ -18,6 +19,7 @@ mod point_in_time;
 mod restored_acls;
 mod shell;
 mod sidecar;
+mod temporary;
 mod text_files;
 mod transcripts;
 mod trouble;
@@ -65,6 +67,7 @@ const COMMANDS: &[&str] = &[
     "sessions",
     "export",
     "import",
+    "apply",
     "status",
     "top",
     "du",

@@ -152,6 +152,14 @@ fn readme_works_as_printed() {
 }
 
 #[test]
+fn page_on_apply_works_as_printed() {
+    let (server, dir) = (quorate_tests::harness::Server::start(), tempfile::tempdir().unwrap());
+    let page = include_str!("../../docs/using/apply.md");
+    Reader::new(dir.path())
+        .follow(&page.replace("$ quorate", &format!("$ quorate --server {}", server.address("grpc"))));
+}
+
+#[test]
 fn tutorial_works_as_printed() {
     let page = include_str!("../../docs/using/tutorial.md");
     let (installation, rest) = page.split_once("Servers that work together").unwrap();

@@ -4,9 +4,9 @@ use clap::Subcommand;
 use quorate_client::Client;
 
 use crate::commands::{
-    access, acl, add_watch, bench, config, count, create, delete, du, elect, ephemerals, export, history, import, list,
-    lock, members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status, sync,
-    takeover, tenant, top, tree, version, watch, who_am_i,
+    access, acl, add_watch, apply, bench, config, count, create, delete, du, elect, ephemerals, export, history,
+    import, list, lock, members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status,
+    sync, takeover, tenant, top, tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -128,6 +128,9 @@ pub enum Command {
     /// Create the znodes of an export
     #[command(after_help = import::EXAMPLES, after_long_help = with_exit_codes(import::EXAMPLES))]
     Import(import::Import),
+    /// Make a subtree equal to a directory of files, or to an export
+    #[command(after_help = apply::EXAMPLES, after_long_help = with_exit_codes(apply::EXAMPLES))]
+    Apply(apply::Apply),
     /// Print what is wrong, and the state and resources of all servers
     #[command(after_help = status::EXAMPLES, after_long_help = with_exit_codes(status::EXAMPLES))]
     Status(status::Status),
@@ -173,6 +176,7 @@ impl Command {
             Command::Set(set) => set.data.reads_stdin(),
             Command::Multi(multi) => multi.reads_stdin(),
             Command::Import(import) => import.reads_stdin(),
+            Command::Apply(apply) => apply.reads_stdin(),
             _ => false,
         }
     }
@@ -248,6 +252,7 @@ impl Command {
             Command::Sessions(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::Export(command) => command.run(client, printer).await,
             Command::Import(command) => command.run(client, printer).await,
+            Command::Apply(command) => command.run(client, printer).await,
             Command::Top(command) => command.run(client, printer).await,
             Command::Status(command) => command.run(client, printer).await,
             Command::Takeover(command) => command.run(client, printer).await,

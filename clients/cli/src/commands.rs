@@ -4,6 +4,7 @@
 pub(crate) mod access;
 pub(crate) mod acl;
 pub(crate) mod add_watch;
+pub(crate) mod apply;
 pub(crate) mod bench;
 pub(crate) mod change;
 pub(crate) mod config;

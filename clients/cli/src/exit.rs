@@ -39,6 +39,13 @@ pub enum Failure {
         /// Error of the change.
         error: Error,
     },
+    /// A transaction of `apply` failed.
+    Apply {
+        /// Number of changes in the transactions before it.
+        made: u64,
+        /// Error of the transaction.
+        error: Error,
+    },
     /// The request timed out because the ensemble has no quorum.
     NoQuorum {
         /// Text that names the missing servers and says what to do; `None` if they are not known.
@@ -79,11 +86,14 @@ impl Failure {
     /// Exit code: see [`EXIT_CODES`].
     pub fn code(&self) -> u8 {
         match self {
-            Failure::Client(error) | Failure::Change { error, .. } => match exit_code(error.reason()) {
-                // Scripts take these codes for a refusal without any effect.
-                3..=5 if error.maybe_applied() => exit_code(Reason::Timeout),
-                code => code,
-            },
+            Failure::Apply { made: 1.., .. } => 1,
+            Failure::Client(error) | Failure::Change { error, .. } | Failure::Apply { error, .. } => {
+                match exit_code(error.reason()) {
+                    // Scripts take these codes for a refusal without any effect.
+                    3..=5 if error.maybe_applied() => exit_code(Reason::Timeout),
+                    code => code,
+                }
+            }
             Failure::NoQuorum { .. } => exit_code(Reason::Unavailable),
             Failure::Usage(_) => 2,
             Failure::Other(_) => 1,
@@ -98,6 +108,9 @@ impl Failure {
     pub fn to_json(&self) -> String {
         let document = match self {
             Failure::Client(error) => ErrorDocument::of(error, None),
+            Failure::Apply { made, error } => {
+                ErrorDocument { maybe_applied: *made > 0 || error.maybe_applied(), ..ErrorDocument::of(error, None) }
+            }
             Failure::Change { number, error, .. } => ErrorDocument::of(error, Some(*number)),
             Failure::NoQuorum { missing, error } => ErrorDocument {
                 reason: Reason::Unavailable.as_str(),
@@ -268,6 +281,18 @@ impl fmt::Display for Failure {
             }
             Failure::Change { number, total, error } => {
                 write!(f, "nothing was changed, since change {number} of {total} failed: ")?;
+                error
+            }
+            Failure::Apply { made, error } => {
+                match made {
+                    0 if error.maybe_applied() => {}
+                    0 => f.write_str("nothing was changed: ")?,
+                    _ => write!(f, "stopped after {made} changes: ")?,
+                }
+                if let Reason::BadVersion | Reason::NodeExists | Reason::NoNode | Reason::NotEmpty = error.reason() {
+                    let path = crate::escape_line(error.path().unwrap_or("a znode"));
+                    return write!(f, "{path} has changed meanwhile\n  --dry-run shows the present difference");
+                }
                 error
             }
             Failure::Usage(text) | Failure::Other(text) | Failure::WaitTimeout(text) | Failure::Lost(text) => {

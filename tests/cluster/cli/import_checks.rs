@@ -98,3 +98,24 @@ fn endless_value_is_refused_without_being_read_to_its_end() {
     let message = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
     assert!(message.contains("line 3: ") && message.contains("the limit is 1048487"), "{message}");
 }
+
+#[test]
+fn changed_exports_are_read_or_explained() {
+    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let import = |file: &[u8]| Cli::of(&server).run_with(&["import", "-n", "-"], file);
+    let exports = exports(&json!({"path": "/a/b", "ttl_ms": 1000}));
+    for export in &exports {
+        let mut packed = Vec::new();
+        flate2::read::GzEncoder::new(&export[..], flate2::Compression::fast()).read_to_end(&mut packed).unwrap();
+        let read = import(&packed);
+        assert!(read.code == 0 && read.stderr.contains("/a/b will not expire"), "{read:?}");
+        assert_eq!(import(&packed[..packed.len() - 6]).code, 1);
+    }
+    assert!(import(b"\x28\xb5\x2f\xfd..").stderr.contains("zstdcat"));
+
+    Cli::of(&server).run_lines(&["create /a x", &format!("export /a --format tar -f {}/a.tar", dir.path().display())]);
+    let script =
+        "tar --xattrs -xf a.tar; sed -i s/x/y/ znodes/a; tar --xattrs -c quorate-export.json znodes *-end.json";
+    let edited = std::process::Command::new("sh").args(["-ec", script]).current_dir(&dir).output().unwrap();
+    assert!(import(&edited.stdout).stderr.contains("`sed -i`"));
+}

@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::export_keys;
 use crate::document::{data_text, hex};
+use crate::report::print_message;
 use crate::text::{count_of, shorten};
 
 /// Version of the export format.
@@ -109,7 +110,7 @@ pub(super) struct EndLine {
 
 /// A znode to create.
 #[derive(Debug, PartialEq)]
-pub(super) struct ImportedZnode {
+pub(crate) struct ImportedZnode {
     pub(super) path: String,
     pub(super) data: Option<Bytes>,
     pub(super) mode: CreateMode,
@@ -128,6 +129,10 @@ impl ImportedZnode {
         }
         let with_path = |error: Error| format!("{path}: {}", error.message());
         let ttl_ms = attributes.ttl_ms.filter(|_| attributes.mode == Mode::Ttl);
+        if ttl_ms != attributes.ttl_ms {
+            let path = crate::escape_line(&path);
+            print_message(format_args!(r#"warning: {path} will not expire: `ttl_ms` needs "mode": "ttl""#));
+        }
         let mode = attributes.mode.with_ttl(ttl_ms).map_err(with_path)?;
         if mode.is_sequential() {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
@@ -162,7 +167,7 @@ impl TryFrom<Node> for ImportedZnode {
 
 /// A complete export.
 #[derive(Debug)]
-pub(super) struct Contents {
+pub(crate) struct Contents {
     pub(super) head: Head,
     pub(super) nodes: Vec<ImportedZnode>,
 }

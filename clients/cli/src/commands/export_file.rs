@@ -5,8 +5,9 @@
 
 mod json_input;
 
-use std::io::Read;
+use std::io::{Cursor, Read};
 
+use flate2::read::MultiGzDecoder;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -18,6 +19,17 @@ use super::export_tar;
 /// Size of the header of a tar archive.
 const TAR_HEADER_BYTES: u64 = 512;
 
+const GZIP: &[u8] = b"\x1f\x8b";
+
+/// The first bytes of compressed files, and the commands that unpack them.
+const PACKED: [(&[u8], &str); 5] = [
+    (GZIP, "zcat"),
+    (b"\x28\xb5\x2f\xfd", "zstdcat"),
+    (b"\xfd7zXZ", "xzcat"),
+    (b"BZh", "bzcat"),
+    (b"PK\x03\x04", "unzip -p"),
+];
+
 /// Recognizes the first line of an export.
 #[derive(Deserialize)]
 struct FirstLine {
@@ -27,10 +39,19 @@ struct FirstLine {
 
 /// Reads and checks a complete export, so that an invalid or incomplete file creates nothing. Stops at the first znode
 /// with too much data, so the memory holds only what the servers can store.
-pub(super) fn read(mut input: impl Read, limit: DataLimit<'_>) -> Result<Contents, String> {
+pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, String> {
     let unreadable = |error| format!("cannot read the file: {error}");
-    let mut first = Vec::new();
+    let (mut input, mut first) = (Box::new(input) as Box<dyn Read + '_>, Vec::new());
     input.by_ref().take(TAR_HEADER_BYTES).read_to_end(&mut first).map_err(unreadable)?;
+    if first.starts_with(GZIP) {
+        input = Box::new(MultiGzDecoder::new(Cursor::new(std::mem::take(&mut first)).chain(input)));
+        input.by_ref().take(TAR_HEADER_BYTES).read_to_end(&mut first).map_err(unreadable)?;
+    }
+    if let Some((_, command)) = PACKED.iter().find(|(start, _)| first.starts_with(start)) {
+        return Err(format!(
+            "it is compressed: pipe the output of `{command}` into this command, with `-` as the file"
+        ));
+    }
     let input = first.as_slice().chain(input);
     if export_tar::is_tar(&first) {
         return export_tar::read(input, limit);

@@ -32,7 +32,7 @@ use super::export_document::{
 use super::export_keys;
 
 /// Name of the first entry.
-const HEAD: &str = "quorate-export.json";
+pub(super) const HEAD: &str = "quorate-export.json";
 
 /// Name of the last entry.
 const END: &str = "quorate-export-end.json";
@@ -41,7 +41,7 @@ const END: &str = "quorate-export-end.json";
 const ROOT: &str = "znodes";
 
 /// Name of the file with the data of a znode that is a directory.
-const DATA: &str = "%data";
+pub(super) const DATA: &str = "%data";
 
 /// Pax key of the extended attribute.
 const ATTRIBUTE: &str = "SCHILY.xattr.user.quorate";
@@ -172,6 +172,8 @@ struct ArchiveReader {
     index_by_path: HashMap<String, (usize, bool)>,
     /// Extended headers of the next entry.
     extensions: Extensions,
+    /// Whether any entry had some, as all have with `tar --xattrs`.
+    has_extensions: bool,
     end: Option<End>,
 }
 
@@ -191,7 +193,7 @@ impl ArchiveReader {
         limit: DataLimit<'_>,
     ) -> Result<(), String> {
         if *entry_type == EntryType::XHeader {
-            self.extensions = parse_extensions(&content)?;
+            (self.extensions, self.has_extensions) = (parse_extensions(&content)?, true);
             return Ok(());
         }
         let Extensions { path: long_path, attributes } = std::mem::take(&mut self.extensions);
@@ -250,7 +252,14 @@ impl ArchiveReader {
             if is_directory && self.is_above_export(&znode) {
                 return Ok(());
             }
-            let advice = "create the archive with `tar --xattrs`";
+            let advice = match self.has_extensions {
+                false => "unpack and create the archive with `tar --xattrs`",
+                true => {
+                    "the file is new, was replaced by `sed -i` or an editor, or was unpacked without attributes. Give \
+                     it those of the original with `cp --attributes-only --preserve=xattr ORIGINAL FILE`, or write only \
+                     the values with `quorate apply DIRECTORY --to PATH`"
+                }
+            };
             return Err(format!("{path} has no attribute user.quorate with its ACL: {advice}"));
         };
         if self.index_by_path.insert(znode.clone(), (self.nodes.len(), is_directory)).is_some() {

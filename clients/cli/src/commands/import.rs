@@ -1,29 +1,26 @@
 //! The command `import`.
 
 mod deferred_parents;
-mod destination;
-mod rehearsal;
+pub(super) mod destination;
+pub(super) mod rehearsal;
 mod results;
+pub(super) mod source;
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::future;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_client::{Acl, Client, Error, Reason, Stat};
-use tokio::runtime::Handle;
 
 use self::deferred_parents::{Importer, finish_heir, heirs, parents_with_acl, set_data_and_acl};
 use self::destination::Destination;
-use self::rehearsal::DataProbe;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
-use crate::commands::export_document::{Contents, ImportedZnode};
-use crate::commands::export_file;
+use self::source::Source;
+use crate::commands::export_document::ImportedZnode;
 use crate::concurrent_requests::{IN_FLIGHT_MAX, send_until_failure};
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
@@ -80,24 +77,18 @@ enum Existing {
     Overwrite,
 }
 
-/// The contents of the file.
-struct Source {
-    /// Exported path of the top znode.
-    top: String,
-    /// The znodes with their new paths.
-    nodes: Vec<ImportedZnode>,
-    /// Number of ephemeral znodes, which are left out.
-    ephemeral: u64,
-}
-
 impl Import {
     pub(crate) fn reads_stdin(&self) -> bool {
         self.file.as_os_str() == "-"
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Source { top, mut nodes, ephemeral } = self.read_source(client).await?;
-        rehearsal::check_znodes(client, &self.file.display().to_string(), &nodes).await?;
+        let Source { top, mut nodes, ephemeral } =
+            Source::read(client, &self.file, self.to.as_deref(), source::read_export).await?;
+        if self.existing == Existing::Fail {
+            source::check_unique(&self.file, &nodes)?;
+        }
+        rehearsal::check_znodes(client, &self.file.display().to_string(), nodes.iter()).await?;
         check_parents(client, &nodes).await?;
         let destination = Destination::read(client, &nodes, self.existing == Existing::Fail).await?;
         match self.inherit_acl {
@@ -138,29 +129,6 @@ impl Import {
         Ok(())
     }
 
-    async fn read_source(&self, client: &Client) -> Result<Source, Failure> {
-        let with_file_name = |text: String| Failure::Other(format!("{}: {text}", self.file.display()));
-        let (file, client) = (self.file.clone(), client.clone());
-        let read = tokio::task::spawn_blocking(move || read_file(&file, &client)).await;
-        let Contents { head, nodes } = read.map_err(|error| with_file_name(error.to_string()))??;
-        let all = nodes.len();
-        let nodes = nodes.into_iter().filter(|node| !node.mode.is_ephemeral());
-        // Znodes outside of the exported tree are refused even without --to: an import of /app must not create /etc/x.
-        let to = self.to.as_deref().unwrap_or(&head.path);
-        let nodes = nodes.map(|node| match move_path(&node.path, &head.path, to) {
-            Some(path) => Ok(ImportedZnode { path, ..node }),
-            None => Err(with_file_name(format!("{} is not below {}, the top of the export", node.path, head.path))),
-        });
-        let nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
-        let mut paths = BTreeSet::new();
-        if let Some(node) = nodes.iter().find(|node| self.existing == Existing::Fail && !paths.insert(&node.path)) {
-            let line = node.line.map(|line| format!("line {line}: ")).unwrap_or_default();
-            return Err(with_file_name(format!("{line}{} occurs twice", node.path)));
-        }
-        let ephemeral = (all - nodes.len()) as u64;
-        Ok(Source { top: head.path, nodes, ephemeral })
-    }
-
     /// A znode that exists keeps its ACL. If the file protects it, the private values would go into open znodes.
     async fn check_protection(&self, importer: &Importer<'_>, nodes: &[ImportedZnode]) -> Result<(), Failure> {
         let may_exist = |node: &&ImportedZnode| self.existing != Existing::Fail || node.path == "/";
@@ -171,10 +139,7 @@ impl Import {
             };
             let is_resumed = self.existing == Existing::Skip && importer.is_unfinished(top).await?;
             if !is_protected && !is_resumed {
-                return Err(Failure::Other(format!(
-                    "{0} is protected in the file, but exists without protection: run `quorate protect {0}` first",
-                    top.path
-                )));
+                return Err(destination::unprotected(&top.path));
             }
         }
         Ok(())
@@ -359,30 +324,6 @@ impl Import {
     }
 }
 
-/// Reads a file, or standard input for `-`. Blocks, also while it asks the servers for their limit of data.
-fn read_file(file: &Path, client: &Client) -> Result<Contents, Failure> {
-    let (probe, failure) = (RefCell::new(DataProbe::new()), RefCell::new(None));
-    let limit = |bytes| {
-        let limit = Handle::current().block_on(probe.borrow_mut().limit_for(client, bytes));
-        // The limit of 0 ends the reading.
-        limit.map_err(|error| failure.replace(Some(error))).unwrap_or(0)
-    };
-    let name = file.display();
-    let contents = if file.as_os_str() == "-" {
-        export_file::read(io::stdin().lock(), &limit)
-    } else {
-        export_file::read(
-            File::open(file).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?,
-            &limit,
-        )
-    };
-    contents.map_err(|text| match failure.take() {
-        Some(error) => error.into(),
-        None if probe.borrow().is_limit => Error::new(Reason::TooLarge, format!("{name}: {text}")).into(),
-        None => Failure::Other(format!("{name}: {text}")),
-    })
-}
-
 /// Checks that all parents exist, except those that the import creates.
 async fn check_parents(client: &Client, nodes: &[ImportedZnode]) -> Result<(), Error> {
     let mut parents: BTreeSet<&str> = nodes.iter().filter_map(|node| Some(node.path.rsplit_once('/')?.0)).collect();
@@ -403,13 +344,6 @@ async fn check_parents(client: &Client, nodes: &[ImportedZnode]) -> Result<(), E
     Ok(())
 }
 
-/// Returns the new path of a znode when the tree at `from` is moved to `to`; `None` if the znode is not in that tree.
-fn move_path(path: &str, from: &str, to: &str) -> Option<String> {
-    let rest = path.strip_prefix(from.trim_end_matches('/')).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
-    let new_path = format!("{}{}", to.trim_end_matches('/'), rest.trim_end_matches('/'));
-    Some(if new_path.is_empty() { "/".to_owned() } else { new_path })
-}
-
 /// Creates a progress bar on standard error. It is hidden if standard error is not a terminal.
 pub(crate) fn progress_bar(znodes: usize) -> ProgressBar {
     let bar = ProgressBar::with_draw_target(Some(znodes as u64), ProgressDrawTarget::stderr());
@@ -421,6 +355,7 @@ pub(crate) fn progress_bar(znodes: usize) -> ProgressBar {
 
 #[cfg(test)]
 mod tests {
+    use super::source::move_path;
     use quorate_client::CreateMode;
 
     use super::*;

@@ -12,7 +12,7 @@ use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
 
-pub(super) struct Destination<'a> {
+pub(crate) struct Destination<'a> {
     client: &'a Client,
     /// By absolute path, since a protection can begin above a chroot. An ACL that the caller may not read is empty.
     existing: HashMap<String, Acl>,
@@ -20,7 +20,7 @@ pub(super) struct Destination<'a> {
 
 impl<'a> Destination<'a> {
     /// Reads the ACLs at and above the znodes that have one in the file. With `are_new`, only the root may exist already.
-    pub(super) async fn read(client: &'a Client, nodes: &[ImportedZnode], are_new: bool) -> Result<Self, Error> {
+    pub(crate) async fn read(client: &'a Client, nodes: &[ImportedZnode], are_new: bool) -> Result<Self, Error> {
         let (outside, absolute) =
             (&client.outside_chroot("/").0, |node: &ImportedZnode| client.outside_chroot(&node.path).1);
         let with_acl: Vec<String> = nodes.iter().filter(|node| node.acl.is_some()).map(absolute).collect();
@@ -48,11 +48,16 @@ impl<'a> Destination<'a> {
         acls().next().filter(|_| acls().any(is_top))
     }
 
+    /// `None` if that depends on an ACL that the caller may not read.
+    pub(crate) fn is_protected(&self, path: &str) -> Option<bool> {
+        let is_certain = self.inherited(path, Acl::is_for_subtree).is_some();
+        (is_certain || self.inherited(path, may_be_top).is_none()).then_some(is_certain)
+    }
+
     /// Names those whom the file grants more than the protected subtree that it goes into.
-    pub(super) fn warn_of_gains(&self, nodes: &[ImportedZnode]) {
+    pub(crate) fn warn_of_gains(&self, nodes: &[ImportedZnode]) {
         let mut gains = BTreeMap::new();
         for node in nodes.iter().filter(|node| !self.existing.contains_key(&self.client.outside_chroot(&node.path).1)) {
-            let may_be_top = |acl: &Acl| acl.is_for_subtree() || acl.0.is_empty();
             let (Some(own), Some(inherited)) = (&node.acl, self.inherited(&node.path, may_be_top)) else { continue };
             for entry in beyond(own, inherited) {
                 gains.entry(masked(entry)).or_insert(&node.path);
@@ -63,7 +68,7 @@ impl<'a> Destination<'a> {
     }
 
     /// Drops the ACLs of the file, unless a znode could become open by that.
-    pub(super) fn inherit(&self, nodes: &mut [ImportedZnode]) -> Result<(), Failure> {
+    pub(crate) fn inherit(&self, nodes: &mut [ImportedZnode]) -> Result<(), Failure> {
         let top = nodes.first().and_then(|top| top.acl.clone()).unwrap_or_else(Acl::open);
         let mut widened = BTreeSet::new();
         for ImportedZnode { path, acl, .. } in nodes {
@@ -77,4 +82,15 @@ impl<'a> Destination<'a> {
         print_list("warning: --inherit-acl widens ACLs that are stricter than the top of the file", &widened);
         Ok(())
     }
+}
+
+/// A znode that exists keeps its ACL, so the private values of a file would go into open znodes.
+pub(crate) fn unprotected(path: &str) -> Failure {
+    Failure::Other(format!(
+        "{path} is protected in the file, but exists without protection: run `quorate protect {path}` first"
+    ))
+}
+
+fn may_be_top(acl: &Acl) -> bool {
+    acl.is_for_subtree() || acl.0.is_empty()
 }

@@ -53,9 +53,13 @@ impl DataProbe {
 }
 
 /// Checks paths, ACLs and times to live. The error names the first znode that the servers refuse.
-pub(super) async fn check_znodes(client: &Client, file: &str, nodes: &[ImportedZnode]) -> Result<(), Error> {
+pub(crate) async fn check_znodes(
+    client: &Client,
+    file: &str,
+    nodes: impl Iterator<Item = &ImportedZnode>,
+) -> Result<(), Error> {
     let mut seen = HashSet::new();
-    let doubtful = nodes.iter().filter(|node| node.path != "/").filter(|node| {
+    let doubtful = nodes.filter(|node| node.path != "/").filter(|node| {
         let has_attributes = node.acl.is_some() || matches!(node.mode, CreateMode::Ttl(_));
         (has_attributes && seen.insert(format!("{:?} {:?}", node.acl, node.mode))) || !is_usual(client, &node.path)
     });

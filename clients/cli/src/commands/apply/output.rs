@@ -1,0 +1,80 @@
+//! Prints a plan: a line for each znode, or one JSON object.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+use similar::TextDiff;
+
+use super::Apply;
+use super::plan::{Change, Plan};
+use crate::document::data_text;
+use crate::exit::Failure;
+use crate::printer::Printer;
+use crate::report::print_message;
+use crate::text::{data_on_a_line, escape_line};
+
+/// After this time, the difference of two texts is no longer the shortest one.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer: &mut Printer) -> Result<(), Failure> {
+    let Plan { changes, unchanged, kept } = plan;
+    if printer.is_json() {
+        return printer.json(&json!({
+            "changes": Value::from_iter(changes.iter().map(|change| document(change, options.show_values))),
+            "kept": Value::from_iter(kept.iter().map(|(path, reason)| json!({ "path": path, "reason": reason }))),
+            "unchanged": unchanged,
+            "dry_run": options.dry_run,
+        }));
+    }
+    for change in changes {
+        printer.line(&format!("{} {}", action(change), escape_line(change.path())))?;
+        let values = if options.show_values { difference(change) } else { String::new() };
+        for line in values.split_terminator('\n') {
+            printer.line(&format!("  {}", escape_line(line)))?;
+        }
+    }
+    for (path, kept) in kept {
+        printer.line(&format!("keep   {}: {}", escape_line(path), kept.as_str()))?;
+    }
+    printer.flush()?;
+    let [new, updated, deleted] =
+        ["create", "update", "delete"].map(|name| changes.iter().filter(|change| action(change) == name).count());
+    if is_accepted {
+        print_message(match options.dry_run {
+            true => {
+                format!("dry run: {new} to create, {updated} to update, {deleted} to delete, {unchanged} unchanged")
+            }
+            false => format!("{new} created, {updated} updated, {deleted} deleted, {unchanged} unchanged"),
+        });
+    }
+    Ok(())
+}
+
+fn action(change: &Change<'_>) -> &'static str {
+    match change {
+        Change::Create(_) => "create",
+        Change::Update(..) => "update",
+        Change::Delete(_) => "delete",
+    }
+}
+
+fn document(change: &Change<'_>, with_values: bool) -> Value {
+    let mut document = json!({ "action": action(change), "path": change.path() });
+    for (key, data) in ["old", "new"].into_iter().zip(change.data()).filter(|_| with_values) {
+        let (data, encoding) = data_text(data);
+        document[key] = json!({ "data": data, "encoding": encoding });
+    }
+    document
+}
+
+/// Texts of several lines as `diff -u` shows them, and other values on a line each.
+fn difference(change: &Change<'_>) -> String {
+    if let [Ok(old), Ok(new)] = change.data().map(|data| str::from_utf8(data.map_or(&[], Bytes::as_ref)))
+        && old.lines().count().max(new.lines().count()) > 1
+    {
+        return TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new).unified_diff().to_string();
+    }
+    let lines = ['-', '+'].into_iter().zip(change.data());
+    lines.filter_map(|(sign, data)| Some(format!("{sign}{}\n", data_on_a_line(data?)))).collect()
+}

@@ -1,0 +1,86 @@
+//! `Present`: a subtree as it is now, and which parts of it belong to others.
+
+use std::collections::{BTreeMap, HashMap};
+
+use futures_util::TryStreamExt as _;
+use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Reason, TreeNode};
+use serde::Serialize;
+
+use crate::exposure::{lineage_of, parent_of};
+
+/// Why a znode is not deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Kept {
+    Ephemeral,
+    Ttl,
+    Container,
+    Unreadable,
+    Protected,
+    Reserved,
+    Parent,
+}
+
+impl Kept {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Kept::Ephemeral => "it is ephemeral",
+            Kept::Ttl => "it has a time to live",
+            Kept::Container => "it is a container",
+            Kept::Unreadable => "you may not read it",
+            Kept::Protected => "it is a protected subtree",
+            Kept::Reserved => "it belongs to the servers",
+            Kept::Parent => "a znode below it stays",
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Present {
+    /// Those that the caller may read, as of one zxid.
+    pub(super) znodes: BTreeMap<String, TreeNode>,
+    /// The tops of the subtrees that are not configuration.
+    pub(super) foreign: BTreeMap<String, Kept>,
+}
+
+impl Present {
+    pub(super) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
+        // An older state could be equal to the source although the present one is not.
+        let options = CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() };
+        let mut tree = match client.stream_tree(top).with_data().with_acl().options(options).await {
+            Err(error) if error.reason() == Reason::NoNode => return Ok(Present::default()),
+            tree => tree?,
+        };
+        let Present { mut znodes, mut foreign } = Present::default();
+        while let Some(znode) = tree.try_next().await? {
+            foreign.extend(classify(client, &znode, top).map(|kept| (znode.path.clone(), kept)));
+            znodes.insert(znode.path.clone(), znode);
+        }
+        foreign.extend(znodes.is_empty().then(|| (top.to_owned(), Kept::Unreadable)));
+
+        let mut returned = HashMap::<&str, u32>::new();
+        znodes.keys().filter_map(|path| parent_of(path)).for_each(|parent| *returned.entry(parent).or_default() += 1);
+        for parent in znodes.values().filter(|it| it.stat.num_children > *returned.get(&*it.path).unwrap_or(&0)) {
+            let mut after = Some(String::new());
+            while let Some(name) = after {
+                let page = client.children(&parent.path).after(name).await?;
+                let paths = page.children.iter().map(|it| format!("{}/{}", parent.path.trim_end_matches('/'), it.name));
+                foreign.extend(paths.filter(|path| !znodes.contains_key(path)).map(|path| (path, Kept::Unreadable)));
+                after = page.children.last().filter(|_| page.more).map(|child| child.name.clone());
+            }
+        }
+        Ok(Present { znodes, foreign })
+    }
+}
+
+fn classify(client: &Client, znode: &TreeNode, top: &str) -> Option<Kept> {
+    let (_, absolute) = client.outside_chroot(&znode.path);
+    match znode.mode {
+        _ if absolute == "/tenants" || lineage_of(&absolute).any(|path| path == "/zookeeper") => Some(Kept::Reserved),
+        CreateMode::Ephemeral | CreateMode::EphemeralSequential => Some(Kept::Ephemeral),
+        _ if znode.path != top && znode.acl.as_ref().is_some_and(Acl::is_for_subtree) => Some(Kept::Protected),
+        CreateMode::Ttl(_) | CreateMode::TtlSequential(_) => Some(Kept::Ttl),
+        CreateMode::Container => Some(Kept::Container),
+        CreateMode::Persistent | CreateMode::PersistentSequential => None,
+    }
+}

@@ -1,0 +1,171 @@
+//! `Writer`: sends the changes of a plan.
+//!
+//! A rehearsal sends the same multi with a last check that cannot hold. So the servers decide about permissions, quotas
+//! and limits, and change nothing.
+
+use std::collections::{BTreeMap, HashSet};
+
+use quorate_client::{Acl, AclEntry, Client, Error, Perms, Reason};
+
+use super::plan::Change;
+use crate::acl_entries::{for_descendants, only_for_top};
+use crate::commands::import::destination::Destination;
+use crate::commands::import::progress_bar;
+use crate::exit::Failure;
+use crate::exposure::{lineage_of, parent_of};
+
+/// Those of a multi, without the check of a rehearsal.
+const CHANGES_MAX: usize = 4_095;
+
+/// Of a txn, unless the servers accept larger values than usual. A rehearsal ends before the servers check this limit.
+const BYTES_MAX: usize = 4 << 20;
+
+/// What the servers add to each change in a txn, with an inherited ACL of a few entries.
+const CHANGE_BYTES: usize = 200;
+
+/// A quarter of a txn, because inherited ACLs can be long.
+const STEP_BYTES: usize = 1 << 20;
+const STEP_CHANGES: usize = 1_000;
+
+/// The new parents below which everyone may create until the end of the txn, so that nobody else can make use of it.
+type Opened<'a> = BTreeMap<&'a str, FinalAcl<'a>>;
+
+struct FinalAcl<'a> {
+    acl: &'a Acl,
+    is_inherited: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Writer<'a> {
+    pub(super) client: &'a Client,
+    pub(super) is_rehearsal: bool,
+}
+
+impl Writer<'_> {
+    pub(super) async fn write(
+        self,
+        changes: &[Change<'_>],
+        destination: &Destination<'_>,
+        allows_steps: bool,
+    ) -> Result<(), Failure> {
+        let mut sent = self.send(changes, &Opened::new()).await;
+        if sent.as_ref().is_err_and(|error| error.reason() == Reason::NoAuth && !error.maybe_applied())
+            && let opened = parents_to_open(changes, destination)
+            && !opened.is_empty()
+        {
+            sent = self.send(changes, &opened).await;
+        }
+        match sent {
+            Err(error) if error.reason() == Reason::TooLarge && allows_steps => self.write_in_steps(changes).await,
+            Err(error) if error.reason() == Reason::TooLarge => {
+                let advice = "with --allow-steps it takes several, between which others see a part of it";
+                let text = format!("the change is too large for one transaction ({}); {advice}", error.message());
+                Err(Error::new(Reason::TooLarge, text).into())
+            }
+            sent => sent.map_err(|error| Failure::Apply { made: 0, error }),
+        }
+    }
+
+    async fn write_in_steps(self, changes: &[Change<'_>]) -> Result<(), Failure> {
+        Writer { is_rehearsal: true, ..self }
+            .rehearse_steps(changes)
+            .await
+            .map_err(|error| Failure::Apply { made: 0, error })?;
+        let progress = progress_bar(changes.len());
+        for step in steps(changes).filter(|_| !self.is_rehearsal) {
+            self.send(step, &Opened::new())
+                .await
+                .map_err(|error| Failure::Apply { made: progress.position(), error })?;
+            progress.inc(step.len() as u64);
+        }
+        Ok(())
+    }
+
+    /// Tries all that can be tried without the steps before it.
+    async fn rehearse_steps(self, changes: &[Change<'_>]) -> Result<(), Error> {
+        let (mut new, mut emptied, mut independent) = (HashSet::new(), HashSet::new(), Vec::new());
+        for change in changes {
+            let parent = parent_of(change.path()).unwrap_or_default();
+            match change {
+                Change::Create(node) => {
+                    new.insert(node.path.as_str());
+                    independent.extend((!new.contains(parent)).then_some(*change));
+                }
+                // The parent's ACL decides, before the servers look for children.
+                Change::Delete(_) if !emptied.insert(parent) => {}
+                Change::Delete(old) if old.stat.num_children > 0 => match self.send(&[*change], &Opened::new()).await {
+                    Err(error) if error.reason() == Reason::NotEmpty => {}
+                    sent => sent?,
+                },
+                Change::Delete(_) | Change::Update(..) => independent.push(*change),
+            }
+        }
+        for step in steps(&independent) {
+            self.send(step, &Opened::new()).await?;
+        }
+        Ok(())
+    }
+
+    async fn send(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<(), Error> {
+        let Some(first) = changes.first() else { return Ok(()) };
+        let (client, count) = (self.client, changes.len() + opened.len());
+        let bytes: usize = changes.iter().map(bytes_of).sum();
+        let largest = changes.iter().filter_map(|change| Some(change.data()[1]?.len())).max().unwrap_or(0);
+        if count > CHANGES_MAX || count > 1 && bytes > (4 * largest).clamp(BYTES_MAX, 4 * BYTES_MAX) {
+            return Err(Error::new(Reason::TooLarge, format!("{count} writes with about {bytes} bytes")));
+        }
+        let mut multi = changes.iter().fold(client.multi(), |multi, change| match change {
+            Change::Create(new) => {
+                let create = client.create(&new.path, new.data.clone()).mode(new.mode);
+                let parent = parent_of(&new.path).and_then(|parent| opened.get(parent));
+                let inherited = parent.filter(|it| it.is_inherited).map(|it| for_descendants(it.acl));
+                let Some(mut acl) = new.acl.clone().or(inherited) else { return multi.add(create) };
+                if opened.contains_key(change.path()) {
+                    let perms = Perms::CREATE | Perms::ADMIN;
+                    acl.0.push(AclEntry { perms, scheme: "world".into(), id: "anyone".into() });
+                }
+                multi.add(create.acl(acl))
+            }
+            Change::Update(old, new) => multi.add(client.set(&old.path, new.data.clone()).mzxid(old.stat.mzxid)),
+            Change::Delete(old) => multi.add(client.delete(&old.path).mzxid(old.stat.mzxid)),
+        });
+        for (path, FinalAcl { acl, .. }) in opened {
+            multi = multi.add(client.set_acl(*path, only_for_top((*acl).clone())));
+        }
+        if self.is_rehearsal {
+            let exists = client.check(first.path());
+            multi = multi.add(if matches!(first, Change::Delete(_)) { exists } else { exists.not_exists() });
+        }
+        let reply = multi.await?;
+        if reply.first_failure() == Some(count) { Ok(()) } else { reply.into_result().map(drop) }
+    }
+}
+
+/// The ACL of a new znode may keep its creator from creating the children.
+fn parents_to_open<'a>(changes: &[Change<'a>], destination: &Destination<'_>) -> Opened<'a> {
+    let new = || changes.iter().filter_map(|change| if let Change::Create(node) = change { Some(*node) } else { None });
+    let acls: BTreeMap<&str, &Acl> = new().filter_map(|node| Some((&*node.path, node.acl.as_ref()?))).collect();
+    let open = |path: &'a str| {
+        let (acl, has_new_top) =
+            (*acls.get(path)?, lineage_of(path).filter_map(|it| acls.get(it)).any(|it| it.is_for_subtree()));
+        Some((path, FinalAcl { acl, is_inherited: has_new_top || destination.is_protected(path)? }))
+    };
+    new().filter_map(|node| open(parent_of(&node.path)?)).collect()
+}
+
+fn bytes_of(change: &Change<'_>) -> usize {
+    let acl = if let Change::Create(new) = change { new.acl.as_ref() } else { None };
+    let acl_bytes: usize = acl.iter().flat_map(|acl| &acl.0).map(|entry| entry.scheme.len() + entry.id.len()).sum();
+    CHANGE_BYTES + change.path().len() + change.data()[1].map_or(0, |data| data.len()) + acl_bytes
+}
+
+fn steps<'a, 'b>(mut rest: &'a [Change<'b>]) -> impl Iterator<Item = &'a [Change<'b>]> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fitting = rest.iter().take(STEP_CHANGES).take_while(|change| {
+            bytes += bytes_of(change);
+            bytes <= STEP_BYTES
+        });
+        rest.split_off(..fitting.count().max(1))
+    })
+}
