@@ -6,6 +6,7 @@ This module is for threads. `quorate_client.aio` has the same classes for asynci
 from quorate_client.blocking import (
     CachedValue,
     CachedZnodes,
+    Candidate,
     Client,
     Health,
     Instances,
@@ -39,6 +40,7 @@ __all__ = [
     "BadVersion",
     "CachedValue",
     "CachedZnodes",
+    "Candidate",
     "Child",
     "Client",
     "Event",

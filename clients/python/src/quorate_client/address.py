@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
 
 from quorate_client.errors import QuorateError
+
+DEFAULT_ADDRESS = "127.0.0.1:7181"
 
 
 @dataclass(frozen=True)
@@ -30,6 +33,12 @@ class Address:
             advice = "write host:port, for example 127.0.0.1:7181"
             raise QuorateError("BAD_ARGUMENTS", f"{text!r} is not an address: {advice}")
         return cls(host_and_port, scheme == "https" if separator else default_tls)
+
+    @classmethod
+    def parse_all(cls, addresses: str | Iterable[str], default_tls: bool) -> list[Address]:
+        """Parses a list, or text with commas between the addresses."""
+        texts = addresses.split(",") if isinstance(addresses, str) else addresses
+        return [cls.parse(text, default_tls=default_tls) for text in texts]
 
     @property
     def host(self) -> str:

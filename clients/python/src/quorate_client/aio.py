@@ -14,6 +14,7 @@ from quorate_client.errors import (
 from quorate_client.health import Health, Stale
 from quorate_client.model import Access, Acl, AclEntry, Child, Permission, Stat, TreeNode, Znode
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
+from quorate_client.recipes.candidate import Candidate
 from quorate_client.recipes.leader import Leader, Leaders
 from quorate_client.recipes.lock import Lock
 from quorate_client.recipes.services import Instances, Registration, Services
@@ -29,6 +30,7 @@ __all__ = [
     "BadVersion",
     "CachedValue",
     "CachedZnodes",
+    "Candidate",
     "Child",
     "Client",
     "Event",

@@ -6,9 +6,9 @@ Each class runs the coroutines of the class with the same name in `quorate_clien
 from __future__ import annotations
 
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
-from typing import Any, TypeVar, overload
+from typing import Any, ParamSpec, TypeVar, overload
 
-from quorate_client import aio, resource, znodes
+from quorate_client import aio, environment, resource, znodes
 from quorate_client.model import Stat, Znode
 from quorate_client.recipes import cache
 from quorate_client.runtime.blocking import Blocking, Resource, call, iterate, open_as, open_now, same_parameters, wrap
@@ -17,6 +17,7 @@ from quorate_client.session_state import State
 from quorate_client.transaction import Changes
 from quorate_client.watch_state import Event
 
+P = ParamSpec("P")
 T = TypeVar("T")
 R_co = TypeVar("R_co", bound=resource.Resource, covariant=True)
 C_co = TypeVar("C_co", bound=cache.Cache, covariant=True)
@@ -94,6 +95,7 @@ class Transaction(Changes):
 class Znodes(Resource[R_co]):
     create = call(znodes.Znodes.create)
     get = call(znodes.Znodes.get)
+    get_many = call(znodes.Znodes.get_many)
     exists = call(znodes.Znodes.exists)
     set = call(znodes.Znodes.set)
     update = call(znodes.Znodes.update)
@@ -149,6 +151,10 @@ class Session(Znodes[aio.Session]):
         return self._core.state
 
     @property
+    def remaining(self) -> float:
+        return self._core.remaining
+
+    @property
     def has_ended(self) -> bool:
         return self._core.has_ended
 
@@ -160,6 +166,26 @@ class Session(Znodes[aio.Session]):
         """
         with self.lock(path, data=data) as leadership:
             return work(leadership)
+
+
+class Candidate(Resource[aio.Candidate]):
+    __doc__ = aio.Candidate.__doc__
+
+    @property
+    def last_error(self) -> aio.QuorateError | None:
+        """Why it last had to stand again; `None` at first, and if its work had returned."""
+        return self._core.last_error
+
+    def run(self, lead: Callable[[Lock], object]) -> None:
+        """Calls `lead(leadership)` in this thread after each election. It has to return when `is_held` is false.
+
+        Returns after `close`. Raises an exception of `lead` while it still led, or an error that waiting cannot mend.
+        """
+
+        async def work(leadership: aio.Lock) -> None:
+            lead(Lock(leadership))
+
+        run(self._core._run(work))
 
 
 class Cache(Resource[C_co]):
@@ -250,7 +276,15 @@ class Client(Znodes[aio.Client]):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(_Core(*args, **kwargs))
 
+    @classmethod
+    def from_env(cls: Callable[P, T], /, *args: P.args, **options: P.kwargs) -> T:
+        """Creates a client from the variables of the command line: see `quorate_client.aio.Client.from_env`."""
+        create: Callable[..., T] = cls
+        return create(**environment.complete(*args, **options))
+
     session = open_as(Session, aio.Client.session)
+    candidate = wrap(Candidate, aio.Client.candidate)
+    lock_holders = call(aio.Client.lock_holders)
     leader = call(aio.Client.leader)
     follow_leader = wrap(Leaders, aio.Client.follow_leader)
     services = wrap(Services, aio.Client.services)

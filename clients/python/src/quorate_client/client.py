@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterable
-from typing import Any, ClassVar, TypeVar, overload
+from typing import Any, ClassVar, ParamSpec, TypeVar, overload
 
-from quorate_client.address import Address
+from quorate_client import environment
+from quorate_client.address import DEFAULT_ADDRESS, Address
 from quorate_client.calls import DEFAULT_TIMEOUT, Calls, Context
 from quorate_client.connections import Connections
 from quorate_client.credentials import Credentials, TokenSource
 from quorate_client.errors import QuorateError
 from quorate_client.observed_state import ObservedState
 from quorate_client.recipes.cache import CachedValue, CachedZnodes
+from quorate_client.recipes.candidate import Candidate
 from quorate_client.recipes.leader import Leader, Leaders, ask
 from quorate_client.recipes.services import Services
 from quorate_client.resource import Opening
 from quorate_client.runtime import Runtime
 from quorate_client.runtime.event_loop import EventLoop
 from quorate_client.session import Session, open_session
+from quorate_client.token_file import TokenFile
 from quorate_client.transport.tls import Pem, Tls
 from quorate_client.znodes import Znodes
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -35,6 +40,8 @@ class Client(Znodes):
       `ca` and `cert`.
     - `token`: authenticates the caller. Text, or a function, which the client calls in a thread of its own: every
       minute, and when a server rejects the token.
+    - `token_file`: a file with the token, which is read at the same times. If that fails, the last token stays.
+    - `password`: `(name, password)` in place of a token, for ACLs of the scheme `digest`.
     - `tenant`: whose znodes to use, for callers that may choose one.
     - `ca`, `cert`, `key`: PEM files or their content as bytes: the CA of the servers, and this client's certificate.
       Files are read again for each connection. Without `ca`, servers are verified by the CAs of the system.
@@ -50,9 +57,11 @@ class Client(Znodes):
 
     def __init__(
         self,
-        addresses: str | Iterable[str] = "127.0.0.1:7181",
+        addresses: str | Iterable[str] = DEFAULT_ADDRESS,
         *,
         token: TokenSource | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        password: tuple[str, str] | None = None,
         tenant: str | None = None,
         ca: Pem | None = None,
         cert: Pem | None = None,
@@ -63,9 +72,11 @@ class Client(Znodes):
         allow_stale_start: bool = False,
         require_access: bool = False,
     ) -> None:
-        texts = addresses.split(",") if isinstance(addresses, str) else addresses
-        has_certificates = ca is not None or cert is not None
-        parsed = [Address.parse(text, default_tls=has_certificates) for text in texts]
+        if sum(given is not None for given in (token, token_file, password)) > 1:
+            raise QuorateError("BAD_ARGUMENTS", "give only one of `token`, `token_file` and `password`")
+        if token_file is not None:
+            token = TokenFile(token_file, "`token_file`")
+        parsed = Address.parse_all(addresses, default_tls=ca is not None or cert is not None)
         if not parsed:
             raise QuorateError("BAD_ARGUMENTS", "the client needs the address of a server")
         # Without TLS, neither is used.
@@ -74,9 +85,19 @@ class Client(Znodes):
         runtime, observed = self._runtime_type(), ObservedState()
         tls = Tls(ca, cert, key, server_name)
         connections = Connections(runtime, parsed, tls, observed, has_tenant=tenant is not None)
-        credentials = Credentials(runtime, token, tenant)
+        credentials = Credentials(runtime, token, tenant, password)
         settings = timeout, fail_fast, allow_stale_start, require_access
         super().__init__(Calls(Context(runtime, connections, credentials, observed, *settings)))
+
+    @classmethod
+    def from_env(cls: Callable[P, T], /, *args: P.args, **options: P.kwargs) -> T:
+        """Creates a client from the variables of the command line. Arguments are those of `Client`, and win over them.
+
+        The variables are QUORATE_SERVER, QUORATE_CA, QUORATE_CERT, QUORATE_KEY, QUORATE_SERVER_NAME, QUORATE_TENANT,
+        and the first of QUORATE_PASSWORD_FILE, QUORATE_TOKEN_FILE and QUORATE_TOKEN. An empty one counts as unset.
+        """
+        create: Callable[..., T] = cls
+        return create(**environment.complete(*args, **options))
 
     def session(self, timeout: float = 10) -> Opening[Session]:
         """Opens a session. The end of `with` closes it, deletes its ephemeral znodes and releases its locks.
@@ -85,9 +106,20 @@ class Client(Znodes):
         """
         return Opening(open_session(self._calls, timeout))
 
+    def candidate(self, path: str, *, data: bytes | None = None, timeout: float = 10) -> Candidate:
+        """Returns a candidate for the election on a path. It stands, again and again, during its `run`.
+
+        Others can read `data` with `leader`. `timeout` is that of its sessions.
+        """
+        return Candidate(self._calls, path, data, timeout)
+
+    async def lock_holders(self, path: str, *, timeout: float | None = None) -> list[Leader]:
+        """Returns who holds a lock: nobody, one holder, or the first 1,000 of a shared lock."""
+        return await ask(self._calls.context, path, timeout)
+
     async def leader(self, path: str, *, timeout: float | None = None) -> Leader | None:
         """Returns who leads the election of `Session.lead` on a path; `None` if nobody does."""
-        return await ask(self._calls.context, path, timeout)
+        return next(iter(await self.lock_holders(path, timeout=timeout)), None)
 
     def follow_leader(self, path: str) -> Leaders:
         """Iterates over the leaders, beginning with the present one; `None` means that nobody leads.

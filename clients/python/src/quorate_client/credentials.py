@@ -1,7 +1,8 @@
-"""`Credentials`: the token that authenticates the caller, and the chosen tenant."""
+"""`Credentials`: the token or password that authenticates the caller, and the chosen tenant."""
 
 from __future__ import annotations
 
+import base64
 import copy
 import logging
 import threading
@@ -34,10 +35,19 @@ class Credentials:
     The function may be slow, so the client continues with the last token meanwhile: sessions have to be kept alive.
     """
 
-    def __init__(self, runtime: Runtime, token: TokenSource | None = None, tenant: str | None = None) -> None:
-        if tenant is not None and not _is_visible_ascii(tenant):
-            raise QuorateError("BAD_ARGUMENTS", f"{tenant!r} is not the name of a tenant")
-        self.tenant = tenant
+    def __init__(
+        self,
+        runtime: Runtime,
+        token: TokenSource | None = None,
+        tenant: str | None = None,
+        password: tuple[str, str] | None = None,
+    ) -> None:
+        self._scheme, self._kind = ("Bearer", "token") if password is None else ("Basic", "password")
+        if password is not None:
+            if isinstance(password, str):
+                raise QuorateError("BAD_ARGUMENTS", "`password` must be a pair: (name, password)")
+            token = base64.b64encode(":".join(password).encode()).decode()
+        self.tenant = None if tenant is None else check_tenant(tenant)
         self.has_token = token is not None
         self._runtime = runtime
         self._source = token
@@ -54,7 +64,7 @@ class Credentials:
         """
         if not callable(self._source):
             if self._last is None and self._source is not None:
-                self._last = _check_token(self._source)
+                self._last = check_token(self._source)
         elif self._last is not None and time.monotonic() - self._read_at >= REREAD_INTERVAL:
             with self._lock:
                 self._start_reading(self._source)
@@ -107,7 +117,7 @@ class Credentials:
         """Replaces the token. If the function fails, keeps the last one, because it may still be valid."""
         started_at, token, problem = time.monotonic(), None, None
         try:
-            token = _check_token(source())
+            token = check_token(source())
         except QuorateError as error:
             problem = error
         except BaseException as error:
@@ -124,13 +134,19 @@ class Credentials:
     def metadata(self, address: Address, token: str | None) -> Metadata:
         """Returns the metadata of a call. Refuses to send a token that others on the network could read."""
         if token is not None and not address.is_private:
-            text = f"the token is not sent to {address} without TLS: write https:// before the address"
+            text = f"the {self._kind} is not sent to {address} without TLS: write https:// before the address"
             raise QuorateError("AUTH_FAILED", text)
-        authorization = () if token is None else (("authorization", f"Bearer {token}"),)
+        authorization = () if token is None else (("authorization", f"{self._scheme} {token}"),)
         return authorization if self.tenant is None else (*authorization, ("quorate-tenant", self.tenant))
 
 
-def _check_token(text: str) -> str:
+def check_tenant(name: str) -> str:
+    if not _is_visible_ascii(name):
+        raise QuorateError("BAD_ARGUMENTS", f"{name!r} is not the name of a tenant")
+    return name
+
+
+def check_token(text: str) -> str:
     """Returns the token without surrounding white space. Errors do not contain the token."""
     token = text.removeprefix("\ufeff").strip()  # editors on Windows put a byte order mark first
     if not token:

@@ -15,7 +15,7 @@ from quorate_client.calls import CLOSE_TIMEOUT, Calls, Context
 from quorate_client.errors import QuorateError, Reason, SessionExpired
 from quorate_client.future import Future
 from quorate_client.messages import Message, enum_name
-from quorate_client.recipes.election import lead
+from quorate_client.recipes.election import work_until_lost
 from quorate_client.recipes.lock import Contender, Lock, acquire
 from quorate_client.recipes.reader import Reader
 from quorate_client.resource import Opening
@@ -118,6 +118,11 @@ class Session(Znodes):
         return self._state.state if self.runtime.is_open else "LOST"
 
     @property
+    def remaining(self) -> float:
+        """Time in seconds within which the session cannot expire; 0 if it is `"LOST"`."""
+        return self._state.remaining if self.runtime.is_open else 0
+
+    @property
     def has_ended(self) -> bool:
         """Whether the session has ended for certain. One that is only `"LOST"` can turn out to be alive."""
         return self._state.end is not None
@@ -165,7 +170,8 @@ class Session(Znodes):
 
         `work` is cancelled when leadership is lost. The call then fails with the reason.
         """
-        return await lead(self, path, work, data)
+        async with self.lock(path, data=data) as leadership:
+            return await work_until_lost(leadership, work)
 
     def ensure_alive(self) -> None:
         """Raises the reason if the session has ended or may have ended."""

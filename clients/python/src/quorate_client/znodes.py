@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterable
 
 from quorate_client import messages, requests
 from quorate_client.calls import Calls, Consistency
+from quorate_client.errors import from_message
 from quorate_client.messages import Message
 from quorate_client.model import (
     Access,
@@ -70,6 +71,20 @@ class Znodes(Resource):
         """Reads a znode."""
         reply = await self._calls.read(messages.GET, path=path, consistency=consistency, timeout=timeout)
         return Znode(path, data_of(reply), stat_of(reply))
+
+    async def get_many(
+        self, paths: Iterable[str], *, consistency: Consistency = "session", timeout: float | None = None
+    ) -> dict[str, Znode]:
+        """Reads up to 4,096 znodes with 1 MiB as of one zxid. Returns those that exist, by path."""
+        paths, found = list(paths), {}
+        gets = [{"get": {"path": path}} for path in paths]
+        reply = await self._calls.read(messages.MULTI_READ, operations=gets, consistency=consistency, timeout=timeout)
+        for path, result in zip(paths, reply.results, strict=True):
+            if not result.HasField("error"):
+                found[path] = Znode(path, data_of(result.get), stat_of(result.get))
+            elif (error := from_message(result.error)).reason != "NO_NODE":
+                raise error
+        return found
 
     async def exists(
         self, path: str, *, consistency: Consistency = "session", timeout: float | None = None

@@ -26,7 +26,7 @@ PATIENCE = 13.0
 
 @dataclass(frozen=True, slots=True)
 class Leader:
-    """The leader of an election, or the first holder of a lock. Only `path` is set if you may not read its znode."""
+    """The leader of an election, or a holder of a lock. Only `path` is set if you may not read its znode."""
 
     path: str
     """Its znode."""
@@ -37,14 +37,14 @@ class Leader:
     session_id: int
 
 
-async def ask(context: Context, path: str, timeout: float | None) -> Leader | None:
-    """See `Client.leader`."""
+async def ask(context: Context, path: str, timeout: float | None) -> list[Leader]:
+    """See `Client.lock_holders`."""
     deadline = time.monotonic() + (context.timeout if timeout is None else timeout)
 
-    async def attempt(wait: float) -> Leader | None:
+    async def attempt(wait: float) -> list[Leader]:
         stream = await Stream.open(context, OBSERVE, deadline - time.monotonic(), wait=wait)
         try:
-            return _leader_in(await first_reply(stream, _request(path), context.stall_timeout, deadline))
+            return _holders_in(await first_reply(stream, _request(path), context.stall_timeout, deadline))
         finally:
             stream.close()
 
@@ -81,7 +81,7 @@ async def _follow(context: Context, path: str, upkeep: Upkeep) -> AsyncGenerator
                 with closing(await Stream.open(context, OBSERVE, context.timeout)) as stream:
                     message = await first_reply(stream, _request(path), context.stall_timeout)
                     while message is not None:
-                        leader, is_first = _leader_in(message), not upkeep.has_worked
+                        leader, is_first = next(iter(_holders_in(message)), None), not upkeep.has_worked
                         upkeep.confirm()
                         if leader != last or is_first:
                             last = leader
@@ -99,8 +99,5 @@ def _request(path: str) -> Message:
     return OBSERVE.request(path=path.rstrip("/") or path)
 
 
-def _leader_in(message: Message) -> Leader | None:
-    if not message.holders:
-        return None
-    first = message.holders[0]
-    return Leader(first.path, first.token, data_of(first), first.session_id)
+def _holders_in(message: Message) -> list[Leader]:
+    return [Leader(holder.path, holder.token, data_of(holder), holder.session_id) for holder in message.holders]

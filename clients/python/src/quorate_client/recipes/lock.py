@@ -84,6 +84,7 @@ class Lock(Resource):
         self.token = token
         """The fencing token: greater than those of all earlier holders."""
         self._is_gone = False
+        self._revoked: Future[QuorateError] = Future()
         self._failure: Future[QuorateError] = Future()  # of the present attempt to watch the znode
         self._watching: Task[None] | None = None
         self._next_look = 0.0
@@ -94,6 +95,17 @@ class Lock(Resource):
         if self._watching is None and not self._is_released:
             watching_locks.add(self)
             self._watching = self._session.runtime.spawn(self._watch())
+
+    def _stop_watching(self) -> None:
+        watching_locks.discard(self)
+        if self._watching is not None:
+            self._watching.cancel()
+
+    def _revoke(self, reason: QuorateError) -> None:
+        """Makes the lock count as lost for good. Its znode stays, so that the holder can finish its work."""
+        if not self._revoked.is_done:
+            self._revoked.set_result(reason)
+        self._stop_watching()
 
     async def _look(self) -> None:
         with suppress(QuorateError):
@@ -126,26 +138,24 @@ class Lock(Resource):
                 self._next_look = time.monotonic() + LOOK_INTERVAL
             except RuntimeError:  # outside of the event loop
                 look.close()
-        return not self._is_released and not self._is_gone and self._session.state != "LOST"
+        return not (self._is_released or self._is_gone or self._revoked.is_done) and self._session.state != "LOST"
 
     async def wait_until_lost(self) -> QuorateError:
         """Returns when the lock is lost, with the reason."""
         self._start_watching()
         failure = self._failure
         try:
-            await self._session.while_alive(self._session.runtime.wait_any(failure))
+            await self._session.while_alive(self._session.runtime.wait_any(failure, self._revoked))
         except QuorateError as error:
             return error
-        return failure.result()
+        return (self._revoked if self._revoked.is_done else failure).result()
 
     async def release(self) -> None:
         """Releases the lock. Raises the reason if it was lost before. After 2 s, continues in the background."""
         if self._is_released:
             return
         self._is_released = True
-        watching_locks.discard(self)
-        if self._watching is not None:
-            self._watching.cancel()
+        self._stop_watching()
         self._failure.set_result(QuorateError("NO_NODE", "the lock is released", path=self.path))
         try:
             self._session.ensure_alive()

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from quorate_client.address import Address
+from quorate_client.text import to_utf8
 
 Pem: TypeAlias = "str | os.PathLike[str] | bytes"
 """The path of a PEM file, or its content."""
@@ -64,7 +65,7 @@ def _read(pem: Pem) -> bytes:
     content = pem if isinstance(pem, bytes) else Path(pem).read_bytes()
     if not content:
         raise OSError(f"{pem!r} is empty")
-    return content
+    return to_utf8(content)
 
 
 def _load_identity(context: ssl.SSLContext, certificate_and_key: bytes) -> None:
