@@ -1,10 +1,8 @@
 """Configuration, a transaction, a lock, services and a watch."""
 
-import os
-
 from quorate_client import BadVersion, Client
 
-with Client(os.environ.get("QUORATE_SERVER", "127.0.0.1:7181")) as client:
+with Client.from_env() as client:
     client.create("/config/limit", b"100", parents=True)
     limit = client.get("/config/limit")
     client.set("/config/limit", b"200", mzxid=limit.stat.mzxid)  # only if it has not changed since

@@ -1,7 +1,6 @@
 """Leadership, an ephemeral znode, and two tasks that use one client."""
 
 import asyncio
-import os
 
 from quorate_client.aio import Client, Lock
 
@@ -18,7 +17,7 @@ async def follow(client: Client, path: str) -> None:
 
 
 async def main() -> None:
-    async with Client(os.environ.get("QUORATE_SERVER", "127.0.0.1:7181")) as client:
+    async with Client.from_env() as client:
         following = asyncio.create_task(follow(client, "/greeting"))
         async with client.session(timeout=10) as session:
             await session.lead("/leaders/jobs", run_jobs)

@@ -1,6 +1,7 @@
 import os
 import random
 import socket
+import subprocess
 
 import pytest
 from ensemble import Ensemble
@@ -8,7 +9,16 @@ from fake_server import FakeServer
 from raw_server import RawServer
 from waits import PATIENCE
 
+from quorate_client.testing import Server, find_program
 from quorate_client.transport import lane
+
+pytest_plugins = ["quorate_client.pytest_plugin"]
+
+
+@pytest.fixture(autouse=True)
+def no_client_variables(monkeypatch):
+    for name in ("SERVER", "CA", "CERT", "KEY", "SERVER_NAME", "PASSWORD_FILE", "TOKEN_FILE", "TOKEN", "TENANT"):
+        monkeypatch.delenv(f"QUORATE_{name}", raising=False)
 
 
 @pytest.fixture(autouse=True)
@@ -66,21 +76,43 @@ def silent_address():
         yield f"127.0.0.1:{server.getsockname()[1]}"
 
 
-def run_ensemble(directory):
-    if "QUORATE_BIN" not in os.environ:
-        pytest.skip("needs the server: set QUORATE_BIN to the path of the program `quorate`")
-    ensemble = Ensemble(directory)
-    yield ensemble
-    ensemble.stop()
-
-
-@pytest.fixture
-def own_ensemble(tmp_path):
-    """An ensemble for one test, which may kill its servers."""
-    yield from run_ensemble(tmp_path)
+@pytest.fixture(scope="session")
+def pems(tmp_path_factory):
+    """Files with a certificate for `server.test` and 127.0.0.1, which is its own CA, and with its key."""
+    cert, key = (tmp_path_factory.mktemp("tls") / name for name in ("cert.pem", "key.pem"))
+    request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=DNS:server.test,IP:127.0.0.1"
+    subprocess.run(["openssl", *request.split(), "-out", cert, "-keyout", key], check=True, capture_output=True)
+    return cert, key
 
 
 @pytest.fixture(scope="session")
-def ensemble(tmp_path_factory):
-    """An ensemble that all tests share."""
-    yield from run_ensemble(tmp_path_factory.mktemp("ensemble"))
+def program():
+    if "QUORATE_BIN" not in os.environ:
+        pytest.skip("needs the server: set QUORATE_BIN to the path of the program `quorate`")
+    return find_program()
+
+
+@pytest.fixture
+def quorate(program, quorate):
+    """The library's fixture, skipped without the program."""
+    return quorate
+
+
+@pytest.fixture(scope="session")
+def shared_server(program):
+    with Server() as server:
+        yield server
+
+
+@pytest.fixture
+def client(shared_server):
+    with shared_server.client() as client:
+        yield client
+
+
+@pytest.fixture
+def ensemble(program, tmp_path):
+    """An ensemble for one test, which may kill its servers."""
+    ensemble = Ensemble(program, tmp_path)
+    yield ensemble
+    ensemble.stop()

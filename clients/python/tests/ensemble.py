@@ -1,4 +1,4 @@
-"""`Ensemble`: three servers on this host, started by the program in the variable QUORATE_BIN."""
+"""`Ensemble`: three servers on this host, for tests in which servers fail."""
 
 import json
 import os
@@ -8,8 +8,8 @@ from pathlib import Path
 
 
 class Ensemble:
-    def __init__(self, directory: Path):
-        self._program = os.environ["QUORATE_BIN"]
+    def __init__(self, program: str, directory: Path):
+        self._program = program
         options = ["--data-dir", directory, "--base-port", "0", "--print-addresses", "json"]
         with (directory / "log").open("w") as log:
             command = [self._program, "dev-cluster", *options]

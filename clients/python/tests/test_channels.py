@@ -437,9 +437,9 @@ def test_calls_wait_for_the_reply_to_a_cancelled_large_call(start, is_rejected):
     assert server.opened == 2 + is_rejected
 
 
-def test_too_large_call_fails_no_other_one(ensemble):
+def test_too_large_call_fails_no_other_one(shared_server):
     async def write():
-        async with aio.Client(ensemble.addresses, timeout=PATIENCE) as client:
+        async with aio.Client(shared_server.grpc, timeout=PATIENCE) as client:
             await client.create("/beside-large")
             writes = [client.set("/beside-large", bytes(size)) for size in (1, 1, 9_000_000, 1, 1)]
             return await asyncio.gather(*writes, return_exceptions=True)
@@ -447,9 +447,9 @@ def test_too_large_call_fails_no_other_one(ensemble):
     assert [getattr(result, "reason", None) for result in asyncio.run(write())] == [None, None, "TOO_LARGE", None, None]
 
 
-def test_transaction_with_too_many_operations_fails_no_other_call(ensemble):
+def test_transaction_with_too_many_operations_fails_no_other_call(shared_server):
     async def write():
-        async with aio.Client(ensemble.addresses, timeout=PATIENCE) as client:
+        async with aio.Client(shared_server.grpc, timeout=PATIENCE) as client:
             await client.create("/beside-long")
             change = client.transaction()
             for _ in range(66_000):

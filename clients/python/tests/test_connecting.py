@@ -49,15 +49,6 @@ def dropping_address():
         yield f"127.0.0.1:{listener.getsockname()[1]}"
 
 
-@pytest.fixture(scope="module")
-def pems(tmp_path_factory):
-    """Files with a certificate for `server.test` and 127.0.0.1, which is its own CA, and with its key."""
-    cert, key = (tmp_path_factory.mktemp("tls") / name for name in ("cert.pem", "key.pem"))
-    request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=DNS:server.test,IP:127.0.0.1"
-    subprocess.run(["openssl", *request.split(), "-out", cert, "-keyout", key], check=True, capture_output=True)
-    return cert, key
-
-
 @pytest.fixture
 def start_tls(start_fake, pems):
     def start(handlers=HANDLERS, *, verifies_clients=False):
@@ -145,14 +136,14 @@ def test_large_messages_pass_through_tls(start_tls, pems):
         assert client.get("a" * 3_000_000).data == b"a" * 3_000_000
 
 
-def test_failures_of_tls_come_with_advice(start_tls, ensemble, pems):
+def test_failures_of_tls_come_with_advice(start_tls, shared_server, pems):
     server = start_tls()
     for address, options, advice in [
         (f"https://{server.address}", {}, "not trusted"),
         (server.address, {"ca": pems[0], "server_name": "other.test"}, "for another name"),
         (server.address, {"ca": b"no certificate"}, "cannot be used"),
         (server.address, {}, "write https://"),
-        (ensemble.addresses[0], {"ca": pems[0]}, "without https://"),
+        (shared_server.grpc, {"ca": pems[0]}, "without https://"),
     ]:
         with pytest.raises(QuorateError, match=f"UNREACHABLE.*{advice}"):
             read(address, **options)
@@ -202,7 +193,7 @@ def test_proxy_with_tls_is_refused(refused_addresses, monkeypatch):
 
 
 @pytest.mark.parametrize("generate", ["genrsa -traditional", "ecparam -genkey -name prime256v1"])
-def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(ensemble, start_raw, pems, tmp_path, generate):
+def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(shared_server, start_raw, pems, tmp_path, generate):
     for command in f"{generate} -out own.key", "req -x509 -key own.key -subj /CN=alice -out own.pem":
         subprocess.run(["openssl", *command.split()], cwd=tmp_path, check=True, capture_output=True)
     cert, key = tmp_path / "own.pem", tmp_path / "own.key"
@@ -211,7 +202,7 @@ def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(ensemble, start_r
     context.set_alpn_protocols(["h2"])
     context.load_cert_chain(*pems)
     context.load_verify_locations(cert)
-    target = Address.parse(ensemble.addresses[0])
+    target = Address.parse(shared_server.grpc)
 
     def serve(accepted):
         front = context.wrap_socket(accepted.dup(), server_side=True)
@@ -223,6 +214,6 @@ def test_keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2(ensemble, start_r
         assert client.exists("/")
 
 
-def test_token_can_be_larger_than_a_frame(ensemble):
-    with Client(ensemble.addresses[0], token="x" * 24 * 1024) as client:
+def test_token_can_be_larger_than_a_frame(shared_server):
+    with Client(shared_server.grpc, token="x" * 24 * 1024) as client:
         assert client.exists("/")

@@ -30,18 +30,21 @@ PACKAGE = Path(__file__).parents[1]
 EXAMPLES = sorted((PACKAGE / "examples").glob("*.py"))
 
 
-@pytest.fixture
-def client(ensemble):
-    with Client(ensemble.addresses) as client:
-        yield client
-
-
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.stem)
-def test_example_runs(example, ensemble):
-    environment = {**os.environ, "QUORATE_SERVER": ",".join(ensemble.addresses)}
+def test_example_runs(example, shared_server):
+    environment = {**os.environ, "QUORATE_SERVER": shared_server.grpc}
     result = subprocess.run([sys.executable, "-W", "error", example], env=environment, capture_output=True, text=True)
     assert (result.returncode, result.stderr) == (0, "")
     assert "fencing token" in result.stdout
+
+
+def test_many_znodes_are_read_together(client):
+    created = client.create("/many", b"1")
+    assert client.get_many(["/many/absent", "/many"]) == {"/many": created}
+    assert client.get_many([]) == {}
+    client.create("/many/hidden", acl=[AclEntry(Permission.WRITE, "world", "anyone")])
+    with pytest.raises(NoAuth):
+        client.get_many(["/many", "/many/hidden"])
 
 
 def test_lock_has_one_holder_at_a_time(client):
@@ -71,9 +74,9 @@ def test_deleted_znode_loses_the_lock(client):
             lock.release()
 
 
-def test_cancelled_contender_leaves_the_queue(ensemble):
+def test_cancelled_contender_leaves_the_queue(shared_server):
     async def cancel():
-        async with aio.Client(ensemble.addresses) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as client, client.session() as session:
             async with session.lock("/cancelled"):
                 waiting = asyncio.ensure_future(wait_for_lock(session))
                 await asyncio.sleep(0.2)
@@ -89,9 +92,9 @@ def test_cancelled_contender_leaves_the_queue(ensemble):
     asyncio.run(cancel())
 
 
-def test_cancelled_release_continues_in_the_background(ensemble):
+def test_cancelled_release_continues_in_the_background(shared_server):
     async def cancel():
-        async with aio.Client(ensemble.addresses) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as client, client.session() as session:
             lock = await session.lock("/released")
             delete, session.delete = session.delete, lambda *_, **__: asyncio.sleep(60)
             releasing = asyncio.ensure_future(lock.release())
@@ -106,7 +109,7 @@ def test_cancelled_release_continues_in_the_background(ensemble):
     asyncio.run(cancel())
 
 
-def test_contender_keeps_its_znode_after_failures(ensemble):
+def test_contender_keeps_its_znode_after_failures(shared_server):
     """The reply to the creation of the znode is lost, and the first attempt to read the znode fails."""
 
     def fail_once(session, name, *, before):
@@ -125,7 +128,7 @@ def test_contender_keeps_its_znode_after_failures(ensemble):
         setattr(session, name, fail)
 
     async def lock():
-        async with aio.Client(ensemble.addresses) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as client, client.session() as session:
             await client.create("/kept", mode="container")
             fail_once(session, "create", before=False)
             fail_once(session, "get", before=True)
@@ -135,8 +138,8 @@ def test_contender_keeps_its_znode_after_failures(ensemble):
     asyncio.run(lock())
 
 
-def test_client_that_fails_fast_keeps_waiting_for_a_deletion(ensemble, monkeypatch):
-    with Client(ensemble.addresses, fail_fast=True) as client:
+def test_client_that_fails_fast_keeps_waiting_for_a_deletion(shared_server, monkeypatch):
+    with Client(shared_server.grpc, fail_fast=True) as client:
         connections, failures = client._core._calls.context.connections, [True]
         connect = connections.get
 
@@ -150,9 +153,9 @@ def test_client_that_fails_fast_keeps_waiting_for_a_deletion(ensemble, monkeypat
         run(wait_until_gone(client._core, "/absent"))
 
 
-def test_lost_leadership_cancels_the_work(ensemble):
+def test_lost_leadership_cancels_the_work(shared_server):
     async def lead():
-        async with aio.Client(ensemble.addresses) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as client, client.session() as session:
             assert await session.lead("/leader", finish) == "done"
             steps = []
 
@@ -207,8 +210,8 @@ def test_refused_instance_is_reported(client):
         client.services("/private").register("search", "host-7")
 
 
-def test_closed_client_has_no_instances(client, ensemble, caplog):
-    with Client(ensemble.addresses) as other:
+def test_closed_client_has_no_instances(client, shared_server, caplog):
+    with Client(shared_server.grpc) as other:
         for number in range(5):
             other.services("/closing").register("search", f"host-{number}")
         other.cache_children("/closing/search")
@@ -263,34 +266,36 @@ def test_closed_watch_ends_its_iteration(client):
         assert list(watch) == []
 
 
-def test_threads_end_with_the_client(ensemble):
+def test_threads_end_with_the_client(shared_server):
     before = threading.active_count()
-    with Client(ensemble.addresses) as client:
+    with Client(shared_server.grpc) as client:
         session = client.session()
         session.create("/ephemeral", mode="ephemeral")
         next(iter(client.watch("/ephemeral", initial=True)))
     eventually(lambda: threading.active_count() <= before)
-    with Client(ensemble.addresses) as client:
+    with Client(shared_server.grpc) as client:
         assert client.exists("/ephemeral") is None, "the session was closed with its client"
 
 
-def test_lost_leader_causes_no_error(own_ensemble):
-    with Client(own_ensemble.addresses) as client, client.session(timeout=4) as session:
+def test_lost_leader_causes_no_error(ensemble):
+    with Client(ensemble.addresses) as client, client.session(timeout=4) as session:
         client.create("/counter", b"0")
         states = session.states()
         assert next(states) == "CONNECTED"
         with client.watch("/counter", data=True) as watch, session.lock("/lock") as lock:
             for number in range(1, 101):
                 if number == 50:
-                    own_ensemble.kill_leader()
+                    ensemble.kill_leader()
                 client.set("/counter", b"%d" % number)
             assert [int(next(watch).data) for _ in range(100)] == list(range(1, 101))
             assert lock.is_held
-            own_ensemble.kill_all()
+            assert 0 < session.remaining <= 4
+            ensemble.kill_all()
             began = time.monotonic()
             while next(states) != "LOST":
                 assert time.monotonic() - began < 4
             assert not lock.is_held
+            assert session.remaining == 0
             assert isinstance(lock.wait_until_lost(), SessionExpired)
             with pytest.raises(QuorateError):
                 lock.release()

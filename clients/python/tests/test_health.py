@@ -14,9 +14,9 @@ def test_start_warns_once_and_fails_with_the_reason_of_its_wait(refused_addresse
     assert caplog.text.count("the cache of /a is not current, trying again error=UNREACHABLE") == 1
 
 
-def test_second_instance_with_the_same_name_is_told(ensemble):
+def test_second_instance_with_the_same_name_is_told(shared_server):
     async def register_twice():
-        async with aio.Client(ensemble.addresses) as client:
+        async with aio.Client(shared_server.grpc) as client:
             services = client.services("/twins")
             async with services.register("web", "a") as first:
                 with pytest.raises(NodeExists, match="its own name"):

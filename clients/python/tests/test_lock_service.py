@@ -22,15 +22,10 @@ def pool():
     pool.shutdown(wait=False)
 
 
-@pytest.fixture
-def client(ensemble):
-    with Client(ensemble.addresses) as client:
-        yield client
-
-
 def test_readers_share_and_do_not_overtake(client, pool):
     with client.session() as session:
         with session.shared_lock("/shared") as first, session.shared_lock("/shared", timeout=0) as second:
+            assert [holder.token for holder in client.lock_holders("/shared")] == [first.token, second.token]
             with session.transaction() as change:
                 change.check(second.path, mzxid=second.token)
             with pytest.raises(Timeout):
@@ -82,9 +77,9 @@ def test_refused_reader_leaves_nothing_behind(client):
         assert session.ephemerals() == []
 
 
-def test_asyncio_cancels_readers_and_follows_leaders(ensemble):
+def test_asyncio_cancels_readers_and_follows_leaders(shared_server):
     async def main():
-        async with aio.Client(ensemble.addresses) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as client, client.session() as session:
             leaders = client.follow_leader("/elected")
             assert await anext(leaders) is None
             async with session.lock("/elected", data=b"host-7") as lock:
@@ -104,9 +99,9 @@ def test_asyncio_cancels_readers_and_follows_leaders(ensemble):
 
 @pytest.mark.usefixtures("in_order")
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP], ids=["dies", "hangs"])
-def test_waiting_and_following_move_to_another_server(own_ensemble, pool, monkeypatch, failure):
+def test_waiting_and_following_move_to_another_server(ensemble, pool, monkeypatch, failure):
     monkeypatch.setattr(leader, "SILENCE_MAX", 0.2)
-    addresses = own_ensemble.addresses
+    addresses = ensemble.addresses
     with Client(addresses[1:]) as other, Client(addresses) as waiter, Client(addresses) as observer:
         lock = other.session().lock("/lock", data=b"first")
         leaders = observer.follow_leader("/lock")
@@ -114,14 +109,14 @@ def test_waiting_and_following_move_to_another_server(own_ensemble, pool, monkey
         following = pool.submit(next, leaders)
         waiting = pool.submit(waiter.session().shared_lock, "/lock")
         eventually(lambda: other.count("/lock") == 2)
-        own_ensemble.send_signal(1, failure)
+        ensemble.send_signal(1, failure)
         try:
             lock.release()
             assert following.result(PATIENCE).token == waiting.result(PATIENCE).token
             assert other.count("/lock") == 1
         finally:
             if failure == signal.SIGSTOP:
-                own_ensemble.kill(1)
+                ensemble.kill(1)
 
 
 def test_following_repeats_no_leader_and_ends_with_the_client(client, pool, monkeypatch):

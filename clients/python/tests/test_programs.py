@@ -25,22 +25,22 @@ def run_program(name, *arguments, is_quiet=True):
     assert not (is_quiet and result.stderr)
 
 
-def test_forked_children_make_their_own_clients(ensemble):
-    run_program("forks.py", ",".join(ensemble.addresses))
+def test_forked_children_make_their_own_clients(shared_server):
+    run_program("forks.py", shared_server.grpc)
 
 
-def test_greenlets_in_forked_children_leave_the_connection_alone(ensemble):
+def test_greenlets_in_forked_children_leave_the_connection_alone(shared_server):
     # `threading` prints a `KeyError` for each inherited greenlet that ends in a child.
-    run_program("forks.py", ",".join(ensemble.addresses), "gevent", is_quiet=False)
+    run_program("forks.py", shared_server.grpc, "gevent", is_quiet=False)
 
 
 @pytest.mark.parametrize("operation", ["get", "set"])
-def test_signal_handler_releases_a_lock_and_closes_the_client(ensemble, operation):
-    run_program("signals.py", ",".join(ensemble.addresses), operation)
+def test_signal_handler_releases_a_lock_and_closes_the_client(shared_server, operation):
+    run_program("signals.py", shared_server.grpc, operation)
 
 
-def test_greenlets_share_a_client(ensemble):
-    run_program("greenlets.py", ",".join(ensemble.addresses))
+def test_greenlets_share_a_client(shared_server):
+    run_program("greenlets.py", shared_server.grpc)
 
 
 def test_sessions_are_closed_at_exit(start_fake):
@@ -84,8 +84,8 @@ def test_handler_that_interrupts_a_wait_ends_in_time_without_replies(start_fake,
     assert durations[0] < 8, "all sessions share one time limit"
 
 
-def test_asyncio_client_outlives_its_event_loop(ensemble):
-    client = aio.Client(ensemble.addresses)
+def test_asyncio_client_outlives_its_event_loop(shared_server):
+    client = aio.Client(shared_server.grpc)
 
     async def give_up():
         connecting = asyncio.ensure_future(client.sync())

@@ -1,4 +1,4 @@
-"""The README contains the examples that `test_ensemble.py` runs."""
+"""The README contains the examples that the other tests run."""
 
 import re
 from pathlib import Path
@@ -8,9 +8,10 @@ import pytest
 from quorate_client.version import VERSION
 
 PACKAGE = Path(__file__).parents[1]
+EXAMPLES = [*sorted((PACKAGE / "examples").glob("*.py")), PACKAGE / "tests/test_service.py"]
 
 
-@pytest.mark.parametrize("example", sorted((PACKAGE / "examples").glob("*.py")), ids=lambda path: path.stem)
+@pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.stem)
 def test_readme_contains_the_example(example):
     _, _, code = example.read_text().partition('"""\n\n')
     assert f"```python\n{code}```" in (PACKAGE / "README.md").read_text()
