@@ -31,6 +31,14 @@ type Config struct {
 	// least a minute before it expires.
 	TokenFunc func(context.Context) (string, error)
 
+	// TokenFile is the path of a file with the token, which is read whenever TokenFunc would be called. While the file
+	// is missing or empty, the last token stays. Token wins over TokenFunc, and TokenFunc over TokenFile.
+	TokenFile string
+
+	// User and Password authenticate the caller for ACLs of the scheme digest, in place of a token. They are sent only
+	// over TLS, or to an address on loopback.
+	User, Password string
+
 	// Tenant chooses the tenant whose znodes the client uses. Default: the tenant in the token, if there is one.
 	Tenant string
 
@@ -61,8 +69,13 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+	if c.TokenFunc == nil && c.TokenFile != "" {
+		c.TokenFunc = tokenFromFile(c.TokenFile)
+	}
 	return c
 }
+
+func (c Config) hasPassword() bool { return c.User != "" || c.Password != "" }
 
 // stallTimeout returns the time without a reply after which the client leaves a server. It is a fraction of the timeout
 // of calls, so that time is left for the other servers.

@@ -3,8 +3,8 @@ package quorate
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
-	"os"
 	"strings"
 )
 
@@ -60,6 +60,17 @@ func (t *TLS) config(host string) (*tls.Config, error) {
 	return config, nil
 }
 
+// check tries the files before the first connection, unless that would use them up.
+func (t *TLS) check() (err error) {
+	if (t.Certificate == "") != (t.Key == "") {
+		return errors.New("set both the client certificate and its key")
+	}
+	if !isPipe(t.CA) && !isPipe(t.Certificate) && !isPipe(t.Key) {
+		_, err = t.config("")
+	}
+	return err
+}
+
 // proxyConfig returns the settings for a connection to an HTTP proxy. Its certificate can be signed by an authority of
 // this system, or by one in CA. The proxy does not get the client's certificate.
 func (t *TLS) proxyConfig(host string) *tls.Config {
@@ -84,7 +95,8 @@ func readPEM(value string) ([]byte, error) {
 	if isPEM(value) {
 		return []byte(value), nil
 	}
-	return os.ReadFile(value)
+	text, err := readText(value)
+	return []byte(text), err
 }
 
 // describePEM returns the path of a file, but not PEM text, which may be a key.

@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"encoding/base64"
 	"log/slog"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ const (
 type authorizer struct {
 	log    *slog.Logger
 	tenant string
+	// isBasic is set if the token is an encoded name and password (RFC 7617).
+	isBasic bool
 	// fetch is the token function; nil for a client without one.
 	fetch func(context.Context) (string, error)
 	// lifetime is canceled when the client is closed.
@@ -54,7 +57,10 @@ func newAuthorizer(lifetime context.Context, config Config) (*authorizer, error)
 		return nil, newError(ErrBadArguments, "%q is not the name of a tenant", config.Tenant)
 	}
 	a := &authorizer{log: config.Logger, tenant: config.Tenant, fetch: config.TokenFunc, lifetime: lifetime}
-	if config.Token != "" {
+	if config.hasPassword() {
+		a.token = base64.StdEncoding.EncodeToString([]byte(config.User + ":" + config.Password))
+		a.isBasic, a.fetch = true, nil
+	} else if config.Token != "" {
 		token, err := parseToken(config.Token)
 		if err != nil {
 			return nil, err
@@ -150,7 +156,7 @@ func (a *authorizer) renew(r *renewal) {
 func (a *authorizer) next(ctx context.Context) (string, *Error) {
 	text, err := a.fetch(ctx)
 	if err != nil {
-		return "", newError(ErrAuthFailed, "the token function failed: %v", err)
+		return "", newError(ErrAuthFailed, "cannot get a token: %v", err)
 	}
 	return parseToken(text)
 }
@@ -172,7 +178,7 @@ func (a *authorizer) forServer(ctx context.Context, server address) (string, *Er
 	token, err := a.forNewCall(ctx)
 	if token != "" && server.isExposed() {
 		return "", newError(ErrAuthFailed,
-			"the token is not sent to %v without TLS: write https:// before the address", server)
+			"a password or token is not sent to %v without TLS: write https:// before the address", server)
 	}
 	return token, err
 }
@@ -180,7 +186,9 @@ func (a *authorizer) forServer(ctx context.Context, server address) (string, *Er
 // authorize returns the context for an RPC, with the token and the tenant.
 func (a *authorizer) authorize(ctx context.Context, token string) context.Context {
 	var pairs []string
-	if token != "" {
+	if a.isBasic {
+		pairs = append(pairs, "authorization", "Basic "+token)
+	} else if token != "" {
 		pairs = append(pairs, "authorization", "Bearer "+token)
 	}
 	if a.tenant != "" {

@@ -3,6 +3,8 @@ package quorate
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -100,4 +102,20 @@ func TestCallIsCancelledDuringWaitForToken(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
+}
+
+func TestLastTokenStaysWhileItsFileIsEmptyOrMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "token")
+		a, _ := newAuthorizer(t.Context(), Config{TokenFile: path}.withDefaults())
+		for _, step := range [][2]string{{"a", "a"}, {"", "a"}, {"missing", "a"}, {"b", "b"}} {
+			if os.WriteFile(path, []byte(step[0]), 0o600); step[0] == "missing" {
+				os.Remove(path)
+			}
+			time.Sleep(tokenAgeMax)
+			if token, err := a.forNewCall(t.Context()); token != step[1] || err != nil {
+				t.Errorf("%q: %q, %v", step[0], token, err)
+			}
+		}
+	})
 }

@@ -32,13 +32,7 @@ type operation struct {
 }
 
 func main() {
-	config := quorate.Config{Addresses: strings.Split(os.Args[1], ",")}
-	if file := os.Getenv("TOKEN_FILE"); file != "" {
-		config.TokenFunc = func(context.Context) (string, error) {
-			token, err := os.ReadFile(file)
-			return string(token), err
-		}
-	}
+	config := quorate.Config{Addresses: strings.Split(os.Args[1], ","), TokenFile: os.Getenv("TOKEN_FILE")}
 	if file := os.Getenv("CA_FILE"); file != "" {
 		config.TLS = &quorate.TLS{CA: file}
 	}
