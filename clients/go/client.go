@@ -12,6 +12,8 @@ import (
 // Concurrent calls take effect in any order. Where the order matters, wait for each call, or use [Client.Transaction].
 type Client struct {
 	znodes
+	// sessionTimeout is that of the sessions of registrations and candidates.
+	sessionTimeout time.Duration
 }
 
 // New creates a client for the servers at these addresses: see [Config]. It returns an error if an address is
@@ -47,7 +49,7 @@ func NewWithConfig(config Config) (*Client, error) {
 		closed:       closed,
 		cancel:       cancel,
 	}
-	return &Client{znodes{core: core, ids: newClientRequestIDs()}}, nil
+	return &Client{znodes{core: core, ids: newClientRequestIDs()}, defaultSessionTimeout}, nil
 }
 
 // Close closes all connections. Calls and watches in progress fail with [ErrClosed]. Close sessions first: otherwise

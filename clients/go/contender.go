@@ -22,6 +22,8 @@ type contender struct {
 	fence Fence
 	// mayExist is set while the znode exists, or the outcome of its creation is unknown.
 	mayExist bool
+	// endsWithSession is set if the owner closes the session when its work has stopped. The znode stays until then.
+	endsWithSession bool
 }
 
 // join creates the znode, at the end of the queue.
@@ -115,6 +117,9 @@ func (c *contender) leave(ctx context.Context) error {
 
 // abandon deletes the znode in the background, because it blocks all later contenders.
 func (c *contender) abandon() {
+	if c.endsWithSession {
+		return
+	}
 	go func() {
 		for failures := 1; ; failures++ {
 			err := c.leave(c.session.running)

@@ -38,9 +38,14 @@ type Lock struct {
 // kazoo's Lock with extra_lock_patterns=["-lock-"].
 func (s *Session) Lock(ctx context.Context, path string, options ...LockOption) (*Lock, error) {
 	c := &contender{session: s, directory: path, prefix: newContenderPrefix()}
-	waiting, cancel := s.whileAlive(ctx)
+	return c.acquire(ctx, holderData(options))
+}
+
+// acquire joins the queue, and waits for the lock.
+func (c *contender) acquire(ctx context.Context, data []byte) (*Lock, error) {
+	waiting, cancel := c.session.whileAlive(ctx)
 	defer cancel()
-	err := c.join(waiting, holderData(options))
+	err := c.join(waiting, data)
 	if err == nil {
 		err = c.wait(waiting)
 	}
@@ -61,7 +66,7 @@ func newLock(ctx context.Context, c *contender) *Lock {
 	return l
 }
 
-// LockOption is an option of [Session.Lock], its variants, and [Session.Lead].
+// LockOption is an option of [Session.Lock], its variants, [Session.Lead] and [Client.Candidate].
 type LockOption struct{ data []byte }
 
 func holderData(options []LockOption) (data []byte) {

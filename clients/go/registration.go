@@ -6,11 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 )
-
-// registrationTimeout is the timeout of the sessions that own the znodes of instances.
-const registrationTimeout = 10 * time.Second
 
 // Registration keeps the znode of an instance of a service. If the znode is deleted or its session has expired, the
 // registration creates it again.
@@ -76,7 +72,7 @@ func (r *Registration) maintain(ctx context.Context, onListed func()) {
 // until a server says that it has ended: after an outage, it still has the znode.
 func (r *Registration) hold(ctx context.Context, onListed func()) (err error) {
 	if r.session == nil || r.session.life.ended() != nil {
-		if r.session, err = r.client.OpenSession(ctx, registrationTimeout); err != nil {
+		if r.session, err = r.client.OpenSession(ctx, r.client.sessionTimeout); err != nil {
 			return err
 		}
 	}

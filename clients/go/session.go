@@ -10,6 +10,9 @@ import (
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
+// defaultSessionTimeout is for the sessions that the library opens by itself.
+const defaultSessionTimeout = 10 * time.Second
+
 // closeTimeout is the time limit for closing a session. A healthy ensemble replies much sooner, and without a reply the
 // session expires.
 const closeTimeout = 2 * time.Second
