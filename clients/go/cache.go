@@ -33,8 +33,11 @@ type CachedZnodes struct {
 
 // CacheChildren copies the children of a znode, which need not exist. It returns when the copy is complete.
 func (c *Client) CacheChildren(ctx context.Context, path string) (*CachedZnodes, error) {
-	isChild := func(other string) bool { return other != path && parentPath(other) == path }
-	return c.cache(ctx, path, &CachedZnodes{includes: isChild}, Recursive())
+	return c.cache(ctx, path, childrenOf(path), Recursive())
+}
+
+func childrenOf(path string) *CachedZnodes {
+	return &CachedZnodes{includes: func(other string) bool { return other != path && parentPath(other) == path }}
 }
 
 // CacheTree copies a znode, which need not exist, and its descendants. It returns when the copy is complete.
@@ -45,28 +48,35 @@ func (c *Client) CacheTree(ctx context.Context, path string) (*CachedZnodes, err
 // cache follows the znodes in the background, and returns when the copy is complete.
 func (c *Client) cache(ctx context.Context, path string, copied *CachedZnodes,
 	options ...WatchOption) (*CachedZnodes, error) {
-	request := watchRequest(path, append(options, Initial(), WithData()))
-	complete := make(chan struct{})
-	copied.changed = complete
-	// The copy outlives the context of this call, but has its values.
-	following, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	copied.stop, copied.health = stop, newHealth(c.log, "cache", path)
-	copied.health.rules = c.cacheStart
-	go func() {
-		err := copied.health.keep(following, noError, func() error { return copied.follow(following, c, request) })
-		copied.update(func() { copied.err = err })
-	}()
 	select {
-	case <-complete:
+	case <-copied.start(ctx, c, path, noError, options...):
 		if err := copied.Err(); err != nil {
-			stop(nil)
+			copied.stop(nil)
 			return nil, err
 		}
 		return copied, nil
 	case <-ctx.Done():
-		stop(nil)
+		copied.stop(nil)
 		return nil, c.pool.calls.contextError(ctx, "the cached copy is not complete yet")
 	}
+}
+
+// start follows the znodes in the background. Its result is closed when the copy is complete, or at the first error.
+// That error is final unless canStart accepts it.
+func (c *CachedZnodes) start(ctx context.Context, client *Client, path string, canStart func(error) bool,
+	options ...WatchOption) <-chan struct{} {
+	request := watchRequest(path, append(options, Initial(), WithData()))
+	complete := make(chan struct{})
+	c.changed = complete
+	// The copy outlives the context of this call, but has its values.
+	following, stop := context.WithCancelCause(context.WithoutCancel(ctx))
+	c.stop, c.health = stop, newHealth(client.log, "cache", path)
+	c.health.rules = client.cacheStart
+	go func() {
+		err := c.health.keep(following, canStart, func() error { return c.follow(following, client, request) })
+		c.update(func() { c.err = err })
+	}()
+	return complete
 }
 
 // Get returns a znode by its path, and whether it exists.

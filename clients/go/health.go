@@ -69,6 +69,13 @@ func (h *Health) Stale() *Stale {
 	return h.stale
 }
 
+// next returns the result of Stale, and a channel that is closed when its reason changes.
+func (h *Health) next() (*Stale, <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.stale, h.changed
+}
+
 // States returns the result of [Health.Stale], then each new one, until the consumer or the context has ended. A slow
 // reader gets only the latest.
 func (h *Health) States(ctx context.Context) iter.Seq[*Stale] {

@@ -1,8 +1,13 @@
 package quorate
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"net"
 	"path"
+	"strconv"
+	"strings"
 	"sync/atomic"
 )
 
@@ -50,6 +55,28 @@ type Instance struct {
 
 // Address returns the data as text.
 func (i Instance) Address() string { return string(i.Data) }
+
+// hostPort returns the address in data that is host:port, a URL or Curator's JSON; empty for a disabled instance.
+func (i Instance) hostPort() (hostPort string, isUsable bool) {
+	var curator struct {
+		Address       string
+		Port, SSLPort int
+		Enabled       *bool
+	}
+	text := strings.TrimSpace(string(i.Data))
+	if json.Unmarshal(i.Data, &curator) == nil {
+		if curator.Enabled != nil && !*curator.Enabled {
+			return "", true
+		}
+		port := cmp.Or(curator.Port, curator.SSLPort)
+		text = net.JoinHostPort(strings.Trim(curator.Address, "[]"), strconv.Itoa(port))
+	} else if _, rest, hasScheme := strings.Cut(text, "://"); hasScheme {
+		text = rest
+	}
+	parsed, err := parseAddress(text, false)
+	isHost := isGraphic(text) && !strings.ContainsAny(parsed.hostPort, `/@,="{`)
+	return parsed.hostPort, err == nil && isHost && !strings.HasSuffix(parsed.hostPort, ":0")
+}
 
 // Instances is the list of the instances of a service. An instance that has failed is listed until its session expires,
 // so callers have to handle instances that do not respond.
