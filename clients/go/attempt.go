@@ -76,7 +76,7 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 	if invalid != nil {
 		return false, newError(ErrBadArguments, "the request cannot be encoded: %v", invalid)
 	}
-	if _, hasMetadata := metadata.FromOutgoingContext(ctx); hasMetadata {
+	if _, hasMetadata := metadata.FromOutgoingContext(ctx); hasMetadata || operation.result == nil {
 		// Only a unary RPC has metadata of its own.
 		return false, errNoChannel
 	}

@@ -83,6 +83,9 @@ func (f *fakeServer) endAfterOperations(count int, end func() error) {
 
 func TestEachOperationHasTheSameFieldAsItsResult(t *testing.T) {
 	for request, operation := range operations {
+		if operation.result == nil {
+			continue // only a unary RPC
+		}
 		name := string(operation.result.Message().Name())
 		if strings.TrimSuffix(name, "Response") != strings.TrimSuffix(string(request.Name()), "Request") {
 			t.Errorf("%s: %s", request.Name(), name)

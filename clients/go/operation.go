@@ -19,32 +19,32 @@ type response interface {
 // operation tells how requests of one type travel: on a Channel, and as a unary RPC.
 type operation struct {
 	// result is the field of the result in ChannelReply. The request has the same number in ChannelOperation.
+	// It is nil if Channels lack the operation.
 	result protoreflect.FieldDescriptor
 	// method is the full name of the RPC.
 	method string
 }
 
-// operations has the operation for each type of request that has both a field in ChannelOperation and an RPC.
+// operations has the operation for each type of request that has an RPC.
 var operations = describeOperations()
 
 func describeOperations() map[protoreflect.MessageDescriptor]operation {
-	methods := make(map[protoreflect.MessageDescriptor]string)
+	described := make(map[protoreflect.MessageDescriptor]operation)
 	for _, service := range []protoreflect.ServiceDescriptor{
 		quoratepb.File_quorate_v1_znode_proto.Services().ByName("ZnodeService"),
 		quoratepb.File_quorate_v1_session_proto.Services().ByName("SessionService"),
 	} {
 		for i := range service.Methods().Len() {
 			method := service.Methods().Get(i)
-			methods[method.Input()] = fmt.Sprintf("/%s/%s", service.FullName(), method.Name())
+			described[method.Input()] = operation{method: fmt.Sprintf("/%s/%s", service.FullName(), method.Name())}
 		}
 	}
 	requests := new(quoratepb.ChannelOperation).ProtoReflect().Descriptor().Fields()
 	results := new(quoratepb.ChannelReply).ProtoReflect().Descriptor().Fields()
-	described := make(map[protoreflect.MessageDescriptor]operation)
 	for i := range requests.Len() {
 		field := requests.Get(i)
-		if method, hasRPC := methods[field.Message()]; hasRPC {
-			described[field.Message()] = operation{results.ByNumber(field.Number()), method}
+		if unary, hasRPC := described[field.Message()]; hasRPC {
+			described[field.Message()] = operation{results.ByNumber(field.Number()), unary.method}
 		}
 	}
 	return described
@@ -54,8 +54,11 @@ func operationOf(request proto.Message) operation {
 	return operations[request.ProtoReflect().Descriptor()]
 }
 
-// encode returns a request as a field of ChannelOperation.
+// encode returns a request as a field of ChannelOperation, or by itself if there is no such field.
 func (o operation) encode(request proto.Message) ([]byte, error) {
+	if o.result == nil {
+		return proto.Marshal(request)
+	}
 	size := proto.Size(request)
 	field := make([]byte, 0, overheadBytesMax+size)
 	field = protowire.AppendVarint(protowire.AppendTag(field, o.result.Number(), protowire.BytesType), uint64(size))

@@ -32,6 +32,13 @@ func (z *znodes) Count(ctx context.Context, path string, options ...ReadOption) 
 	return int(reply.GetCount()), err
 }
 
+// Size measures a subtree, and lists the 20 children whose subtrees are the biggest.
+func (z *znodes) Size(ctx context.Context, path string, options ...ReadOption) (*quoratepb.GetSizeResponse, error) {
+	request := &quoratepb.GetSizeRequest{Path: path, Options: readOptions(options)}
+	reply := &quoratepb.GetSizeResponse{}
+	return reply, z.read(ctx, request, &request.Options, reply)
+}
+
 // Sync waits until the server has applied all txns that were committed before the call.
 func (z *znodes) Sync(ctx context.Context) error {
 	request, reply := &quoratepb.SyncRequest{}, &quoratepb.SyncResponse{}

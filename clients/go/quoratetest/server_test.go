@@ -1,0 +1,87 @@
+// Tests of how a server starts and ends. They run a test in a process of its own, which can fail or be killed.
+
+package quoratetest
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestMain(m *testing.M) {
+	if _, err := Program(); err != nil && os.Getenv("QUORATE_BIN") == "" {
+		fmt.Println("skipped:", err)
+		return
+	}
+	m.Run()
+}
+
+// TestChild has a server until its input ends, if child has started it.
+func TestChild(t *testing.T) {
+	if flags, isChild := os.LookupEnv("CHILD_FLAGS"); isChild {
+		if limit, err := time.ParseDuration(os.Getenv("CHILD_PATIENCE")); err == nil {
+			patience = limit
+		}
+		server := Start(t, strings.Fields(flags)...)
+		fmt.Println(server.GRPC, server.HTTP, server.ZooKeeper)
+		io.Copy(io.Discard, os.Stdin)
+	}
+}
+
+func child(t *testing.T, variables ...string) *exec.Cmd {
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestChild$")
+	command.Env = append(append(os.Environ(), "CHILD_FLAGS="), variables...)
+	return command
+}
+
+func TestKilledTestLeavesNoServer(t *testing.T) {
+	command := child(t)
+	_, err := command.StdinPipe()
+	check(t, err)
+	output, err := command.StdoutPipe()
+	check(t, err)
+	check(t, command.Start())
+	var addresses [3]string
+	_, err = fmt.Fscanln(output, &addresses[0], &addresses[1], &addresses[2])
+	check(t, err)
+	listening := func() (count int) {
+		for _, address := range addresses {
+			if socket, err := net.Dial("tcp", address); err == nil {
+				socket.Close()
+				count++
+			}
+		}
+		return count
+	}
+	if listening() != 3 {
+		t.Errorf("not ready: %v", addresses)
+	}
+	check(t, command.Process.Kill())
+	command.Wait()
+	for killedAt := time.Now(); listening() > 0; time.Sleep(10 * time.Millisecond) {
+		if time.Since(killedAt) > patience {
+			t.Fatal("the server still runs")
+		}
+	}
+}
+
+func TestFailedStartSaysWhy(t *testing.T) {
+	silent := filepath.Join(t.TempDir(), "silent")
+	check(t, os.WriteFile(silent, []byte("#!/bin/sh\ncat\n"), 0o700))
+	for expected, variables := range map[string][]string{
+		"set QUORATE_BIN":          {"QUORATE_BIN=" + silent + "-missing"},
+		"unexpected argument":      {"CHILD_FLAGS=--nonsense"},
+		"no addresses within 50ms": {"QUORATE_BIN=" + silent, "CHILD_PATIENCE=50ms"},
+	} {
+		output, err := child(t, variables...).CombinedOutput()
+		if err == nil || !strings.Contains(string(output), expected) {
+			t.Errorf("%v: %v: %s", variables, err, output)
+		}
+	}
+}
