@@ -15,6 +15,7 @@ import (
 
 	quorate "github.com/quorate/quorate/clients/go"
 	"github.com/quorate/quorate/clients/go/quoratepb"
+	"github.com/quorate/quorate/clients/go/quoratetest"
 )
 
 // ensemble has the servers that a test has started.
@@ -24,19 +25,32 @@ type server struct {
 	ID      uint32 `json:"server_id"`
 	Process int    `json:"pid"`
 	Address string `json:"grpc"`
+	// parent starts the servers that have ended again when it gets SIGUSR1.
+	parent *os.Process
 }
 
-// startEnsemble starts servers, which end with the test. It skips the test if QUORATE_BIN, the path of Quorate's
-// program, is not set.
-func startEnsemble(t *testing.T, servers int, options ...string) ensemble {
+// program returns the path of Quorate's program. It skips the test if the program is neither named nor installed.
+func program(t *testing.T) string {
 	t.Helper()
-	program := os.Getenv("QUORATE_BIN")
-	if program == "" {
-		t.Skip("QUORATE_BIN is not set to the path of Quorate's program")
+	path, err := quoratetest.Program()
+	if err != nil && os.Getenv("QUORATE_BIN") == "" {
+		t.Skip(err)
 	}
-	arguments := []string{"dev-cluster", "--servers", strconv.Itoa(servers), "--base-port", "0",
-		"--data-dir", t.TempDir(), "--print-addresses", "json", "--"}
-	command := exec.Command(program, append(arguments, options...)...)
+	check(t, err)
+	return path
+}
+
+func startServer(t *testing.T, flags ...string) *quoratetest.Server {
+	t.Helper()
+	program(t)
+	return quoratetest.Start(t, flags...)
+}
+
+// startEnsemble starts servers, which end with the test.
+func startEnsemble(t *testing.T, servers int) ensemble {
+	t.Helper()
+	command := exec.Command(program(t), "dev-cluster", "--servers", strconv.Itoa(servers), "--base-port", "0",
+		"--data-dir", t.TempDir(), "--print-addresses", "json")
 	output, err := command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +65,9 @@ func startEnsemble(t *testing.T, servers int, options ...string) ensemble {
 	var started ensemble
 	if err := json.NewDecoder(output).Decode(&started); err != nil {
 		t.Fatalf("the servers do not start: %v", err)
+	}
+	for i := range started {
+		started[i].parent = command.Process
 	}
 	return started
 }
@@ -114,6 +131,25 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+// receive returns the next value of a channel.
+func receive[T any](t *testing.T, values <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-values:
+	case <-time.After(30 * time.Second):
+		t.Fatal("nothing was received")
+	}
+	return value
+}
+
+// waitUntil is for conditions whose change nothing signals.
+func waitUntil(t *testing.T, condition func() bool) {
+	t.Helper()
+	for ctx := within(t, 30*time.Second); !condition(); time.Sleep(10 * time.Millisecond) {
+		check(t, ctx.Err())
+	}
 }
 
 func check(t *testing.T, err error) {

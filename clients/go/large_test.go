@@ -11,7 +11,7 @@ import (
 )
 
 func TestLargeCallsPassAndATooLargeOneFailsAlone(t *testing.T) {
-	client, ctx := startEnsemble(t, 1).connect(t), within(t, time.Minute)
+	client, ctx := startServer(t).Client(t), within(t, time.Minute)
 	data := bytes.Repeat([]byte("large"), 200_000)
 	var writes sync.WaitGroup
 	writes.Go(func() {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestLockService(t *testing.T) {
-	servers := startEnsemble(t, 1)
+	server := startServer(t)
 	for name, test := range map[string]func(*testing.T, *quorate.Client){
 		"try takes only a free lock":        testTryLock,
 		"readers share and do not overtake": testSharedLock,
@@ -23,7 +23,7 @@ func TestLockService(t *testing.T) {
 		"refusal has its reason":            testRefusedLock,
 		"leaders are followed":              testFollowLeader,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, servers.connect(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.Client(t)) })
 	}
 }
 

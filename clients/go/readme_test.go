@@ -17,7 +17,7 @@ func TestReadme(t *testing.T) {
 	if !strings.Contains(string(readme), "```go\n"+string(example)+"```\n") {
 		t.Error("README.md does not contain example/main.go")
 	}
-	servers := startEnsemble(t, 1)
+	server := startServer(t)
 	client, err := filepath.Abs(".")
 	check(t, err)
 	dir := t.TempDir()
@@ -27,7 +27,7 @@ func TestReadme(t *testing.T) {
 		{"mod", "edit", "-require", "github.com/quorate/quorate/clients/go@v0.0.0",
 			"-replace", "github.com/quorate/quorate/clients/go=" + client},
 		{"mod", "tidy"},
-		{"run", ".", servers[0].Address},
+		{"run", ".", server.GRPC},
 	} {
 		command := exec.Command("go", arguments...)
 		command.Dir = dir

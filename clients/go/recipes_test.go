@@ -14,7 +14,7 @@ import (
 )
 
 func TestRecipes(t *testing.T) {
-	servers := startEnsemble(t, 1)
+	server := startServer(t)
 	for name, test := range map[string]func(*testing.T, *quorate.Client){
 		"sessions hold the lock one after another": testLockOrder,
 		"cancelled wait leaves the queue":          testCancelledWait,
@@ -29,7 +29,7 @@ func TestRecipes(t *testing.T) {
 		"no update is lost":                        testUpdate,
 		"session reports its states":               testSessionStates,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, servers.connect(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.Client(t)) })
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -29,8 +28,6 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	mint := []string{"token", "mint", "--key", "local.key", "--subject"}
 	operator := s.run(t, append(mint, "olga", "--scope", "super,cluster:admin,cluster:read")...)
 	ctx, tls := within(t, 30*time.Second), &quorate.TLS{CA: filepath.Join(s.dir, "cert.pem")}
-	// Returns when the server has started.
-	check(t, s.connect(t, quorate.Config{TLS: tls, Token: operator}).Sync(ctx))
 	t.Setenv("QUORATE_TOKEN", operator)
 	s.run(t, "--server", s.address, "--ca", "cert.pem", "tenant", "create", "shop")
 	// With these roles, the token is larger than a frame of HTTP/2.
@@ -111,29 +108,19 @@ type secureServer struct {
 // startSecureServer starts a server with TLS and an auth file. It ends with the test.
 func startSecureServer(t *testing.T) *secureServer {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	hostPort := listener.Addr().String()
-	listener.Close()
-	s := &secureServer{os.Getenv("QUORATE_BIN"), t.TempDir(), "https://" + hostPort}
-	if s.program == "" {
-		t.Skip("QUORATE_BIN is not set to the path of Quorate's program")
-	}
+	s := &secureServer{program: program(t), dir: t.TempDir()}
 	writeCertificate(t, s.dir)
 	s.run(t, "token", "keygen", "local")
 	auth := "[issuer.local]\nkeys = \"local.pub\"\ntenant_claim = \"/tenant\"\n" +
 		"scopes = [\"znode:read\", \"znode:write\", \"cluster:read\", \"cluster:admin\", \"super\"]\n"
 	check(t, os.WriteFile(filepath.Join(s.dir, "auth.toml"), []byte(auth), 0o600))
-	command := exec.Command(s.program, "serve", "--http", "127.0.0.1:0", "--grpc", hostPort, "--zookeeper", "none",
-		"--tls-cert", "cert.pem", "--tls-key", "key.pem", "--auth", "auth.toml")
-	command.Dir = s.dir
-	check(t, command.Start())
-	t.Cleanup(func() {
-		command.Process.Signal(syscall.SIGTERM)
-		command.Wait()
-	})
+	server := startServer(t, "--zookeeper", "none", "--auth", s.file("auth.toml"),
+		"--tls-cert", s.file("cert.pem"), "--tls-key", s.file("key.pem"))
+	s.address = "https://" + server.GRPC
 	return s
 }
+
+func (s *secureServer) file(name string) string { return filepath.Join(s.dir, name) }
 
 // run runs Quorate's program in the directory of the server, and returns its output.
 func (s *secureServer) run(t *testing.T, arguments ...string) string {
