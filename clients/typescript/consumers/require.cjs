@@ -14,6 +14,7 @@ async function main() {
     assert.equal(error.reason, "NO_NODE");
     assert.ok(error instanceof QuorateError && error instanceof imported.QuorateError);
   }
+  assert.throws(() => require.resolve("@grpc/grpc-js"), "only users of the resolver install grpc-js");
   class OwnError extends QuorateError {}
   assert.ok(new OwnError("CLOSED", "") instanceof OwnError && !(new QuorateError("CLOSED", "") instanceof OwnError));
   assert.ok(!(new Error("") instanceof QuorateError));

@@ -1,6 +1,7 @@
 // TypeScript for Node.js, which is only compiled.
 
 import { Client, QuorateError, type Reason } from "@quorate/client";
+export { startServer } from "@quorate/client/testing";
 
 export async function lockedVersion(client: Client): Promise<number | Reason> {
   try {

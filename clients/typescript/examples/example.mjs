@@ -1,6 +1,6 @@
 import { Client, QuorateError } from "@quorate/client";
 
-const client = new Client(process.env.QUORATE_SERVER); // default: 127.0.0.1:7181
+const client = Client.fromEnv(); // QUORATE_SERVER, by default 127.0.0.1:7181
 await client.create("/config/limit", "100", { parents: true });
 const limit = await client.get("/config/limit");
 await client.set("/config/limit", "200", { mzxid: limit.stat.mzxid }); // only if it has not changed since

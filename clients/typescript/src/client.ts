@@ -65,6 +65,17 @@ export class ZnodeClient {
     return fromWireZnode(path, await this.calls.read(method.get, { path }, options));
   }
 
+  /** Reads up to 4,096 znodes with 1 MiB in all, as of one moment. A znode that does not exist is undefined. */
+  async getMany(paths: readonly string[], options?: ReadOptions): Promise<(Znode | undefined)[]> {
+    const operations = paths.map((path) => ({ operation: { case: "get" as const, value: { path } } }));
+    const { results } = await this.calls.read(method.multiRead, { operations }, options);
+    return results.map(({ result }, operation) => {
+      const hasFailed = result.case === "error" && result.value.reason !== ErrorReason.NO_NODE;
+      if (hasFailed) throw errorOfMessage(result.value, { operation });
+      return result.case === "get" ? fromWireZnode(paths[operation]!, result.value) : undefined;
+    });
+  }
+
   /** Returns the stat of a znode; undefined if the znode does not exist. */
   async exists(path: string, options?: ReadOptions): Promise<Stat | undefined> {
     const { stat } = await this.calls.read(method.exists, { path }, options);

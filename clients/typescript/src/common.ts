@@ -7,7 +7,7 @@
 export type { ChildrenOptions, CreateOptions, DeleteOptions, SetOptions, TreeOptions, ZnodeClient } from "./client.js";
 export { QuorateError, type Reason } from "./errors.js";
 export type { Health, Stale, StartOptions } from "./health.js";
-export type { CallOptions, ClientOptions, Logger, ReadOptions, TokenSource } from "./options.js";
+export type { CallOptions, ClientOptions, Logger, Login, ReadOptions, TokenSource } from "./options.js";
 export type { Cache, CacheOptions } from "./recipes/cache.js";
 export type { Leader, Leaders } from "./recipes/leader.js";
 export type { Change } from "./recipes/update.js";

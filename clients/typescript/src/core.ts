@@ -52,7 +52,7 @@ export class Core {
     this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess };
     this.logger = logger;
     this.freshness = new Freshness(logger);
-    this.credentials = new Credentials(token, tenant, logger);
+    this.credentials = new Credentials(token, tenant, logger, options.login);
     this.openWatch = openWatch;
     const { freshness, stallTimeoutMs } = this;
     this.pool = new ConnectionPool({ addresses: shuffled(parsed), dial, freshness, stallTimeoutMs, logger });

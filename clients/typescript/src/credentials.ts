@@ -1,9 +1,11 @@
-// Credentials: the token that authenticates the caller, and the chosen tenant.
+// Credentials: the token or password that authenticates the caller, and the chosen tenant.
+
+import { base64Encode } from "@bufbuild/protobuf/wire";
 
 import { sleep, unlessAborted } from "./abort.js";
 import type { Address } from "./address.js";
 import { hasReason, QuorateError } from "./errors.js";
-import type { Logger, TokenSource } from "./options.js";
+import type { Logger, Login, TokenSource } from "./options.js";
 
 /** Interval at which a token function is called again. */
 const RENEWAL_INTERVAL_MS = 60_000;
@@ -16,6 +18,7 @@ type AuthorizedCall<T> = (headers: Record<string, string>, token: string | undef
 
 export class Credentials {
   readonly #source?: string | TokenSource;
+  readonly #scheme: "Bearer" | "Basic" = "Bearer";
   /** The last call of the token function. */
   #lastRead?: { token: Promise<string>; readAt: number };
   /** The newest token that the function has returned. */
@@ -25,11 +28,15 @@ export class Credentials {
     token: string | TokenSource | undefined,
     private readonly tenant: string | undefined,
     private readonly logger?: Logger,
+    login?: Login,
   ) {
-    this.#source = typeof token === "string" ? parseToken(token) : token;
-    if (tenant !== undefined && !/^[!-~]+$/.test(tenant)) {
-      throw new QuorateError("BAD_ARGUMENTS", `${JSON.stringify(tenant)} is not the name of a tenant`);
+    if (login) {
+      this.#scheme = "Basic";
+      this.#source = base64Encode(new TextEncoder().encode(`${login.name}:${login.password}`));
+    } else {
+      this.#source = typeof token === "string" ? parseToken(token) : token;
     }
+    if (tenant !== undefined) checkTenant(tenant);
   }
 
   /** Whether calls wait for the first token, which the token function has not returned yet. */
@@ -118,7 +125,7 @@ export class Credentials {
   /** Returns the headers for a token and the tenant. */
   headers(token: string | undefined): Record<string, string> {
     return {
-      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+      ...(token !== undefined && { authorization: `${this.#scheme} ${token}` }),
       ...(this.tenant !== undefined && { "quorate-tenant": this.tenant }),
     };
   }
@@ -140,8 +147,14 @@ export function exposureOf(token: string | undefined, address: Address): Quorate
   return new QuorateError("AUTH_FAILED", `the token is not sent to ${address.text} without TLS: ${advice}`);
 }
 
+/** Returns the name. Throws if no header can carry it. */
+export function checkTenant(name: string): string {
+  if (/^[!-~]+$/.test(name)) return name;
+  throw new QuorateError("BAD_ARGUMENTS", `${JSON.stringify(name)} is not the name of a tenant`);
+}
+
 /** Returns a token without the white space around it. Throws if no server would accept the token. */
-function parseToken(text: string): string {
+export function parseToken(text: string): string {
   const invalid = (problem: string) => new QuorateError("AUTH_FAILED", problem, { reasonName: "TOKEN_REFUSED" });
   if (typeof text !== "string") throw invalid("the token is not text");
   const token = text.trim();

@@ -6,6 +6,12 @@
  */
 export type TokenSource = () => string | Promise<string>;
 
+/** A name and a password, which authenticate the caller for ACLs of the scheme `digest`. */
+export interface Login {
+  name: string;
+  password: string;
+}
+
 /** Receives messages about events that no call reports. `console` is one. */
 export type Logger = Pick<Console, "debug" | "warn">;
 
@@ -13,6 +19,8 @@ export type Logger = Pick<Console, "debug" | "warn">;
 export interface ClientOptions {
   /** Bearer token that authenticates the caller. It is sent only over TLS, or to loopback addresses. */
   token?: string | TokenSource;
+  /** Takes the place of `token`, and is sent under the same conditions. */
+  login?: Login;
   /** Name of the tenant whose znodes the calls use. Default: the tenant in the token, if there is one. */
   tenant?: string;
   /** Time limit of calls that set none, in ms. Default: 10,000. */

@@ -3,6 +3,8 @@
 import { readFile } from "node:fs/promises";
 import type { SecureContextOptions } from "node:tls";
 
+import { decodeText } from "./text.js";
+
 /**
  * TLS settings. Certificates and keys are PEM texts, or paths of PEM files, which are read again for each connection.
  * So files can be replaced while the client runs.
@@ -25,7 +27,7 @@ export async function readTlsOptions({ ca, cert, key }: TlsOptions): Promise<Sec
 }
 
 async function readPem(source: string | undefined): Promise<string | undefined> {
-  return source === undefined || source.includes("-----BEGIN ") ? source : readFile(source, "utf8");
+  return source === undefined || source.includes("-----BEGIN ") ? source : decodeText(await readFile(source));
 }
 
 const UNKNOWN_AUTHORITY = "the server's certificate is signed by an unknown authority: set `tls.ca`";

@@ -2,11 +2,10 @@
 // described in `docs/developing/client-libraries.md`.
 
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Client, type Health, QuorateError } from "@quorate/client";
+import { Client, type Health, QuorateError, tokenFile } from "@quorate/client";
 
 import { stringify } from "./json.js";
 
@@ -35,7 +34,7 @@ const HOLD_TIME_MS = 50;
 
 const { TOKEN_FILE, CA_FILE, START_OPTIONS } = process.env;
 const client = new Client(process.argv[2], {
-  token: TOKEN_FILE ? () => readFile(TOKEN_FILE, "utf8") : undefined,
+  token: TOKEN_FILE ? tokenFile(TOKEN_FILE) : undefined,
   tls: CA_FILE ? { ca: CA_FILE } : undefined,
   allowStaleStart: Boolean(START_OPTIONS),
   requireAccess: Boolean(START_OPTIONS),

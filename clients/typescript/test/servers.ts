@@ -1,4 +1,4 @@
-// Servers for tests: real processes, on free ports of this host, with a directory of their own.
+// What tests need besides `startServer`: ensembles, links that break, files and variables.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const program = process.env.QUORATE_BIN;
 
@@ -17,35 +18,17 @@ export const needsServer = {
   timeout: 60_000,
 };
 
-/** Addresses of a server. */
-export interface ServerAddresses {
+/** Addresses, id and process of a server of an ensemble. */
+export interface Member {
   http: string;
   grpc: string;
-}
-
-/** Address, id and process of a server of an ensemble. */
-export interface Member extends ServerAddresses {
   server_id: number;
   pid: number;
 }
 
-/** Running servers. */
-export interface Servers<A> {
-  addresses: A;
-  /** The directory of their data, and of files that the test adds. */
-  home: string;
+export interface Ensemble {
+  addresses: Member[];
   stop(): Promise<void>;
-}
-
-/** Starts a single server. `args` are further options of `quorate serve`. */
-export function startServer(args: string[] = [], home = newHome()): Promise<Servers<ServerAddresses>> {
-  const listeners = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--zookeeper", "none"];
-  return start(["serve", "--data-dir", "data", "--stop-with-stdin", ...listeners, ...args], home);
-}
-
-/** Starts three servers. */
-export function startEnsemble(): Promise<Servers<Member[]>> {
-  return start(["dev-cluster", "--data-dir", "data", "--base-port", "0"], newHome());
 }
 
 /** Kills the leader of an ensemble. */
@@ -63,19 +46,20 @@ export function splice(socket: Socket, address: string): void {
   socket.on("error", end).on("close", end).pipe(onward).on("error", end).on("close", end).pipe(socket);
 }
 
-/** Forwards connections from a free port of `host` to a server, until the end of the test. */
-export async function forward(context: TestContext, address: string, host = "127.0.0.1") {
+/** Forwards connections from a free port of `host` to a server, until the end of the test. Without one, ends them. */
+export async function forward(context: TestContext, address: string | undefined, host = "127.0.0.1") {
   const sockets: Socket[] = [];
   const listener = createServer((socket) => {
     sockets.push(socket);
-    splice(socket, address);
+    if (address) splice(socket, address);
+    else socket.destroy();
   });
   await once(listener.listen(0, host), "listening");
   context.after(() => void listener.close());
   return {
     port: (listener.address() as AddressInfo).port,
     /** Breaks all connections, and forwards new ones to another server. */
-    switchTo(other: string) {
+    switchTo(other: string | undefined) {
       address = other;
       for (const socket of sockets) socket.destroy();
     },
@@ -86,7 +70,31 @@ export function newHome(): string {
   return mkdtempSync(join(tmpdir(), "quorate-typescript-"));
 }
 
-async function start<A>(args: string[], home: string): Promise<Servers<A>> {
+/** Returns a directory that is removed after the test. */
+export function scratch(context: TestContext): string {
+  const home = newHome();
+  context.after(() => rmSync(home, { recursive: true }));
+  return home;
+}
+
+/** Until the end of the test, these are the only variables. */
+export function setEnvironment(context: TestContext, variables: NodeJS.ProcessEnv): void {
+  const { env } = process;
+  process.env = variables;
+  context.after(() => void (process.env = env));
+}
+
+/** Waits for a condition that no event announces. */
+export async function until(condition: () => unknown): Promise<void> {
+  for (const deadline = performance.now() + 40_000; !(await condition()); await sleep(10)) {
+    if (performance.now() > deadline) throw new Error(`still false: ${String(condition)}`);
+  }
+}
+
+/** Starts three servers. */
+export async function startEnsemble(): Promise<Ensemble> {
+  const args = ["dev-cluster", "--data-dir", "data", "--base-port", "0"];
+  const home = newHome();
   const log = openSync(join(home, "log"), "a");
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
   env.QUORATE_THREADS = "3";
@@ -99,8 +107,7 @@ async function start<A>(args: string[], home: string): Promise<Servers<A>> {
   const { value: line } = (await lines.next()) as IteratorResult<string, undefined>;
   if (line === undefined) throw new Error(`the server has stopped:\n${readFileSync(join(home, "log"), "utf8")}`);
   return {
-    addresses: JSON.parse(line) as A,
-    home,
+    addresses: JSON.parse(line) as Member[],
     async stop() {
       child.kill("SIGTERM");
       await exit;

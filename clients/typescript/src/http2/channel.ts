@@ -61,6 +61,9 @@ const FIELDS = new Map(ChannelOperationSchema.fields.map((field) => [field.messa
 
 const fieldOf = ({ call }: Attempt) => FIELDS.get(call.method.input)!;
 
+/** Whether Channels have an operation for this call. */
+export const fitsChannel = ({ call }: Attempt): boolean => FIELDS.has(call.method.input);
+
 const isLarge = ({ call }: Attempt) => call.message.length > SHARED_BYTES_MAX;
 
 export class Channel {

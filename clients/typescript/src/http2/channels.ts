@@ -7,7 +7,7 @@ import type { Attempt } from "../attempt.js";
 import type { Freshness } from "../freshness.js";
 import { SessionService } from "../proto/quorate/v1/session_pb.js";
 import type { CallKind } from "../transport.js";
-import { Channel, type ChannelOwner } from "./channel.js";
+import { Channel, type ChannelOwner, fitsChannel } from "./channel.js";
 import type { GrpcSession } from "./session.js";
 
 /** Minimum time between two probes while calls are unary. A proxy rarely changes, and may log each failed probe. */
@@ -28,6 +28,7 @@ export class Channels implements ChannelOwner {
   }
 
   send(attempt: Attempt): void {
+    if (!fitsChannel(attempt)) return this.session.unary(attempt);
     if (this.#probeAt === undefined) return this.#channelFor(attempt)?.send(attempt);
     this.session.unary(attempt);
     if (attempt.startedAt < this.#probeAt || !this.isOpen()) return;

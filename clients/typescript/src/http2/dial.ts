@@ -102,8 +102,9 @@ async function start(address: Address, tcp: Socket, signal: AbortSignal, options
 async function startTls(socket: Socket, host: string, signal: AbortSignal, given: TlsOptions = {}): Promise<Socket> {
   const options = await unlessAborted(readTlsOptions(given), signal);
   if (socket.destroyed) throw new Error("the server closed the connection");
+  host = given.serverName ?? host;
   // The extension for the name of the server does not allow IP addresses.
-  const servername = given.serverName ?? (isIP(host) ? undefined : host);
+  const servername = isIP(host) ? undefined : host;
   return tls.connect({ ...options, socket, host, servername, ALPNProtocols: ["h2"] });
 }
 

@@ -85,6 +85,11 @@ export class Lock {
     return this.release();
   }
 
+  /** @internal Tells the holder to stop, without releasing the lock. */
+  interrupt(reason: unknown): void {
+    this.#holding.abort(reason);
+  }
+
   /** @internal Throws the reason if the lock was lost before its release. */
   throwIfLost(): void {
     if (this.signal.reason !== this.#released) this.signal.throwIfAborted();

@@ -4,21 +4,19 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
 import { Client } from "@quorate/client";
+import { startServer, type TestServer } from "@quorate/client/testing";
 
-import { forward, needsServer, type ServerAddresses, type Servers, startServer } from "../servers.js";
+import { forward, needsServer } from "../servers.js";
 
-let server: Servers<ServerAddresses> | undefined;
+let server: TestServer | undefined;
 let client: Client;
 
 before(async () => {
   if (needsServer.skip) return;
-  server = await startServer();
-  client = new Client(server.addresses.grpc, { timeoutMs: 50_000 });
+  server = await startServer(undefined, { client: { timeoutMs: 50_000 } });
+  client = server.client;
 });
-after(async () => {
-  client?.close();
-  await server?.stop();
-});
+after(() => server?.stop());
 
 test("a call that is too large for a message fails alone", needsServer, async () => {
   const [first, large, last] = [1, 20 << 20, 1].map((size, at) => client.create(`/size-${at}`, new Uint8Array(size)));
@@ -53,8 +51,7 @@ test("a call keeps the process running, and an idle client does not", needsServe
 });
 
 test("the first read after a server has lost its data succeeds", needsServer, async (context) => {
-  const empty = await startServer();
-  context.after(() => empty.stop());
+  const empty = await startServer(context);
   const forwarder = await forward(context, server!.addresses.grpc);
   const reader = new Client(`127.0.0.1:${forwarder.port}`, { timeoutMs: 50_000 });
   context.after(() => reader.close());

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Client } from "@quorate/client";
+import { startServer } from "@quorate/client/testing";
 
-import { needsServer, startServer } from "../servers.js";
+import { needsServer } from "../servers.js";
 
 type Json = Record<string, unknown>;
 
@@ -16,14 +16,9 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 test("znodes, stats, events and errors have the JSON of the HTTP API", needsServer, async (context) => {
-  const server = await startServer();
-  const client = new Client(server.addresses.grpc);
-  context.after(async () => {
-    client.close();
-    await server.stop();
-  });
+  const { client, addresses } = await startServer(context);
   const http = async (path: string, accept = "application/json") => {
-    const response = await fetch(`http://${server.addresses.http}/v1/${path}`, { headers: { accept } });
+    const response = await fetch(`http://${addresses.http}/v1/${path}`, { headers: { accept } });
     return (await response.json()) as Json;
   };
   const { stat } = await client.create("/j", "\ufeffgrün");

@@ -11,9 +11,9 @@ import { Client } from "@quorate/client";
 import { Client as WebClient } from "@quorate/client/web";
 
 import { WINDOW } from "../../src/request-ids.js";
-import { forward, type Member, needsServer, type Servers, startEnsemble } from "../servers.js";
+import { type Ensemble, forward, needsServer, startEnsemble } from "../servers.js";
 
-let ensemble: Servers<Member[]> | undefined;
+let ensemble: Ensemble | undefined;
 /** Address of the server that `client` uses. */
 let address: string;
 let client: Client;

@@ -1,21 +1,19 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { Client, type Lock, Perms } from "@quorate/client";
+import { type Client, type Lock, Perms } from "@quorate/client";
+import { startServer, type TestServer } from "@quorate/client/testing";
 
-import { type ServerAddresses, type Servers, startServer, needsServer } from "../servers.js";
+import { needsServer } from "../servers.js";
 
-let server: Servers<ServerAddresses> | undefined;
+let server: TestServer | undefined;
 let client: Client;
 before(async () => {
   if (needsServer.skip) return;
   server = await startServer();
-  client = new Client(server.addresses.grpc);
+  client = server.client;
 });
-after(async () => {
-  client?.close();
-  await server?.stop();
-});
+after(() => server?.stop());
 
 async function names(path: string): Promise<string[]> {
   const all: string[] = [];
@@ -142,4 +140,11 @@ test("a start fails at its time limit with the reason of its wait", needsServer,
   await assert.rejects(services.register("web", "a", null, { startTimeoutMs: 2_000 }), { reason: "NODE_EXISTS" });
   await first.close();
   assert.equal(first.health.stale?.error.reason, "CLOSED");
+});
+
+test("several znodes are read in one call", needsServer, async () => {
+  await client.create("/many", "1");
+  assert.deepEqual(await client.getMany(["/many/missing", "/many"]), [undefined, await client.get("/many")]);
+  await client.create("/many/hidden", "", { acl: [{ perms: Perms.write, scheme: "world", id: "anyone" }] });
+  await assert.rejects(client.getMany(["/many", "/many/hidden"]), { reason: "NO_AUTH", operation: 1 });
 });

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { sign } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
@@ -9,9 +10,10 @@ import { after, before, test, type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 
 import { Client } from "@quorate/client";
+import { startServer, type TestServer } from "@quorate/client/testing";
 
 import { HAS_IPV6, mockNames } from "../network.js";
-import { forward, newHome, splice, type ServerAddresses, type Servers, startServer, needsServer } from "../servers.js";
+import { forward, newHome, splice, needsServer, setEnvironment, until } from "../servers.js";
 
 const AUTH = `
 [issuer.local]
@@ -27,7 +29,9 @@ const OPENSSL = [
   "x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile names -out server.pem",
 ];
 
-let server: Servers<ServerAddresses> | undefined;
+let server: TestServer | undefined;
+/** Directory of keys and certificates. */
+let home: string;
 /** Address of the server, with TLS. */
 let url: string;
 /** Path of the CA certificate. */
@@ -35,16 +39,20 @@ let ca: string;
 
 before(async () => {
   if (needsServer.skip) return;
-  const home = newHome();
+  home = newHome();
   writeFileSync(join(home, "names"), "subjectAltName=DNS:localhost,IP:::1");
   for (const command of OPENSSL) execFileSync("openssl", command.split(" "), { cwd: home, stdio: "pipe" });
   quorate(home, ["token", "keygen", "local"]);
   writeFileSync(join(home, "auth.toml"), AUTH);
-  server = await startServer(["--tls-cert", "server.pem", "--tls-key", "server.key", "--auth", "auth.toml"], home);
+  const args = [`--tls-cert=${home}/server.pem`, `--tls-key=${home}/server.key`, `--auth=${home}/auth.toml`];
+  server = await startServer(undefined, { args });
   url = `https://localhost:${server.addresses.grpc.split(":").at(-1)}`;
   ca = join(home, "ca.pem");
 });
-after(() => server?.stop());
+after(async () => {
+  await server?.stop();
+  if (home) rmSync(home, { recursive: true });
+});
 
 function quorate(cwd: string, args: string[], env = {}): string {
   return execFileSync(process.env.QUORATE_BIN!, args, { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
@@ -54,7 +62,17 @@ function quorate(cwd: string, args: string[], env = {}): string {
 function mint(subject: string, scope = "znode:read,znode:write,cluster:read"): string {
   // With these roles, the token is larger than a frame of HTTP/2.
   const roles = Array<string>(200).fill(`--role=${"r".repeat(80)}`);
-  return quorate(server!.home, ["token", "mint", "--key=local.key", "--subject", subject, "--scope", scope, ...roles]);
+  return quorate(home, ["token", "mint", "--key=local.key", "--subject", subject, "--scope", scope, ...roles]);
+}
+
+/** Returns a copy of a token that is accepted for 2 to 3 s. Servers allow for 30 s of difference between clocks. */
+function expiringSoon(token: string): string {
+  const [header, payload] = token.split(".");
+  const exp = Math.floor(Date.now() / 1_000) - 27;
+  const claims = { ...(JSON.parse(Buffer.from(payload!, "base64url").toString()) as object), iat: exp - 60, exp };
+  const signed = `${header}.${Buffer.from(JSON.stringify(claims)).toString("base64url")}`;
+  const key = { key: readFileSync(join(home, "local.key")), dsaEncoding: "ieee-p1363" as const };
+  return `${signed}.${sign(null, Buffer.from(signed), key).toString("base64url")}`;
 }
 
 test("an error of the TLS handshake says what to do", needsServer, async () => {
@@ -83,10 +101,52 @@ test("a client authenticates with a token, and replaces a rejected one", needsSe
   client.close();
 });
 
+test("a lock and a watch outlive the first token in a file", needsServer, async (context) => {
+  const file = join(home, "token");
+  const swap = (name: string, token: string) => {
+    writeFileSync(join(home, name), token);
+    symlinkSync(name, `${file}.new`);
+    renameSync(`${file}.new`, file);
+  };
+  const second = mint("alice");
+  const first = expiringSoon(second);
+  swap("first", first);
+  const tls = { QUORATE_SERVER: server!.addresses.grpc, QUORATE_CA: ca, QUORATE_SERVER_NAME: "localhost" };
+  setEnvironment(context, { ...tls, QUORATE_TOKEN_FILE: file });
+  using client = Client.fromEnv();
+  const { credentials } = client.calls.core;
+  const session = await client.openSession();
+  const lock = await session.acquireLock("/rotation");
+  const watch = client.watch("/rotated");
+  await watch.start();
+  const event = watch.next();
+  rmSync(file);
+  assert.equal(await credentials.token(Infinity), first);
+  swap("empty", "");
+  assert.equal(await credentials.token(Infinity), first);
+  swap("second", second);
+  await until(() => credentials.latest() === second);
+  await session.transaction([lock.check, { create: "/rotated" }]);
+  assert.equal((await event).value?.type, "created");
+  await until(() => session.state.endsWith("CONNECTED"));
+  assert.equal(lock.signal.aborted, false);
+});
+
+test("a password file gives the same identity as on the command line", needsServer, async (context) => {
+  const { addresses, client: stranger } = await startServer(context);
+  const env = { QUORATE_SERVER: addresses.grpc, QUORATE_PASSWORD_FILE: join(home, "password") };
+  writeFileSync(env.QUORATE_PASSWORD_FILE, "\ufeffme:grün: \r\n", "utf16le");
+  setEnvironment(context, { ...env, QUORATE_BIN: process.env.QUORATE_BIN });
+  using client = Client.fromEnv();
+  await client.create("/own", "text", { acl: [{ perms: 31, scheme: "auth", id: "" }] });
+  assert.equal((await client.cache("/own")).value, "text");
+  assert.equal(quorate(home, ["get", "/own"], env), "text");
+  await assert.rejects(stranger.get("/own"), { reason: "NO_AUTH" });
+});
+
 test("keys in PKCS #1 and SEC 1 pass a terminator with TLS 1.2", needsServer, async (context) => {
-  const plain = await startServer();
-  context.after(() => plain.stop());
-  const cwd = server!.home;
+  const plain = await startServer(context);
+  const cwd = home;
   const read = (name: string) => readFileSync(join(cwd, name), "utf8");
   for (const generate of ["genrsa -traditional", "ecparam -genkey -name prime256v1"]) {
     for (const command of [`${generate} -out own.key`, "req -x509 -key own.key -subj /CN=alice -out own.pem"]) {
@@ -109,7 +169,7 @@ test("keys in PKCS #1 and SEC 1 pass a terminator with TLS 1.2", needsServer, as
 test("a client uses the znodes of its tenant", needsServer, async () => {
   const tls = { ca };
   const token = mint("olga", "super,cluster:admin,cluster:read");
-  quorate(server!.home, ["tenant", "create", "shop"], { QUORATE_SERVER: url, QUORATE_CA: ca, QUORATE_TOKEN: token });
+  quorate(home, ["tenant", "create", "shop"], { QUORATE_SERVER: url, QUORATE_CA: ca, QUORATE_TOKEN: token });
   const operator = new Client(url, { tls, token });
   const client = new Client(url, { tls, token, tenant: "shop" });
   await client.create("/color", "blue");
@@ -148,12 +208,8 @@ async function startProxy(context: TestContext): Promise<{ address: string; requ
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const { env } = process;
-  process.env = { HTTPS_PROXY: `http://bob:s%40cret@${address}`, no_proxy: "excepted.test" };
-  context.after(() => {
-    process.env = env;
-    proxy.close();
-  });
+  setEnvironment(context, { HTTPS_PROXY: `http://bob:s%40cret@${address}`, no_proxy: "excepted.test" });
+  context.after(() => void proxy.close());
   return { address, requests };
 }
 

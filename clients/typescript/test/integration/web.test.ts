@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Client } from "@quorate/client/web";
+import { startServer } from "@quorate/client/testing";
 
-import { startServer, needsServer } from "../servers.js";
+import { needsServer } from "../servers.js";
 
 // Node.js has the `fetch` of browsers.
-test("the client for browsers calls, watches and caches", needsServer, async () => {
-  const server = await startServer();
+test("the client for browsers calls, watches and caches", needsServer, async (context) => {
+  const server = await startServer(context);
   const client = new Client(`http://${server.addresses.grpc}`);
   try {
     await client.create("/a/b", "1", { parents: true });
@@ -22,6 +23,5 @@ test("the client for browsers calls, watches and caches", needsServer, async () 
     for await (const { value } of cache.changes()) if (value === 2) break;
   } finally {
     client.close();
-    await server.stop();
   }
 });

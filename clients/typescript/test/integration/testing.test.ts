@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { startServer } from "@quorate/client/testing";
+
+import { needsServer, scratch, setEnvironment, until } from "../servers.js";
+
+test("the report stops when it loses its lock", needsServer, async (t) => {
+  const server = await startServer(t);
+  const session = await server.client.openSession();
+  const lock = await session.acquireLock("/locks/report");
+  const stopped = once(lock.signal, "abort");
+  await server.endSessions();
+  await stopped;
+  await assert.rejects(server.client.transaction([lock.check, { create: "/report" }]), { reason: "NO_NODE" });
+});
+
+test("more sessions than a page has are listed and ended", needsServer, async (t) => {
+  const server = await startServer(t);
+  const sessions = await Promise.all(Array.from({ length: 101 }, () => server.client.openSession()));
+  const ids = (all: { id: bigint }[]) => all.map(({ id }) => id).sort();
+  assert.deepEqual(ids(await server.client.sessions()), ids(sessions));
+  await server.endSessions();
+  assert.deepEqual(await server.client.sessions(), []);
+});
+
+test("a failed start says what to do", needsServer, async (t) => {
+  await assert.rejects(startServer(t, { args: ["--no-such-option"] }), /has stopped.*--no-such-option/s);
+  const program = join(scratch(t), "quorate");
+  setEnvironment(t, { QUORATE_BIN: program });
+  await assert.rejects(startServer(t), /PATH.*QUORATE_BIN/);
+  writeFileSync(program, "#!/bin/sh\nread line\n", { mode: 0o755 });
+  await assert.rejects(startServer(t, { timeoutMs: 50 }), /not ready within 50 ms/);
+});
+
+for (const end of ["is killed", "forgets to stop it"]) {
+  test(`no server remains if a test ${end}`, needsServer, async () => {
+    const program = `
+      import { startServer } from "${new URL("../../src/testing.js", import.meta.url).href}";
+      console.log((await startServer()).addresses.zookeeper);
+      process.stdin.resume();`;
+    const child = spawn(process.execPath, ["--input-type=module", "--eval", program]);
+    const port = Number(String(await once(child.stdout, "data")).split(":")[1]);
+    const isListening = () => {
+      const socket = connect(port, "127.0.0.1");
+      return once(socket, "connect").then(
+        () => Boolean(socket.destroy()),
+        () => false,
+      );
+    };
+    assert.ok(await isListening());
+    if (end === "is killed") child.kill("SIGKILL");
+    else child.stdin.end();
+    await until(async () => !(await isListening()));
+  });
+}
