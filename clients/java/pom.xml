@@ -30,6 +30,7 @@
     <grpc.version>1.85.1</grpc.version>
     <!-- The version on which grpc-java depends. Later versions of protobuf-java accept the generated code, too. -->
     <protobuf.version>3.25.9</protobuf.version>
+    <junit.version>5.14.4</junit.version>
     <errorprone.version>2.42.0</errorprone.version>
     <nullaway.version>0.14.4</nullaway.version>
   </properties>
@@ -55,6 +56,14 @@
       <artifactId>jspecify</artifactId>
       <version>1.0.0</version>
     </dependency>
+    <!-- For `QuorateServer`. Projects that use this client do not inherit it. -->
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter-api</artifactId>
+      <version>${junit.version}</version>
+      <scope>provided</scope>
+      <optional>true</optional>
+    </dependency>
 
     <dependency>
       <groupId>io.grpc</groupId>
@@ -65,7 +74,7 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.14.4</version>
+      <version>${junit.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -306,6 +315,11 @@
         <configuration>
           <systemPropertyVariables>
             <quorate.jar>${project.build.directory}/${project.build.finalName}.jar</quorate.jar>
+            <!-- For the tests with `@Execution(CONCURRENT)`, which mostly wait. -->
+            <junit.jupiter.execution.parallel.enabled>true</junit.jupiter.execution.parallel.enabled>
+            <junit.jupiter.execution.parallel.config.dynamic.factor>
+              3
+            </junit.jupiter.execution.parallel.config.dynamic.factor>
           </systemPropertyVariables>
         </configuration>
         <executions>

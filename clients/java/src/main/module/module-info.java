@@ -8,6 +8,8 @@ open module io.github.quorate.client {
   requires com.google.protobuf;
   requires org.slf4j;
   requires static org.jspecify;
+  requires static org.junit.jupiter.api;
 
   exports io.github.quorate.client;
+  exports io.github.quorate.client.testing;
 }

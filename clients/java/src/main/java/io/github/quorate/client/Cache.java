@@ -41,11 +41,16 @@ public final class Cache implements AutoCloseable {
   }
 
   static Cache start(Transport transport, String path, Scope scope, Duration timeout) {
+    return start(transport, path, scope, timeout, /* failFast= */ false);
+  }
+
+  static Cache start(
+      Transport transport, String path, Scope scope, Duration timeout, boolean failFast) {
     var cache = new Cache(transport, path, scope);
     // A watch of children has no changes of their data.
     WatchKind kind =
         scope == Scope.ZNODE ? WatchKind.WATCH_KIND_NODE : WatchKind.WATCH_KIND_RECURSIVE;
-    cache.watch = CacheWatch.start(transport, path, kind, timeout, cache::onEvents);
+    cache.watch = CacheWatch.start(transport, path, kind, timeout, failFast, cache::onEvents);
     return cache;
   }
 

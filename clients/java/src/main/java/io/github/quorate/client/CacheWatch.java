@@ -39,6 +39,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   /**
    * Starts the watch. Returns when the present state has arrived.
    *
+   * @param failFast whether the start fails as soon as no address accepts a connection
    * @param events receives the events, in lists of whole transactions
    */
   static CacheWatch start(
@@ -46,8 +47,17 @@ final class CacheWatch implements WatchListener, AutoCloseable {
       String path,
       WatchKind kind,
       Duration timeout,
+      boolean failFast,
       Consumer<List<Event>> events) {
     var watch = new CacheWatch(transport, path, kind, events);
+    if (failFast) {
+      watch.upkeep.onChange(
+          stale ->
+              stale
+                  .filter(it -> it.failure().reason() == Reason.UNREACHABLE)
+                  .map(it -> QuorateException.of(it.failure()))
+                  .ifPresent(watch.ready::completeExceptionally));
+    }
     try {
       Blocking.await(watch.ready, timeout, watch.open()::lastFailure);
       return watch;

@@ -39,7 +39,13 @@ public final class CachedValue<T> implements AutoCloseable {
       Transport transport, String path, Duration timeout, Function<String, T> decode) {
     var cached = new CachedValue<>(transport, path, decode);
     cached.watch =
-        CacheWatch.start(transport, path, WatchKind.WATCH_KIND_NODE, timeout, cached::onEvents);
+        CacheWatch.start(
+            transport,
+            path,
+            WatchKind.WATCH_KIND_NODE,
+            timeout,
+            /* failFast= */ false,
+            cached::onEvents);
     return cached;
   }
 

@@ -6,10 +6,12 @@ import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.StartRules;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -17,7 +19,8 @@ import org.jspecify.annotations.Nullable;
 public final class ClientBuilder {
   private static final String DEFAULT_ADDRESS = "127.0.0.1:7181";
 
-  private List<String> addresses = List.of(DEFAULT_ADDRESS);
+  private Environment environment = new Environment(Map.of());
+  private @Nullable List<String> addresses;
   private @Nullable Tls tls;
   private @Nullable Supplier<String> token;
   private @Nullable String tenant;
@@ -30,12 +33,26 @@ public final class ClientBuilder {
   ClientBuilder() {}
 
   /**
+   * Takes the addresses, the TLS settings, the password or token, and the tenant from the same
+   * environment variables as the command line, such as {@code QUORATE_SERVER}. Each of these four
+   * that you set yourself, before or after this call, replaces its variables.
+   */
+  public ClientBuilder fromEnv() {
+    return fromEnv(System.getenv());
+  }
+
+  ClientBuilder fromEnv(Map<String, String> variables) {
+    environment = new Environment(variables);
+    return this;
+  }
+
+  /**
    * Sets the addresses of the servers. Each client tries them in a random order.
    *
    * @param hostsAndPorts {@code host:port} of each server's gRPC API, with {@code https://} for TLS
    */
   public ClientBuilder addresses(String... hostsAndPorts) {
-    addresses = hostsAndPorts.length == 0 ? List.of(DEFAULT_ADDRESS) : List.of(hostsAndPorts);
+    addresses = hostsAndPorts.length == 0 ? null : List.of(hostsAndPorts);
     return this;
   }
 
@@ -57,6 +74,19 @@ public final class ClientBuilder {
   public ClientBuilder token(Supplier<String> function) {
     token = function;
     return this;
+  }
+
+  /**
+   * Sets a file with the token. The client reads it again once a minute, and when a server rejects
+   * the token. While the file is missing or empty, the last token stays.
+   */
+  public ClientBuilder tokenFile(Path file) {
+    return token(new TokenFile(file, "the token file"));
+  }
+
+  /** Authenticates the caller for ACLs of the scheme {@code digest}, in place of a token. */
+  public ClientBuilder password(String name, String password) {
+    return token(new Credentials.Password(name + ":" + password));
   }
 
   /** Sets the tenant whose znodes the client uses. Default: the tenant in the token. */
@@ -104,11 +134,14 @@ public final class ClientBuilder {
   /**
    * Creates the client.
    *
-   * @throws IllegalArgumentException if an address or the tenant is malformed
+   * @throws IllegalArgumentException if an address, the tenant or an environment variable is
+   *     malformed
    */
   public QuorateClient build() {
+    Tls tls = this.tls == null ? environment.tls() : this.tls;
+    List<String> chosen = addresses == null ? environment.addresses() : addresses;
     List<Address> servers = new ArrayList<>();
-    for (String address : addresses) {
+    for (String address : chosen == null ? List.of(DEFAULT_ADDRESS) : chosen) {
       servers.add(Address.parse(address, tls != null));
     }
     Collections.shuffle(servers);
@@ -117,7 +150,10 @@ public final class ClientBuilder {
         new Settings(
             servers,
             certificates::read,
-            new Credentials(token, tenant),
+            certificates.serverName,
+            new Credentials(
+                token == null ? environment.token() : token,
+                tenant == null ? environment.tenant() : tenant),
             connectTimeout,
             requestTimeout,
             failFast,

@@ -173,6 +173,18 @@ public final class Lock implements AutoCloseable {
         : QuorateException.of(Reason.NO_NODE, "the lock's znode was deleted");
   }
 
+  /** Leaves the deletion of the znode to the caller. Returns false if it was released before. */
+  synchronized boolean markAsReleased() {
+    if (isReleased) {
+      return false;
+    }
+    isReleased = true;
+    if (deletion != null) {
+      deletion.cancel(true);
+    }
+    return true;
+  }
+
   /**
    * Releases the lock. Other clients can get it when this method returns. If no server confirms the
    * release, the client continues with it in the background. Further calls have no effect.
@@ -182,14 +194,8 @@ public final class Lock implements AutoCloseable {
    */
   @Override
   public void close() {
-    synchronized (this) {
-      if (isReleased) {
-        return;
-      }
-      isReleased = true;
-      if (deletion != null) {
-        deletion.cancel(true);
-      }
+    if (!markAsReleased()) {
+      return;
     }
     try {
       Blocking.awaitUninterruptibly(session.async().delete(path));

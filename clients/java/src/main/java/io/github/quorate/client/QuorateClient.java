@@ -2,10 +2,17 @@ package io.github.quorate.client;
 
 import io.github.quorate.client.Options.WatchOption;
 import io.github.quorate.client.internal.Calls;
+import io.github.quorate.client.internal.Rpc;
 import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.Transport;
+import io.github.quorate.client.internal.proto.SessionProto.EndSessionRequest;
+import io.github.quorate.client.internal.proto.SessionProto.ListSessionsRequest;
+import io.github.quorate.client.internal.proto.SessionProto.ListSessionsResponse;
 import io.github.quorate.client.internal.proto.WatchProto.WatchCreate;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -24,6 +31,9 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
   private final Calls calls;
   private final Set<Session> sessions = ConcurrentHashMap.newKeySet();
 
+  /** What has to end while the sessions still exist. */
+  final Set<Runnable> beforeClose = ConcurrentHashMap.newKeySet();
+
   QuorateClient(Settings settings) {
     this.transport = new Transport(settings);
     this.calls = new Calls(transport);
@@ -37,6 +47,13 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
    */
   public static QuorateClient connect(String... addresses) {
     return builder().addresses(addresses).build();
+  }
+
+  /**
+   * Returns a client with the settings of the command line: see {@link ClientBuilder#fromEnv()}.
+   */
+  public static QuorateClient fromEnv() {
+    return builder().fromEnv().build();
   }
 
   /** Returns the settings of a new client. */
@@ -63,6 +80,30 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
     Session session = Session.open(calls, timeout, limits, sessions::remove);
     sessions.add(session);
     return session;
+  }
+
+  /** For operators: lists the sessions of all clients. Needs the scope {@code cluster:read}. */
+  public List<Long> sessionIds() {
+    List<Long> ids = new ArrayList<>();
+    ListSessionsResponse page;
+    do {
+      var request =
+          ListSessionsRequest.newBuilder().setAfter(ids.isEmpty() ? 0 : ids.get(ids.size() - 1));
+      page =
+          Blocking.await(calls.call(Rpc.LIST_SESSIONS, options -> request.build(), reply -> reply));
+      page.getSessionsList().forEach(session -> ids.add(session.getSessionId()));
+    } while (page.getMore());
+    return ids;
+  }
+
+  /**
+   * For operators: ends the session of any client. Needs the scope {@code cluster:admin}.
+   *
+   * @throws SessionExpiredException if the session has already ended
+   */
+  public void endSession(long id) {
+    var request = EndSessionRequest.newBuilder().setSessionId(id).build();
+    Blocking.await(calls.call(Rpc.END_SESSION, options -> request, reply -> reply));
   }
 
   /**
@@ -114,18 +155,46 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
     return new LeaderWatch(calls, path);
   }
 
+  /**
+   * Returns a candidate for the election at a path. It stands when you {@link Candidate#run} it.
+   */
+  public Candidate candidate(String path) {
+    return new Candidate(this, path);
+  }
+
   /** Returns the services below a path. */
   public Services services(String path) {
     return new Services(this, path);
+  }
+
+  /**
+   * Lets grpc-java resolve targets such as {@code quorate:///services/search}, until this client is
+   * closed. Calls go to the instances in turn.
+   *
+   * @throws IllegalStateException if the scheme {@code quorate} already has a resolver
+   */
+  public void registerGrpcResolver() {
+    registerGrpcResolver("quorate", Map.of());
+  }
+
+  /**
+   * Does the same as {@link #registerGrpcResolver()}.
+   *
+   * @param scheme in lower case; each client of a process needs its own
+   * @param serviceConfig takes the place of the {@code defaultServiceConfig} of the channels
+   */
+  public void registerGrpcResolver(String scheme, Map<String, ?> serviceConfig) {
+    beforeClose.add(GrpcResolverProvider.register(transport, scheme, serviceConfig));
   }
 
   Transport transport() {
     return transport;
   }
 
-  /** Closes all sessions, and ends all calls and watches. */
+  /** Stops all candidates, closes all sessions, and ends all calls and watches. */
   @Override
   public void close() {
+    beforeClose.forEach(Runnable::run);
     CompletableFuture<?>[] closing =
         sessions.stream().map(Session::startClosing).toArray(CompletableFuture[]::new);
     Blocking.awaitUninterruptibly(CompletableFuture.allOf(closing));

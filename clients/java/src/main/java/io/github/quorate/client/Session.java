@@ -100,6 +100,11 @@ public final class Session implements ZnodeOperations, AutoCloseable {
     return Blocking.await(ephemeralsAsync());
   }
 
+  /** Lists the paths of the session's ephemeral znodes that begin with a prefix. */
+  public List<String> ephemerals(String prefix) {
+    return Blocking.await(new ZnodeCalls(calls).ephemerals(prefix));
+  }
+
   CompletableFuture<List<String>> ephemeralsAsync() {
     return new ZnodeCalls(calls).ephemerals("");
   }

@@ -3,7 +3,6 @@ package io.github.quorate.client;
 import io.github.quorate.client.internal.http2.TlsContexts;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import javax.net.ssl.SSLContext;
@@ -20,36 +19,44 @@ public final class Tls {
   private final @Nullable Pem ca;
   private final @Nullable Pem certificate;
   private final @Nullable Pem key;
+  final @Nullable String serverName;
 
-  private Tls(@Nullable Pem ca, @Nullable Pem certificate, @Nullable Pem key) {
+  private Tls(
+      @Nullable Pem ca, @Nullable Pem certificate, @Nullable Pem key, @Nullable String serverName) {
     this.ca = ca;
     this.certificate = certificate;
     this.key = key;
+    this.serverName = serverName;
   }
 
   /** Trusts the certificate authorities that this system trusts. */
   public static Tls systemTrust() {
-    return new Tls(null, null, null);
+    return new Tls(null, null, null, null);
   }
 
   /** Trusts only the certificate authorities in a file. */
   public static Tls ca(Path file) {
-    return new Tls(Pem.of(file), null, null);
+    return new Tls(Pem.of(file), null, null, null);
   }
 
   /** Trusts only the certificate authorities in a text. */
   public static Tls ca(String text) {
-    return new Tls(Pem.of(text), null, null);
+    return new Tls(Pem.of(text), null, null, null);
   }
 
   /** Sends the client certificate in a file. Intermediate certificates can follow it. */
   public Tls certificate(Path certificateFile, Path keyFile) {
-    return new Tls(ca, Pem.of(certificateFile), Pem.of(keyFile));
+    return new Tls(ca, Pem.of(certificateFile), Pem.of(keyFile), serverName);
   }
 
   /** Sends the client certificate in a text. Intermediate certificates can follow it. */
   public Tls certificate(String certificateText, String keyText) {
-    return new Tls(ca, Pem.of(certificateText), Pem.of(keyText));
+    return new Tls(ca, Pem.of(certificateText), Pem.of(keyText), serverName);
+  }
+
+  /** Sets the name in the servers' certificates, if it differs from the hosts of the addresses. */
+  public Tls serverName(String name) {
+    return new Tls(ca, certificate, key, name);
   }
 
   SSLContext read() throws IOException, GeneralSecurityException {
@@ -65,7 +72,7 @@ public final class Tls {
     byte[] read() throws IOException;
 
     static Pem of(Path file) {
-      return () -> Files.readAllBytes(file);
+      return () -> of(TextFile.read(file)).read();
     }
 
     static Pem of(String text) {

@@ -12,6 +12,7 @@ import static io.github.quorate.client.Options.withData;
 import static io.github.quorate.client.Options.withDescendants;
 import static io.github.quorate.client.Options.withParents;
 import static io.github.quorate.client.Options.withStat;
+import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -20,45 +21,58 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.quorate.client.testing.QuorateServer;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(30)
+@EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class ClientIT {
-  private static TestEnsemble ensemble;
-  private static QuorateClient client;
+  @RegisterExtension static final QuorateServer server = new QuorateServer();
+  private final QuorateClient client = server.client();
 
-  @BeforeAll
-  static void start() throws IOException {
-    ensemble = TestEnsemble.start(1);
-    client = ensemble.connect();
-  }
-
-  @AfterAll
-  static void stop() throws IOException, InterruptedException {
-    if (client != null) {
-      client.close();
-      ensemble.close();
+  @Test
+  void passwordFileComesBeforeTokens(@TempDir Path directory) throws IOException {
+    Path file = Files.writeString(directory.resolve("password"), "\uFEFFme:a:\u00e4 \r\n");
+    var variables =
+        Map.of(
+            "QUORATE_SERVER",
+            server.grpcAddress() + ",http://" + server.grpcAddress(),
+            "QUORATE_PASSWORD_FILE",
+            file.toString(),
+            "QUORATE_TOKEN_FILE",
+            "missing");
+    try (var owner = QuorateClient.builder().fromEnv(variables).build();
+        var same = QuorateClient.builder().fromEnv(variables).password("me", "a:\u00e4 ").build()) {
+      owner.create("/mine", "x", withAcl(Acl.creatorOnly()));
+      assertEquals("x", same.get("/mine").text());
+      assertThrows(NoAuthException.class, () -> client.get("/mine"));
     }
   }
 
-  private static void await(BooleanSupplier condition) throws InterruptedException {
-    while (!condition.getAsBoolean()) {
-      Thread.sleep(10);
+  @Test
+  void ephemeralsAreListedByPrefix() {
+    try (Session session = client.openSession(Duration.ofSeconds(10))) {
+      session.create("/own-a", "", mode(CreateMode.EPHEMERAL));
+      session.create("/own-b", "", mode(CreateMode.EPHEMERAL));
+      assertEquals(List.of("/own-b"), session.ephemerals("/own-b"));
     }
   }
 
@@ -216,10 +230,10 @@ class ClientIT {
           assertThrows(
               QuorateException.class, () -> second.lock("/locks/a", Duration.ofMillis(200)));
       assertEquals(Reason.TIMEOUT, timeout.reason());
-      await(() -> client.children("/locks/a").size() == 1);
+      until(() -> client.children("/locks/a").size() == 1);
 
       CompletableFuture<Lock> next = CompletableFuture.supplyAsync(() -> second.lock("/locks/a"));
-      await(() -> client.children("/locks/a").size() == 2);
+      until(() -> client.children("/locks/a").size() == 2);
       assertFalse(next.isDone());
       lock.close();
       assertFalse(lock.isHeld());
@@ -270,13 +284,13 @@ class ClientIT {
     try (Instances search = services.follow("search")) {
       assertTrue(search.pick().isEmpty());
       try (Registration registration = services.register("search", "host-7", "10.0.0.7:80")) {
-        await(() -> !search.all().isEmpty());
+        until(() -> !search.all().isEmpty());
         assertEquals("10.0.0.7:80", search.pick().orElseThrow().text());
         client.delete(registration.path());
         // The registration creates its znode again.
-        await(() -> client.exists(registration.path()).isPresent());
+        until(() -> client.exists(registration.path()).isPresent());
       }
-      await(() -> search.all().isEmpty());
+      until(() -> search.all().isEmpty());
       assertEquals(List.of("search"), services.names());
     }
   }
@@ -304,7 +318,7 @@ class ClientIT {
       client.set("/config/limit", "200");
       client.set("/config/limit", "a lot");
       client.delete("/config/limit");
-      await(() -> changes.size() >= 2);
+      until(() -> changes.size() >= 2);
       assertEquals(List.of(Optional.of(200), Optional.empty()), changes);
     }
     client.create("/config/limit", "a lot");
@@ -339,7 +353,7 @@ class ClientIT {
   void serverWithoutTlsIsRecognized() {
     try (var encrypted =
         QuorateClient.builder()
-            .addresses("https://" + ensemble.addresses()[0])
+            .addresses("https://" + server.grpcAddress())
             .connectTimeout(Duration.ofSeconds(10))
             .failFast()
             .build()) {

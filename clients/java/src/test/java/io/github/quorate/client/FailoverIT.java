@@ -11,6 +11,7 @@ import io.github.quorate.client.internal.Credentials;
 import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.StartRules;
+import io.github.quorate.client.testing.QuorateServer;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,8 +20,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 
 @Timeout(60)
+@EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class FailoverIT {
   private static final int WRITES = 150;
 
@@ -69,16 +72,17 @@ class FailoverIT {
 
   @Test
   void firstReadSucceedsAfterTheServerHasLostItsData() throws IOException, InterruptedException {
-    try (var before = TestEnsemble.start(1);
-        var after = TestEnsemble.start(1)) {
+    try (var before = new QuorateServer().start();
+        var after = new QuorateServer().start()) {
       var servers =
           List.of(
-              Address.parse(before.addresses()[0], false),
-              Address.parse(after.addresses()[0], false));
+              Address.parse(before.grpcAddress(), false),
+              Address.parse(after.grpcAddress(), false));
       var settings =
           new Settings(
               servers,
               Tls.systemTrust()::read,
+              /* serverName= */ null,
               new Credentials(null, null),
               Duration.ofSeconds(20),
               Duration.ofSeconds(30),
@@ -90,7 +94,7 @@ class FailoverIT {
         for (int i = 0; i < 10; i++) {
           client.create("/" + i, "");
         }
-        before.stop();
+        before.close();
         assertTrue(client.exists("/0").isEmpty());
       }
     }

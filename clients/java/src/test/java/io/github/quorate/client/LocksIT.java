@@ -72,6 +72,7 @@ class LocksIT {
         new Settings(
             addresses.stream().map(address -> Address.parse(address, false)).toList(),
             Tls.systemTrust()::read,
+            /* serverName= */ null,
             new Credentials(null, null),
             TIMEOUT,
             TIMEOUT,

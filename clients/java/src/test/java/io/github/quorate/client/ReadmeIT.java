@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.quorate.client.testing.QuorateServer;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,6 +16,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.io.TempDir;
 
 class ReadmeIT {
@@ -30,14 +32,24 @@ class ReadmeIT {
   }
 
   @Test
+  void readmeShowsARealTest() throws IOException {
+    Matcher shown = Pattern.compile("@RegisterExtension[^`]+").matcher(Files.readString(README));
+    assertTrue(shown.find());
+    Path test = Path.of("src/test/java/io/github/quorate/client/QuorateServerIT.java");
+    assertTrue(Files.readString(test).indent(-2).contains(shown.group()));
+  }
+
+  @Test
+  @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
   void exampleRunsAsItStands() throws IOException, InterruptedException {
-    try (var ensemble = TestEnsemble.start(1)) {
-      Outcome outcome = run("java", "--class-path", classPath(), EXAMPLE, ensemble.addresses()[0]);
+    try (var server = new QuorateServer().start()) {
+      Outcome outcome = run("java", "--class-path", classPath(), EXAMPLE, server.grpcAddress());
       assertEquals(new Outcome(0, Files.readString(OUTPUT)), outcome);
     }
   }
 
   @Test
+  @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
   void exampleRunsAsTheModuleInTheReadme(@TempDir Path directory)
       throws IOException, InterruptedException {
     Matcher declaration = Pattern.compile("module app \\{[^}]*}").matcher(Files.readString(README));
@@ -49,20 +61,21 @@ class ReadmeIT {
     String modules = System.getProperty("quorate.jar") + File.pathSeparator + runtimeLibraries();
     assertEquals(
         new Outcome(0, ""), run("javac", "-d", classes, "--module-path", modules, module, source));
-    try (var ensemble = TestEnsemble.start(1)) {
+    try (var server = new QuorateServer().start()) {
       String all = classes + File.pathSeparator + modules;
       Outcome outcome =
-          run("java", "--module-path", all, "--module", "app/app.Example", ensemble.addresses()[0]);
+          run("java", "--module-path", all, "--module", "app/app.Example", server.grpcAddress());
       assertEquals(0, outcome.status(), outcome.output());
       assertTrue(outcome.output().endsWith(Files.readString(OUTPUT)), outcome.output());
     }
   }
 
   @Test
+  @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
   void exampleRunsBesideAnOlderGrpc() throws IOException, InterruptedException {
-    try (var ensemble = TestEnsemble.start(1)) {
+    try (var server = new QuorateServer().start()) {
       String libraries = "target/older-grpc/*" + File.pathSeparator + classPath();
-      Outcome outcome = run("java", "--class-path", libraries, EXAMPLE, ensemble.addresses()[0]);
+      Outcome outcome = run("java", "--class-path", libraries, EXAMPLE, server.grpcAddress());
       assertEquals(new Outcome(0, Files.readString(OUTPUT)), outcome);
     }
   }
@@ -90,7 +103,8 @@ class ReadmeIT {
   private static String runtimeLibraries() throws IOException {
     return Stream.of(Files.readString(LIBRARIES).split(File.pathSeparator))
         .filter(
-            library -> !library.matches(".*(junit|slf4j-simple|grpc-netty|grpc-core|grpc-util).*"))
+            library ->
+                !library.matches(".*(junit|gson|slf4j-simple|grpc-netty|grpc-core|grpc-util).*"))
         .collect(Collectors.joining(File.pathSeparator));
   }
 }

@@ -96,17 +96,17 @@ final class TestEnsemble implements AutoCloseable {
     }
   }
 
-  /** Ends all servers. */
-  void stop() throws InterruptedException {
-    process.destroy();
-    if (!process.waitFor(10, TimeUnit.SECONDS)) {
-      process.destroyForcibly();
-    }
+  /** Starts the killed servers again. */
+  void restartKilled() throws IOException, InterruptedException {
+    new ProcessBuilder("sh", "-c", "kill -USR1 " + process.pid()).start().waitFor();
   }
 
   @Override
   public void close() throws IOException, InterruptedException {
-    stop();
+    process.destroy();
+    if (!process.waitFor(10, TimeUnit.SECONDS)) {
+      process.destroyForcibly();
+    }
     try (Stream<Path> files = Files.walk(directory)) {
       for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(file);

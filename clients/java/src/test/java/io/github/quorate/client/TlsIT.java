@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.orCreate;
+import static java.nio.charset.StandardCharsets.UTF_16LE;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -15,13 +16,12 @@ import io.github.quorate.client.internal.Network;
 import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.StartRules;
 import io.github.quorate.client.internal.http2.TlsContexts;
+import io.github.quorate.client.testing.QuorateServer;
 import io.grpc.Server;
 import io.grpc.ServerCredentials;
 import io.grpc.TlsServerCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
-import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
@@ -29,14 +29,12 @@ import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
@@ -52,10 +50,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests with a server that uses TLS and requires tokens. */
 @Timeout(60)
 class TlsIT {
-  private static final Pattern ADDRESS = Pattern.compile("gRPC +https://127.0.0.1:([0-9]+)");
-
   @TempDir private static Path directory;
-  private static Process server;
+  private static QuorateServer server;
   private static String port;
 
   @BeforeAll
@@ -73,11 +69,14 @@ class TlsIT {
         keys = "local.pub"
         scopes = ["znode:read", "znode:write"]
         """);
-    String options =
-        " serve --data-dir=data --http=127.0.0.1:0 --grpc=127.0.0.1:0 --zookeeper=none"
-            + " --tls-cert=server.pem --tls-key=server.key --auth=auth.toml";
-    server = process(program + options).start();
-    port = readPort();
+    server =
+        new QuorateServer(
+                "--zookeeper=none",
+                "--tls-cert=" + directory.resolve("server.pem"),
+                "--tls-key=" + directory.resolve("server.key"),
+                "--auth=" + directory.resolve("auth.toml"))
+            .start();
+    port = server.grpcAddress().split(":")[1];
     // With these roles, the token is larger than a frame of HTTP/2.
     String roles = (" --role=" + "r".repeat(80)).repeat(200);
     run(program + " token mint --key=local.key --subject=alice" + roles);
@@ -85,10 +84,9 @@ class TlsIT {
   }
 
   @AfterAll
-  static void stop() throws InterruptedException {
+  static void stop() {
     if (server != null) {
-      server.destroy();
-      server.waitFor();
+      server.close();
     }
   }
 
@@ -104,12 +102,6 @@ class TlsIT {
     assertEquals(0, status, () -> command);
   }
 
-  private static String readPort() throws IOException {
-    var output = new BufferedReader(new InputStreamReader(server.getInputStream(), UTF_8));
-    Stream<Matcher> matches = output.lines().map(ADDRESS::matcher).filter(Matcher::find);
-    return matches.findFirst().orElseThrow().group(1);
-  }
-
   private static ClientBuilder client(String host) {
     return QuorateClient.builder()
         .addresses(host + ":" + port)
@@ -121,6 +113,7 @@ class TlsIT {
         new Settings(
             List.of(Address.parse(host + ":" + port, true)),
             Tls.ca(directory.resolve("server.pem"))::read,
+            /* serverName= */ null,
             new Credentials(TlsIT::token, null),
             Duration.ofSeconds(20),
             Duration.ofSeconds(20),
@@ -148,6 +141,32 @@ class TlsIT {
         assertEquals("/a", watch.next().orElseThrow().path());
         assertTrue(lock.isHeld());
       }
+    }
+  }
+
+  @Test
+  void environmentNamesTheCaTheServerAndTheToken() throws IOException {
+    Path ca =
+        Files.writeString(
+            directory.resolve("windows.pem"), new String(read("server.pem"), UTF_8), UTF_16LE);
+    var variables =
+        new HashMap<>(
+            Map.of(
+                "QUORATE_SERVER",
+                server.grpcAddress(),
+                "QUORATE_CA",
+                ca.toString(),
+                "QUORATE_SERVER_NAME",
+                "localhost",
+                "QUORATE_TOKEN",
+                token()));
+    try (var client = QuorateClient.builder().fromEnv(variables).build()) {
+      assertTrue(client.exists("/").isPresent());
+    }
+    variables.put("QUORATE_SERVER_NAME", "other.test");
+    try (var client = QuorateClient.builder().fromEnv(variables).failFast().build()) {
+      var failure = assertThrows(QuorateException.class, () -> client.exists("/"));
+      assertTrue(failure.getMessage().contains("matching other.test"), failure.getMessage());
     }
   }
 
@@ -210,9 +229,22 @@ class TlsIT {
             .addresses("localhost:" + strict.getPort())
             .connectTimeout(Duration.ofSeconds(20))
             .failFast();
+    var variables =
+        Map.of(
+            "QUORATE_SERVER",
+            "localhost:" + strict.getPort(),
+            "QUORATE_CA",
+            directory + "/server.pem",
+            "QUORATE_CERT",
+            certificate.toString(),
+            "QUORATE_KEY",
+            directory + "/client.key");
     try (var anonymous = builder.tls(trust).build();
         var known =
-            builder.tls(trust.certificate(certificate, directory.resolve("client.key"))).build()) {
+            QuorateClient.builder()
+                .fromEnv(variables)
+                .connectTimeout(Duration.ofSeconds(20))
+                .build()) {
       assertEquals(
           Reason.UNREACHABLE,
           assertThrows(QuorateException.class, () -> anonymous.get("/")).reason());

@@ -16,8 +16,6 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
-import java.io.UncheckedIOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -43,7 +41,7 @@ public final class ContenderProgram {
     var builder = QuorateClient.builder().addresses(arguments[0].split(","));
     String tokenFile = System.getenv("TOKEN_FILE");
     if (tokenFile != null) {
-      builder.token(() -> read(tokenFile));
+      builder.tokenFile(Path.of(tokenFile));
     }
     String caFile = System.getenv("CA_FILE");
     if (caFile != null) {
@@ -61,14 +59,6 @@ public final class ContenderProgram {
                 () -> program.run(operation), task -> new Thread(task).start()));
       }
       operations.forEach(CompletableFuture::join);
-    }
-  }
-
-  private static String read(String file) {
-    try {
-      return Files.readString(Path.of(file));
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
     }
   }
 

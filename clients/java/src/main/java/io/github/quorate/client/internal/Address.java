@@ -51,7 +51,9 @@ public record Address(String host, int port, boolean isEncrypted) {
   /** Whether the host is a name or an IP address. */
   boolean hasValidHost() {
     try {
-      return new URI(null, host, null, null).getHost() != null;
+      // Names of containers can have underscores, which the TLS of the JDK refuses.
+      String name = isEncrypted ? host : host.replace('_', 'x');
+      return new URI(null, name, null, null).getHost() != null;
     } catch (URISyntaxException e) {
       return false;
     }

@@ -1,11 +1,14 @@
 package io.github.quorate.client.internal;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import io.grpc.Channel;
 import io.grpc.ClientInterceptors;
 import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
+import java.util.Base64;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
@@ -16,6 +19,7 @@ public final class Credentials {
   private static final Metadata.Key<String> AUTHORIZATION = key("authorization");
   private static final Metadata.Key<String> TENANT = key("quorate-tenant");
 
+  private final String scheme;
   private final @Nullable TokenSource tokens;
   private final @Nullable String tenant;
 
@@ -23,12 +27,32 @@ public final class Credentials {
   private @Nullable CompletableFuture<Boolean> replacement;
 
   public Credentials(@Nullable Supplier<String> token, @Nullable String tenant) {
-    if (tenant != null && !tenant.matches("[!-~]+")) {
-      throw new IllegalArgumentException("\"" + tenant + "\" is not the name of a tenant");
-    }
+    this.scheme = token instanceof Password ? "Basic " : "Bearer ";
     this.tokens =
         token == null ? null : new TokenSource(token, System::nanoTime, Credentials::startThread);
-    this.tenant = tenant;
+    this.tenant = tenant == null ? null : checkTenant(tenant);
+  }
+
+  /** {@code NAME:PASSWORD} in the place of a token that never changes (RFC 7617). */
+  public static final class Password implements Supplier<String> {
+    private final String encoded;
+
+    public Password(String text) {
+      encoded = Base64.getEncoder().encodeToString(text.getBytes(UTF_8));
+    }
+
+    @Override
+    public String get() {
+      return encoded;
+    }
+  }
+
+  /** Returns the name if a header can carry it. */
+  public static String checkTenant(String name) {
+    if (!name.matches("[!-~]+")) {
+      throw new IllegalArgumentException("\"" + name + "\" is not the name of a tenant");
+    }
+    return name;
   }
 
   private static void startThread(Runnable task) {
@@ -110,10 +134,10 @@ public final class Credentials {
       if (connection.address().isExposed()) {
         throw QuorateException.of(
             Reason.AUTH_FAILED,
-            "the token is not sent to %s without TLS: write https:// before the address"
+            "a password or token is not sent to %s without TLS: write https:// before the address"
                 .formatted(connection.address()));
       }
-      headers.put(AUTHORIZATION, "Bearer " + token.text());
+      headers.put(AUTHORIZATION, scheme + token.text());
     }
     if (tenant != null) {
       headers.put(TENANT, tenant);

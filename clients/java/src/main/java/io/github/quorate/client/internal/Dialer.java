@@ -104,7 +104,12 @@ final class Dialer {
     try {
       Http2Connection channel =
           Http2Connection.open(
-              address.host(), address.port(), route, readTls(address), delays.executor());
+              address.host(),
+              address.port(),
+              route,
+              readTls(address),
+              settings.serverName(),
+              delays.executor());
       connected.whenComplete(
           (done, failure) -> {
             if (failure != null) {

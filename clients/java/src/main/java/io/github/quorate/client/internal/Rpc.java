@@ -14,8 +14,12 @@ import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelReply.ResultCase;
 import io.github.quorate.client.internal.proto.SessionProto.CloseRequest;
 import io.github.quorate.client.internal.proto.SessionProto.CloseResponse;
+import io.github.quorate.client.internal.proto.SessionProto.EndSessionRequest;
+import io.github.quorate.client.internal.proto.SessionProto.EndSessionResponse;
 import io.github.quorate.client.internal.proto.SessionProto.KeepAliveRequest;
 import io.github.quorate.client.internal.proto.SessionProto.KeepAliveResponse;
+import io.github.quorate.client.internal.proto.SessionProto.ListSessionsRequest;
+import io.github.quorate.client.internal.proto.SessionProto.ListSessionsResponse;
 import io.github.quorate.client.internal.proto.SessionProto.OpenRequest;
 import io.github.quorate.client.internal.proto.SessionProto.OpenResponse;
 import io.github.quorate.client.internal.proto.SessionServiceGrpc;
@@ -261,6 +265,20 @@ public record Rpc<Q extends Message, R>(
               ChannelOperation.Builder::setClose,
               ResultCase.CLOSE,
               (reply, header) -> reply.getClose().toBuilder().setHeader(header).build()));
+
+  public static final Rpc<ListSessionsRequest, ListSessionsResponse> LIST_SESSIONS =
+      new Rpc<>(
+          SessionServiceGrpc.getListSessionsMethod(),
+          Kind.READ,
+          ListSessionsResponse::getHeader,
+          /* channelForm= */ null);
+
+  public static final Rpc<EndSessionRequest, EndSessionResponse> END_SESSION =
+      new Rpc<>(
+          SessionServiceGrpc.getEndSessionMethod(),
+          Kind.SESSION,
+          EndSessionResponse::getHeader,
+          /* channelForm= */ null);
 
   /** A single keep-alive. */
   public static final Rpc<KeepAliveRequest, KeepAliveResponse> KEEP_ALIVE =

@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
 public record Settings(
     List<Address> addresses,
     TlsCredentials tls,
+    @Nullable String serverName,
     Credentials credentials,
     Duration connectTimeout,
     Duration requestTimeout,

@@ -5,12 +5,12 @@ import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 
 /** A bearer token (RFC 6750), which authenticates the caller. */
-record Token(String text) {
+public record Token(String text) {
   /** The servers' limit, in bytes. */
   private static final int LENGTH_MAX = 24 * 1024;
 
   /** Removes the white space around a token, and checks the token. */
-  static Token parse(String text) {
+  public static Token parse(String text) {
     // Editors on Windows put a byte order mark before the token.
     String token = (text.startsWith("\uFEFF") ? text.substring(1) : text).strip();
     if (token.isEmpty()) {

@@ -11,6 +11,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class AddressTest {
   @Test
+  void nameCanHaveAnUnderscoreWithoutTls() {
+    assertTrue(Address.parse("app_quorate_1:7181", false).hasValidHost());
+  }
+
+  @Test
   void schemeDecidesAboutTls() {
     assertEquals(new Address("a", 1, false), Address.parse("a:1", false));
     assertEquals(new Address("a", 1, true), Address.parse("a:1", true));
@@ -28,7 +33,7 @@ class AddressTest {
   @ParameterizedTest
   @ValueSource(strings = {"a:1,b:1", "a b:1", "a_b:1", "[]:1"})
   void invalidHostsAreRecognized(String text) {
-    assertFalse(Address.parse(text, false).hasValidHost());
+    assertFalse(Address.parse(text, true).hasValidHost());
   }
 
   @ParameterizedTest

@@ -91,6 +91,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
         new Settings(
             List.of(addresses),
             () -> null,
+            /* serverName= */ null,
             credentials,
             Duration.ofSeconds(10),
             requestTimeout,

@@ -360,7 +360,7 @@ class RetryingCallTest {
 
   @Test
   void invalidHostIsSkippedAndNamed() throws IOException {
-    Address invalid = Address.parse("a_b:1", false);
+    Address invalid = Address.parse("a_b:1", true);
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
         var transport = transport(Duration.ofSeconds(10), invalid, server.address())) {
       assertEquals("/a", create(transport).join());

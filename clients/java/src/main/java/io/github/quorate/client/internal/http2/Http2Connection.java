@@ -38,6 +38,7 @@ public final class Http2Connection extends Channel {
       Status.UNAVAILABLE.withDescription("the connection was closed");
 
   private final String host;
+  private final String serverName;
   private final int port;
   private final @Nullable SSLContext tls;
   private final Executor executor;
@@ -63,9 +64,15 @@ public final class Http2Connection extends Channel {
   /** Received bytes for which the window of the connection was not enlarged again. */
   private int unconfirmedBytes;
 
-  private Http2Connection(String host, int port, @Nullable SSLContext tls, Executor executor)
+  private Http2Connection(
+      String host,
+      int port,
+      @Nullable SSLContext tls,
+      @Nullable String serverName,
+      Executor executor)
       throws IOException {
     this.host = host;
+    this.serverName = serverName == null ? host : serverName;
     this.port = port;
     this.tls = tls;
     this.executor = executor;
@@ -75,14 +82,19 @@ public final class Http2Connection extends Channel {
   /**
    * Starts to connect, without a time limit. Calls can be made at once.
    *
-   * @param host the name for which the server's certificate has to be valid
    * @param tls null for a connection without TLS
+   * @param serverName for which the server's certificate has to be valid; null for the host
    * @param executor has to provide the network thread, and runs the listeners of calls by default
    */
   public static Http2Connection open(
-      String host, int port, Route route, @Nullable SSLContext tls, Executor executor)
+      String host,
+      int port,
+      Route route,
+      @Nullable SSLContext tls,
+      @Nullable String serverName,
+      Executor executor)
       throws IOException {
-    var connection = new Http2Connection(host, port, tls, executor);
+    var connection = new Http2Connection(host, port, tls, serverName, executor);
     executor.execute(() -> connection.run(route));
     return connection;
   }
@@ -231,7 +243,7 @@ public final class Http2Connection extends Channel {
     Wire connected =
         tls == null
             ? new Wire.Plain(socket)
-            : TlsWire.open(socket, tls, host, port, reader.space());
+            : TlsWire.open(socket, tls, serverName, port, reader.space());
     SelectionKey registration =
         socket.configureBlocking(false).register(selector, SelectionKey.OP_READ);
     synchronized (this) {

@@ -108,7 +108,7 @@ class Http2ConnectionTest {
   void connect() throws IOException {
     try (var listener = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       Route route = socket -> socket.connect(listener.getLocalSocketAddress());
-      connection = Http2Connection.open("server.test", 1, route, null, threads);
+      connection = Http2Connection.open("server.test", 1, route, null, null, threads);
       peer = new FakePeer(listener.accept());
     }
     peer.send(Frames.SETTINGS, 0, 0, new byte[0]);
@@ -133,7 +133,7 @@ class Http2ConnectionTest {
         socket -> {
           throw cause;
         };
-    connection = Http2Connection.open("localhost", 1, failing, null, Runnable::run);
+    connection = Http2Connection.open("localhost", 1, failing, null, null, Runnable::run);
     assertEquals(cause, new Call(0, 1).status.get().getCause());
   }
 
