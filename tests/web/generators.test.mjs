@@ -1,5 +1,5 @@
 // Clients that common generators make with their default options, and the programs in `generators/` that use them.
-// QUORATE_GENERATORS names the languages to test.
+// QUORATE_GENERATORS names the directories there to test.
 
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -12,20 +12,24 @@ import { repository } from "./harness/repository.mjs";
 
 const here = import.meta.dirname;
 const document = repository("openapi/quorate.yaml");
-const languages = (process.env.QUORATE_GENERATORS ?? "python typescript ruby").split(" ");
+const selected = (process.env.QUORATE_GENERATORS ?? "python typescript ruby").split(" ");
 
 /** Java programs that run for only some seconds are faster with these options. */
 const QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 
-/** Defines the test of a language. `body` gets a directory with the program, and a function that runs commands there. */
-function testLanguage(language, name, body) {
-  if (!languages.includes(language)) return;
-  test(`${language}: ${name}`, (t) => {
+/** A generator that leaves out a part of the document may still succeed, with only a warning. */
+const WARNING = /\b(warn|skip)|⚠|❗/i;
+
+/** Defines the test of a client. `body` gets a directory with the program, and a function that runs commands there. */
+function testClient(client, name, body) {
+  if (!selected.includes(client)) return;
+  test(`${client}: ${name}`, (t) => {
     // The same path each time, so that compilers can use their caches.
-    const cwd = join(here, "generated", language);
+    const cwd = join(here, "generated", client);
     rmSync(cwd, { recursive: true, force: true });
-    cpSync(join(here, "generators", language), cwd, { recursive: true });
-    const env = { MAVEN_OPTS: QUICK_JAVA.join(" ") };
+    cpSync(join(here, "generators", client), cwd, { recursive: true });
+    const PATH = [join(cwd, "venv/bin"), join(here, "node_modules/.bin"), process.env.PATH].join(delimiter);
+    const env = { PATH, MAVEN_OPTS: QUICK_JAVA.join(" ") };
     return body(t, (program, ...args) => run(program, args, { cwd, env }), cwd);
   });
 }
@@ -54,7 +58,7 @@ async function startRecorder(t, target) {
 
 /**
  * Runs a program with the URL of an ensemble, the token of an operator, and a token for the tenant `shop`. Fails unless
- * the program has called each operation successfully, except streams.
+ * the program has called each operation successfully, except streams and those with a counterpart below /v1/json.
  */
 async function checkAllOperations(t, exec, ...command) {
   const cwd = directory(t);
@@ -81,39 +85,65 @@ async function checkAllOperations(t, exec, ...command) {
     for (const [method, { operationId, responses }] of Object.entries(item)) {
       const pattern = new RegExp(`^${method} ${path.replace(/\{\w+\}/g, "[^/]+")}$`, "i");
       const isStream = responses[200]?.content?.["text/event-stream"];
-      if (!isStream && !requests.some((line) => pattern.test(line))) missing.push(operationId);
+      if (isStream || operationId.endsWith("Negotiated")) continue;
+      if (!requests.some((line) => pattern.test(line))) missing.push(operationId);
     }
   }
   assert.deepEqual(missing, [], `add calls of ${missing.join(", ")} to the programs in tests/web/generators`);
 }
 
-testLanguage("python", "the client of openapi-generator calls every operation", async (t, exec) => {
+testClient("python", "the client of openapi-generator calls every operation", async (t, exec) => {
   await openapiGenerator(exec, "python");
   await checkAllOperations(t, exec, "python3", "program.py");
 });
 
-testLanguage("go", "the client of openapi-generator calls every operation", async (t, exec) => {
+testClient("go", "the client of openapi-generator calls every operation", async (t, exec) => {
   await openapiGenerator(exec, "go");
   await exec("go", "build", "-mod=mod", "-buildvcs=false", "-o", "main", "./program");
   await checkAllOperations(t, exec, "./main");
 });
 
-testLanguage("java", "the client of openapi-generator calls every operation", async (t, exec, cwd) => {
+testClient("java", "the client of openapi-generator calls every operation", async (t, exec, cwd) => {
   await openapiGenerator(exec, "java");
   await exec("mvn", "--batch-mode", "--quiet", "compile", "dependency:build-classpath", "-Dmdep.outputFile=jars");
   const classes = ["target/classes", readFileSync(join(cwd, "jars"), "utf8")].join(delimiter);
   await checkAllOperations(t, exec, "java", ...QUICK_JAVA, "-cp", classes, "Program.java");
 });
 
-testLanguage("typescript", "the client of openapi-typescript writes, reads, watches and locks", async (t, exec) => {
-  const tool = (name) => join(here, "node_modules/.bin", name);
-  await exec(tool("openapi-typescript"), document, "-o", "quorate.d.ts");
-  await exec(tool("tsc"), "--strict", "--skipLibCheck", "--module", "nodenext", "program.ts");
-  const program = await import("./generated/typescript/program.js");
+testClient("typescript", "the client of openapi-typescript writes, reads, watches and locks", async (t, exec) => {
+  assert.doesNotMatch(await exec("openapi-typescript", document, "-o", "quorate.d.ts"), WARNING);
+  await exec("tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "defaults.ts", "program.ts");
+  const server = await Server.start(t);
+  // Programs with openapi-fetch name paths, so the negotiated routes of program.ts have to stay in the document.
+  for (const name of ["defaults", "program"]) {
+    const program = await import(`./generated/typescript/${name}.js`);
+    await program.run(server.http, assert.deepEqual);
+  }
+});
+
+testClient("hey-api", "the client writes, reads, watches and locks", async (t, exec) => {
+  assert.doesNotMatch(await exec("openapi-ts", "-i", document, "-o", "quorate"), WARNING);
+  await exec("tsc", "--strict", "--skipLibCheck", "--noEmit", "-m", "preserve", "-t", "es2022", "program.ts");
+  await exec("esbuild", "--bundle", "--format=esm", "--outfile=program.js", "program.ts");
+  const program = await import("./generated/hey-api/program.js");
   await program.run((await Server.start(t)).http, assert.deepEqual);
 });
 
-testLanguage("ruby", "the client of protoc writes, reads, watches and locks", async (t, exec, cwd) => {
+testClient("openapi-python-client", "the client writes, reads, watches and locks", async (t, exec) => {
+  await exec("python3", "-m", "venv", "venv");
+  await exec("venv/bin/pip", "install", "--no-compile", "--requirement", "requirements.txt");
+  await exec("openapi-python-client", "generate", "--path", document, "--fail-on-warning");
+  await exec("env", "PYTHONPATH=quorate-client", "python3", "program.py", (await Server.start(t)).http);
+});
+
+testClient("oapi-codegen", "the client writes, reads, watches and locks", async (t, exec) => {
+  await exec("go", "build", "-mod=mod", "-buildvcs=false", "-o", "oapi-codegen", "tool");
+  const options = ["-generate", "types,client", "-package", "quorate", "-o", "quorate/client.go"];
+  assert.equal(await exec("./oapi-codegen", ...options, document), "");
+  await exec("go", "run", "-mod=mod", ".", (await Server.start(t)).http);
+});
+
+testClient("ruby", "the client of protoc writes, reads, watches and locks", async (t, exec, cwd) => {
   const files = readdirSync(repository("proto/quorate/v1")).map((name) => `quorate/v1/${name}`);
   const plugin = `--plugin=protoc-gen-grpc=${(await exec("sh", "-c", "command -v grpc_ruby_plugin")).trim()}`;
   mkdirSync(join(cwd, "lib"));
