@@ -98,6 +98,9 @@ pub fn openapi() -> OpenApi {
         components.add_security_scheme(BEARER_AUTH, bearer_scheme());
         components.schemas.values_mut().for_each(correct_unsigned_format);
         discriminator::move_tag_into_variants(&mut components.schemas, "Operation");
+        for name in ["SearchLine", "Told", "TreeLine"] {
+            refer_to_variants(&mut components.schemas, name);
+        }
         add_data_to_written(&mut components.schemas);
     }
     for (path, item) in &mut document.paths.paths {
@@ -124,6 +127,24 @@ fn correct_unsigned_format(schema: &mut RefOr<Schema>) {
         object.format = Some(SchemaFormat::KnownFormat(KnownFormat::Int64));
     }
     object.properties.values_mut().for_each(correct_unsigned_format);
+}
+
+/// Makes each variant of `name` a bare reference. openapi-python-client skips a `oneOf` that contains an `allOf`, and
+/// openapi-generator's typescript-fetch does not import a variant whose reference has a description.
+fn refer_to_variants(schemas: &mut BTreeMap<String, RefOr<Schema>>, name: &str) {
+    let Some(RefOr::T(Schema::OneOf(one_of))) = schemas.get_mut(name) else { panic!("{name} has no variants") };
+    let mut variants = Vec::new();
+    for (index, item) in one_of.items.iter_mut().enumerate() {
+        if let RefOr::Ref(reference) = item {
+            reference.description.clear();
+            continue;
+        }
+        // The names that openapi-generator makes up for variants, so that its classes keep theirs.
+        let variant = if index == 0 { format!("{name}OneOf") } else { format!("{name}OneOf{index}") };
+        let schema = std::mem::replace(item, Ref::from_schema_name(variant.clone()).into());
+        variants.push((variant, schema));
+    }
+    schemas.extend(variants);
 }
 
 /// With `Prefer: return=representation`, the response to a write has the fields of a read. Some generated clients

@@ -1,4 +1,4 @@
-//! The routes below `/v1/json/` answer alike, whatever the headers say.
+//! The routes below `/v1/json/` answer alike with any headers.
 
 use http::Method;
 use quorate_tests::harness::Server;
@@ -20,7 +20,7 @@ async fn bodies_are_json_with_any_headers() {
         send(Method::PUT, &znode, r#"{"data":"/w==","encoding":"base64"}"#).await;
         assert_eq!(send(Method::GET, &znode, "").await["data"], "/w==");
         assert_eq!(send(Method::GET, "znodes/", "").await["path"], "/");
-        assert_eq!(send(Method::GET, "watch?path=/v1&initial=true", "").await["events"][0]["path"], "/v1");
+        assert_eq!(send(Method::GET, "watch?path%5B%5D=/v1&initial=true", "").await["events"][0]["path"], "/v1");
     }
     assert_eq!(rest.put("/v1/json/znodes/a", "raw").await.unwrap().status, 400);
 }

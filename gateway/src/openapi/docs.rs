@@ -145,6 +145,9 @@ impl Page<'_> {
         if !schema["example"].is_null() {
             self.write_example(&schema["example"]);
         }
+        if schema["allOf"].is_array() {
+            self.write(format_args!("<p>{}</p>\n", TypeLabel(schema)));
+        }
         let alternatives = schema["oneOf"].as_array().or(schema["anyOf"].as_array());
         for alternative in alternatives.into_iter().flatten() {
             self.write(format_args!(

@@ -17,9 +17,7 @@ pub(super) fn add(paths: &mut Paths) {
     for (path, description_of_get) in [(ZNODES, READ), ("/v1/watch", POLL)] {
         let item = paths.paths.get_mut(path).expect("the route exists");
         let mut copy = item.clone();
-        // These have no body.
-        (copy.head, copy.delete) = (None, None);
-        for (_, operation) in operations(item).filter(|(method, _)| !["head", "delete"].contains(method)) {
+        for (_, operation) in operations(item) {
             operation.operation_id.get_or_insert_default().push_str("Negotiated");
         }
         operations(&mut copy).for_each(|(_, operation)| leave_json(operation));

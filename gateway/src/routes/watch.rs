@@ -49,7 +49,8 @@ pub(super) const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-
 #[into_params(parameter_in = Query)]
 pub(crate) struct WatchParameters {
     /// The znode to watch, which need not exist. Repeat the parameter for several watches on one stream.
-    #[serde(default)]
+    // axios, which some generated clients use, writes a list with brackets.
+    #[serde(default, alias = "path[]")]
     #[param(required, min_items = 1, example = json!(["/app/config"]))]
     path: Vec<String>,
     /// Watch all descendants of each path too.

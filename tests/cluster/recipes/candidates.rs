@@ -1,4 +1,4 @@
-//! A `Candidate` stands again after whatever can pass. These tests also use the library's server for tests.
+//! A `Candidate` stands again after each failure that can pass. These tests also use the library's server for tests.
 
 use std::time::Duration;
 

@@ -208,8 +208,10 @@ impl Round {
                 woken.extend(std::iter::from_fn(|| waiting.pop_first()).take(count).map(|(_, waker)| waker));
             }
         }
-        // Some in each round, so that busy clients cannot starve the crowd.
-        let count = WOKEN_MAX.saturating_sub(woken.len()).max(WOKEN_MAX / 8);
+        // Some in each round, so that busy clients cannot starve the crowd. But few while others wait: one slow poll
+        // puts an ordinary client behind the crowd's HTTP/2 connections, and that queue needs many rounds.
+        let is_contended = !woken.is_empty() || !self.queues[Class::Long as usize].waiting.is_empty();
+        let count = if is_contended { WOKEN_MAX / 8 } else { WOKEN_MAX / 2 };
         woken.extend(self.crowd.drain(..count.min(self.crowd.len())));
         Some(woken)
     }
