@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,6 +24,8 @@ type Candidate struct {
 	client *Client
 	path   string
 	data   []byte
+
+	hasHadSession atomic.Bool
 }
 
 // Candidate returns a candidate for the election on a path.
@@ -66,13 +69,14 @@ func (c *Candidate) stand(ctx context.Context, lead func(context.Context, Leader
 	defer cancel()
 	session, err := c.client.OpenSession(opening, cmp.Or(c.SessionTimeout, c.client.sessionTimeout))
 	if err != nil {
-		return passesSoon(err), err
+		return c.mayPass(err), err
 	}
 	defer session.Close()
+	c.hasHadSession.Store(true)
 	place := &contender{session: session, directory: c.path, prefix: newContenderPrefix(), endsWithSession: true}
 	lock, err := place.acquire(ctx, c.data)
 	if err != nil {
-		return passesSoon(err) || errors.Is(err, ErrNoNode), err
+		return c.mayPass(err), err
 	}
 	leading, cancel := joinContexts(ctx, lock.Context())
 	defer cancel()
@@ -89,4 +93,10 @@ func (c *Candidate) stand(ctx context.Context, lead func(context.Context, Leader
 		})
 	}
 	return lost != nil || err == nil, cmp.Or(lost, err)
+}
+
+func (c *Candidate) mayPass(err error) bool {
+	// A token that has worked may be renewed late.
+	isLate := c.hasHadSession.Load() && errors.Is(err, ErrAuthFailed)
+	return isLate || passesSoon(err) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrDiskFull)
 }

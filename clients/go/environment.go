@@ -68,7 +68,7 @@ func (c *Config) addCredentialsFromEnv() error {
 			err = errors.New("the file must contain NAME:PASSWORD")
 		}
 		c.User, c.Password, _ = strings.Cut(strings.TrimRight(text, "\r\n"), ":")
-		return blame("QUORATE_PASSWORD_FILE", err)
+		return blame("QUORATE_PASSWORD_FILE", withoutPath(err))
 	}
 	if path := os.Getenv("QUORATE_TOKEN_FILE"); path != "" {
 		c.TokenFunc = tokenFromFile(path)

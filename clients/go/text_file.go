@@ -37,6 +37,14 @@ func readText(path string) (string, error) {
 	return strings.TrimPrefix(text, "\ufeff"), err
 }
 
+// withoutPath is for files with secrets, because the secret itself may stand in the place of the path.
+func withoutPath(err error) error {
+	if failure, ok := err.(*os.PathError); ok {
+		return failure.Err
+	}
+	return err
+}
+
 // isPipe tells whether a file can be read only once, as that of `<(command)` in a shell.
 func isPipe(path string) bool {
 	info, err := os.Stat(path)
@@ -52,7 +60,7 @@ func tokenFromFile(path string) func(context.Context) (string, error) {
 		}
 		text, err := readText(path)
 		if err != nil {
-			return "", fmt.Errorf("cannot read the token file: %w", err)
+			return "", fmt.Errorf("cannot read the token file: %w", withoutPath(err))
 		}
 		token, invalid := parseToken(text)
 		if invalid != nil {

@@ -51,7 +51,7 @@ async fn private_ancestor<'a>(client: &Client, path: &'a str) -> Result<Option<&
     Ok(paths.into_iter().zip(&results).skip(1).find(|(_, result)| is_private(result)).map(|(path, _)| path))
 }
 
-fn grants_all(acl: &Acl, perms: Perms) -> bool {
+pub(crate) fn grants_all(acl: &Acl, perms: Perms) -> bool {
     acl.0.iter().any(|entry| entry.scheme == "world" && entry.perms.contains(perms))
 }
 

@@ -8,6 +8,7 @@ import os
 import subprocess
 import time
 import traceback
+from threading import Thread
 
 import pytest
 from waits import PATIENCE, eventually
@@ -152,3 +153,21 @@ def test_lock_and_watch_outlive_the_first_token(export, program, pems, tmp_path,
         file.touch()
         eventually(lambda: client.get("/a") and "is empty" in caplog.text)
         assert client.get("/a")
+
+
+def test_candidate_waits_for_a_token_that_is_renewed_late(program, pems, tmp_path):
+    file, auth, terms = tmp_path / "token", tmp_path / "auth.toml", []
+    auth.write_text(f'[issuer.local]\nkeys = "{pems[0]}"\n')
+
+    def lead(leadership):
+        terms.append(leadership.token)
+        leadership.wait_until_lost()
+
+    with Server("--auth", str(auth)) as server:
+        file.write_bytes(mint(pems[1], 4))
+        with server.client(token_file=file).candidate("/leader", timeout=2) as candidate:
+            Thread(target=candidate.run, args=[lead]).start()
+            eventually(lambda: candidate.last_error and candidate.last_error.reason == "AUTH_FAILED")
+            before = len(terms)
+            file.write_bytes(mint(pems[1], 600))
+            eventually(lambda: len(terms) > before)

@@ -38,7 +38,10 @@ class Resolver implements experimental.Resolver {
   /** What the channel was told last: the instances, or why there are none. */
   #published?: InstanceAddress[] | string;
   #grace?: ReturnType<typeof setTimeout>;
-  #whyEmpty = "";
+  /** What the channel is told if the cache stays empty. */
+  #fallback: InstanceAddress[] | string = "";
+  /** The list from before the channel was idle, until the servers have told a newer one. */
+  #beforeIdle?: InstanceAddress[];
   /** Paths of the instances without a valid address. */
   #skipped: string[] = [];
 
@@ -66,6 +69,7 @@ class Resolver implements experimental.Resolver {
   destroy(): void {
     this.#following?.abort();
     clearTimeout(this.#grace);
+    if (Array.isArray(this.#published)) this.#beforeIdle = this.#published;
     this.#following = this.#published = this.#grace = undefined;
   }
 
@@ -84,13 +88,14 @@ class Resolver implements experimental.Resolver {
 
   #update(cache: Cache): void {
     const addresses = this.#addressesIn(cache);
+    if (!cache.health.stale) this.#beforeIdle = undefined;
     if (addresses.length > 0) return this.#publish(addresses);
     const error = (cache.problem as QuorateError | undefined) ?? cache.health.stale?.error;
-    this.#whyEmpty = `${this.path}: ${this.#explain(error)}`;
+    this.#fallback = this.#beforeIdle ?? `${this.path}: ${this.#explain(error)}`;
     // The first calls wait for the first reply, also during an election.
     const isUndecided = isTransient(error) && error.reason !== "UNREACHABLE";
-    if (!isUndecided && !Array.isArray(this.#published)) return this.#publish(this.#whyEmpty);
-    this.#grace ??= setTimeout(() => this.#publish(this.#whyEmpty), EMPTY_GRACE_MS);
+    if (!isUndecided && !Array.isArray(this.#published)) return this.#publish(this.#fallback);
+    this.#grace ??= setTimeout(() => this.#publish(this.#fallback), EMPTY_GRACE_MS);
   }
 
   #addressesIn(cache: Cache): InstanceAddress[] {

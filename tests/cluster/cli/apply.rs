@@ -105,6 +105,10 @@ async fn one_refusal_changes_nothing_and_the_dry_run_says_so() {
     it.apply("", 0, "2 updated");
     assert_eq!(it.client.acl("/app/password").await.unwrap().acl.0[0].to_string(), "world:anyone:rwa");
     it.write("more", "").apply("-n", 1, "quota");
+    fs::remove_file(it.file("host")).unwrap();
+    it.apply("--prune", 0, "1 created, 0 updated, 1 deleted");
+    it.cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa"]);
+    it.apply("--to /private/app -n", 0, "open to all");
 }
 
 #[tokio::test]
@@ -154,11 +158,11 @@ async fn prune_leaves_and_names_what_is_not_configuration() {
     it.cli.run_lines(&["create /p x ip:127.0.0.1:cdrwa,subtree:protected:", "create /p/q"]);
     let session = it.client.open_session(Duration::from_secs(60)).await.unwrap();
     session.create("/a/b/e", "").mode(CreateMode::Ephemeral).await.unwrap();
-    it.write(".git/HEAD", "").write("empty/.gitkeep", "").apply("--to / --prune", 1, "is empty");
+    it.write(".git/HEAD", "").write(".github/ci.yml", "").apply("--to / --prune", 1, "is empty");
     check(it.cli.run(&["apply", "missing", "--to", "/", "--prune"]), 1, "cannot read missing");
     check(it.cli.run(&["apply", "missing", "--to", "", "--prune"]), 2, "begins with `/`");
 
-    it.write("new", "").apply("--to /", 0, "0 deleted");
+    it.write("p/new", "").apply("--to /", 0, "0 deleted");
     let plan: Value = serde_json::from_str(&it.apply("--to / --prune -n --output json", 0, "")).unwrap();
     assert_eq!(plan["changes"], json!([{"action": "delete", "path": "/a/b/old"}]));
     let kept = plan["kept"].as_array().unwrap().iter().map(|it| format!("{} {}", it["path"], it["reason"]));
@@ -232,4 +236,6 @@ fn export_is_applied_with_its_acls_and_protection() {
     assert_eq!(cli.run_ok(&["getAcl", "/p/a/b/c"]), cli.run_ok(&["getAcl", "/a/b"]));
     check(apply("/a", "/open", "--inherit-acl"), 1, "could become open");
     check(apply("/open", "/a", "--prune"), 1, "is empty");
+    check(apply("/p/q", "/a/b/c", "-n"), 0, "open to all");
+    assert!(!cli.run_with(&["apply", "-", "--to", "/a"], b"\"hunter2\"").stderr.contains("hunter2"));
 }

@@ -9,7 +9,7 @@ mod transaction;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_client::{Client, CreateMode, Error, Reason};
+use quorate_client::{Client, CreateMode};
 
 use self::plan::{Change, Plan};
 use self::present::Present;
@@ -19,9 +19,8 @@ use super::import::destination::Destination;
 use super::import::rehearsal;
 use super::import::source::{self, Source};
 use crate::exit::Failure;
-use crate::exposure::{lineage_of, warn_if_any_open};
+use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
-use crate::text::name_of;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -87,17 +86,18 @@ impl Apply {
         }
         let new = wanted.iter().filter(|node| !present.znodes.contains_key(&node.path));
         rehearsal::check_znodes(client, &self.source.display().to_string(), new).await?;
-        if present.znodes.is_empty() {
-            wanted.extend(missing_ancestors(client, &self.to).await?);
-        }
+        wanted.extend(present.missing_ancestors.iter().cloned().map(plain_znode));
         // A directory without a file for its data lacks that data, as it may lack a znode.
         for node in wanted.iter_mut().filter(|node| is_directory && node.data.is_none()) {
             let data = present.znodes.get(&node.path).and_then(|znode| znode.data.clone());
-            node.data = data.filter(|data| data.is_empty() || !self.prune);
+            node.data = data.filter(|data| data.is_empty() || !self.prune || present.belongs_to_others(&node.path));
         }
 
         let plan = Plan::new(&wanted, &present, self.prune)?;
-        let writer = Writer { client, is_rehearsal: self.dry_run };
+        output::warn_of_exposure(&plan, &present, self.dry_run);
+        let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
+        let inherited_bytes = inherited.map(transaction::acl_bytes).max().unwrap_or(0);
+        let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes };
         let written = writer.write(&plan.changes, &destination, self.allow_steps).await;
         if !self.dry_run && written.is_ok() {
             let created = plan.changes.iter().filter(|change| matches!(change, Change::Create(_)));
@@ -116,10 +116,11 @@ impl Apply {
 
     async fn read_source(&self, client: &Client, is_directory: bool) -> Result<Vec<ImportedZnode>, Failure> {
         let reader = if is_directory { directory::read } else { source::read_export };
-        let Source { nodes, .. } = Source::read(client, &self.source, Some(&self.to), reader).await?;
+        let Source { nodes, .. } =
+            Source::read(client, &self.source, Some(&self.to), reader).await.map_err(without_value)?;
         source::check_unique(&self.source, &nodes)?;
         let is_content = |node: &ImportedZnode| match is_directory {
-            true => node.data.is_some() && !name_of(&node.path).starts_with(".git"),
+            true => node.data.is_some() && !node.path[self.to.trim_end_matches('/').len()..].contains("/.git"),
             false => node.path != self.to || node.data.as_ref().is_some_and(|data| !data.is_empty()),
         };
         if self.prune && !nodes.iter().any(is_content) {
@@ -136,16 +137,11 @@ fn parse_top(text: &str) -> Result<String, &'static str> {
     top.starts_with('/').then(|| top.to_owned()).ok_or("a path begins with `/`")
 }
 
-async fn missing_ancestors(client: &Client, top: &str) -> Result<Vec<ImportedZnode>, Error> {
-    let mut missing = Vec::new();
-    for path in lineage_of(top).skip(1) {
-        match client.exists(path).await {
-            Ok(found) if found.stat.is_none() => missing.push(plain_znode(path.to_owned())),
-            Err(error) if error.reason() != Reason::NoAuth => return Err(error),
-            _ => break,
-        }
-    }
-    Ok(missing)
+/// The parser of JSON quotes a value of the wrong type.
+fn without_value(failure: Failure) -> Failure {
+    let Failure::Other(text) = &failure else { return failure };
+    let parts = text.split_once("invalid type").zip(text.rsplit_once(", expected"));
+    parts.map(|((place, _), (_, wanted))| format!("{place}expected{wanted}")).map_or(failure, Failure::Other)
 }
 
 fn plain_znode(path: String) -> ImportedZnode {

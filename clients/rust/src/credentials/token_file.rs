@@ -81,6 +81,8 @@ fn read_token(path: &Path, is_first: bool) -> Result<Token, Error> {
 }
 
 fn unusable_file(path: &Path, detail: &str) -> Error {
+    // Every JWT begins like this.
+    let path = if path.to_string_lossy().starts_with("eyJ") { Path::new("(a token, not a path)") } else { path };
     Error::new(Reason::AuthFailed, format!("cannot use the token file {}: {detail}", path.display()))
 }
 

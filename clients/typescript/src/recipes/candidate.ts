@@ -31,6 +31,7 @@ const PAUSE_MS = 1_000;
 export class Candidate {
   readonly #closing = new AbortController();
   #running?: Promise<void>;
+  #hasHadSession = false;
 
   /** @internal */
   constructor(
@@ -83,11 +84,12 @@ export class Candidate {
     signal.addEventListener("abort", stop);
     try {
       session = await openSession(this.calls, { timeoutMs, signal });
+      this.#hasHadSession = true;
       leadership = await session.acquireLock(this.path, { data, signal });
       if (!signal.aborted && !leadership.signal.aborted) await lead(leadership);
       return leadership.signal.reason as QuorateError | undefined;
     } catch (error) {
-      if (!leadership && (signal.aborted || isLoss(error) || passesSoon(error))) return error as QuorateError;
+      if (!leadership && (signal.aborted || this.#mayPass(error))) return error as QuorateError;
       const loss = leadership && (await findLoss(session!, leadership));
       if (!loss) throw error;
       const isEcho = error === loss || (error as Error | undefined)?.name === "AbortError";
@@ -97,6 +99,12 @@ export class Candidate {
       signal.removeEventListener("abort", stop);
       await session?.close().catch((error: Error) => this.#warn(`lets its session expire: ${error.message}`));
     }
+  }
+
+  #mayPass(error: unknown): boolean {
+    // A token that has worked may be renewed late.
+    const isLate = this.#hasHadSession && hasReason(error, "AUTH_FAILED");
+    return isLate || isLoss(error) || passesSoon(error) || hasReason(error, "DISK_FULL");
   }
 
   #warn(event: string, ...details: unknown[]): void {

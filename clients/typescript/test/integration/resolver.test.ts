@@ -138,6 +138,18 @@ void describe("the resolver", { ...needsServer, concurrency: true }, () => {
     assert.match(await call(), /no instances/);
   });
 
+  test("keeps its list while the channel is idle", async (t) => {
+    const { client: owner, addresses } = await startServer(t);
+    await owner.create("/services/search/a", (await serve(t, "a")).address, { parents: true });
+    const link = await forward(t, addresses.grpc);
+    using client = new Client(`127.0.0.1:${link.port}`, { logger });
+    const { call } = dial(t, client, { "grpc.client_idle_timeout_ms": 1_000 });
+    assert.equal(await call(), "a@search");
+    await until(() => client.calls.core.pool.calls.streams === 0);
+    link.switchTo(undefined);
+    assert.equal(await call(), "a@search");
+  });
+
   test("has no watch while the channel is idle or closed, and keeps the channel's policy", async (t) => {
     const { client } = await startServer(t);
     const { stub, call, untilResult } = dial(t, client, {

@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_client::{Acl, Perms};
 use serde_json::{Value, json};
 use similar::TextDiff;
 
 use super::Apply;
 use super::plan::{Change, Plan};
+use super::present::Present;
+use crate::acl_rewrite::print_list;
 use crate::document::data_text;
 use crate::exit::Failure;
+use crate::exposure::grants_all;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::text::{data_on_a_line, escape_line};
@@ -49,6 +53,22 @@ pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer
         });
     }
     Ok(())
+}
+
+/// After a real run, the servers tell which new znodes are open.
+pub(super) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: bool) {
+    let is_private = |acl: &Acl| !grants_all(acl, Perms::READ);
+    let exposed = plan.changes.iter().filter(|change| match change {
+        Change::Update(old, new) => new.acl.iter().any(is_private) && !old.acl.iter().any(is_private),
+        Change::Create(new) => {
+            let is_open = new.acl.is_none() && present.inherited(&new.path).is_none();
+            is_dry_run && is_open && present.acls_at(&new.path).any(is_private)
+        }
+        Change::Delete(_) => false,
+    });
+    let warning =
+        "warning: these may be open to all, although their source or a parent is private; see `quorate protect`";
+    print_list(warning, &exposed.map(|change| change.path().to_owned()).collect());
 }
 
 fn action(change: &Change<'_>) -> &'static str {

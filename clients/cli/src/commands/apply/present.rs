@@ -41,17 +41,46 @@ pub(super) struct Present {
     pub(super) znodes: BTreeMap<String, TreeNode>,
     /// The tops of the subtrees that are not configuration.
     pub(super) foreign: BTreeMap<String, Kept>,
+    pub(super) missing_ancestors: Vec<String>,
+    /// The ACLs of the other ancestors; empty if the caller may not read one.
+    above: HashMap<String, Acl>,
 }
 
 impl Present {
     pub(super) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
+        let mut present = Present::read_subtree(client, top).await?;
+        for path in lineage_of(top).skip(1).map(str::to_owned) {
+            match client.acl(&path).await {
+                Err(error) if error.reason() == Reason::NoNode => present.missing_ancestors.push(path),
+                Err(error) if error.reason() != Reason::NoAuth => return Err(error),
+                found => present.above.extend([(path, found.map(|found| found.acl).unwrap_or_default())]),
+            }
+        }
+        Ok(present)
+    }
+
+    /// The ACLs at and above a path, the nearest first.
+    pub(super) fn acls_at<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Acl> {
+        lineage_of(path).filter_map(|path| self.above.get(path).or_else(|| self.znodes.get(path)?.acl.as_ref()))
+    }
+
+    /// The ACL of a new znode, if it is in a protected subtree.
+    pub(super) fn inherited<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
+        self.acls_at(path).next().filter(|_| self.acls_at(path).any(Acl::is_for_subtree))
+    }
+
+    pub(super) fn belongs_to_others(&self, path: &str) -> bool {
+        lineage_of(path).any(|path| matches!(self.foreign.get(path), Some(Kept::Protected | Kept::Reserved)))
+    }
+
+    async fn read_subtree(client: &Client, top: &str) -> Result<Present, Error> {
         // An older state could be equal to the source although the present one is not.
         let options = CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() };
         let mut tree = match client.stream_tree(top).with_data().with_acl().options(options).await {
             Err(error) if error.reason() == Reason::NoNode => return Ok(Present::default()),
             tree => tree?,
         };
-        let Present { mut znodes, mut foreign } = Present::default();
+        let Present { mut znodes, mut foreign, .. } = Present::default();
         while let Some(znode) = tree.try_next().await? {
             foreign.extend(classify(client, &znode, top).map(|kept| (znode.path.clone(), kept)));
             znodes.insert(znode.path.clone(), znode);
@@ -69,7 +98,7 @@ impl Present {
                 after = page.children.last().filter(|_| page.more).map(|child| child.name.clone());
             }
         }
-        Ok(Present { znodes, foreign })
+        Ok(Present { znodes, foreign, ..Present::default() })
     }
 }
 

@@ -20,10 +20,11 @@ const CHANGES_MAX: usize = 4_095;
 /// Of a txn, unless the servers accept larger values than usual. A rehearsal ends before the servers check this limit.
 const BYTES_MAX: usize = 4 << 20;
 
-/// What the servers add to each change in a txn, with an inherited ACL of a few entries.
-const CHANGE_BYTES: usize = 200;
+/// What the servers add to each change in a txn, and to each entry of an ACL.
+const CHANGE_BYTES: usize = 100;
+const ACL_ENTRY_BYTES: usize = 12;
 
-/// A quarter of a txn, because inherited ACLs can be long.
+/// A quarter of a txn, because the sizes are estimates.
 const STEP_BYTES: usize = 1 << 20;
 const STEP_CHANGES: usize = 1_000;
 
@@ -39,6 +40,8 @@ struct FinalAcl<'a> {
 pub(super) struct Writer<'a> {
     pub(super) client: &'a Client,
     pub(super) is_rehearsal: bool,
+    /// Of the longest ACL that a new znode inherits.
+    pub(super) inherited_bytes: usize,
 }
 
 impl Writer<'_> {
@@ -72,7 +75,7 @@ impl Writer<'_> {
             .await
             .map_err(|error| Failure::Apply { made: 0, error })?;
         let progress = progress_bar(changes.len());
-        for step in steps(changes).filter(|_| !self.is_rehearsal) {
+        for step in self.steps(changes).filter(|_| !self.is_rehearsal) {
             self.send(step, &Opened::new())
                 .await
                 .map_err(|error| Failure::Apply { made: progress.position(), error })?;
@@ -83,16 +86,26 @@ impl Writer<'_> {
 
     /// Tries all that can be tried without the steps before it.
     async fn rehearse_steps(self, changes: &[Change<'_>]) -> Result<(), Error> {
-        let (mut new, mut emptied, mut independent) = (HashSet::new(), HashSet::new(), Vec::new());
+        let (mut new, mut tried, mut independent) = (BTreeMap::new(), HashSet::new(), Vec::new());
         for change in changes {
             let parent = parent_of(change.path()).unwrap_or_default();
             match change {
                 Change::Create(node) => {
-                    new.insert(node.path.as_str());
-                    independent.extend((!new.contains(parent)).then_some(*change));
+                    new.insert(node.path.as_str(), *node);
+                    let Some(new_parent) = new.get(parent) else {
+                        independent.push(*change);
+                        continue;
+                    };
+                    // Its ACL may deny children, and it cannot stay open between two steps.
+                    if new_parent.acl.is_some() && tried.insert(parent) {
+                        let lineage = lineage_of(&node.path).map_while(|path| new.get(path).copied());
+                        let mut chain: Vec<_> = lineage.map(Change::Create).collect();
+                        chain.reverse();
+                        self.send(&chain, &Opened::new()).await?;
+                    }
                 }
                 // The parent's ACL decides, before the servers look for children.
-                Change::Delete(_) if !emptied.insert(parent) => {}
+                Change::Delete(_) if !tried.insert(parent) => {}
                 Change::Delete(old) if old.stat.num_children > 0 => match self.send(&[*change], &Opened::new()).await {
                     Err(error) if error.reason() == Reason::NotEmpty => {}
                     sent => sent?,
@@ -100,21 +113,40 @@ impl Writer<'_> {
                 Change::Delete(_) | Change::Update(..) => independent.push(*change),
             }
         }
-        for step in steps(&independent) {
+        for step in self.steps(&independent) {
             self.send(step, &Opened::new()).await?;
         }
         Ok(())
     }
 
+    fn steps<'a, 'b>(self, mut rest: &'a [Change<'b>]) -> impl Iterator<Item = &'a [Change<'b>]> {
+        std::iter::from_fn(move || {
+            let mut bytes = 0;
+            let fitting = rest.iter().take(STEP_CHANGES).take_while(|change| {
+                bytes += self.bytes_of(change);
+                bytes <= STEP_BYTES
+            });
+            rest.split_off(..fitting.count().max(1))
+        })
+    }
+
+    fn bytes_of(self, change: &Change<'_>) -> usize {
+        let acl =
+            if let Change::Create(new) = change { new.acl.as_ref().map_or(self.inherited_bytes, acl_bytes) } else { 0 };
+        CHANGE_BYTES + change.path().len() + change.data()[1].map_or(0, |data| data.len()) + acl
+    }
+
     async fn send(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<(), Error> {
         let Some(first) = changes.first() else { return Ok(()) };
         let (client, count) = (self.client, changes.len() + opened.len());
-        let bytes: usize = changes.iter().map(bytes_of).sum();
+        let bytes: usize = changes.iter().map(|change| self.bytes_of(change)).sum();
         let largest = changes.iter().filter_map(|change| Some(change.data()[1]?.len())).max().unwrap_or(0);
         if count > CHANGES_MAX || count > 1 && bytes > (4 * largest).clamp(BYTES_MAX, 4 * BYTES_MAX) {
             return Err(Error::new(Reason::TooLarge, format!("{count} writes with about {bytes} bytes")));
         }
-        let mut multi = changes.iter().fold(client.multi(), |multi, change| match change {
+        // Deletes come first, so that a renamed file fits a quota.
+        let (writes, deletes) = changes.split_at(changes.partition_point(|it| !matches!(it, Change::Delete(_))));
+        let mut multi = deletes.iter().chain(writes).fold(client.multi(), |multi, change| match change {
             Change::Create(new) => {
                 let create = client.create(&new.path, new.data.clone()).mode(new.mode);
                 let parent = parent_of(&new.path).and_then(|parent| opened.get(parent));
@@ -153,19 +185,6 @@ fn parents_to_open<'a>(changes: &[Change<'a>], destination: &Destination<'_>) ->
     new().filter_map(|node| open(parent_of(&node.path)?)).collect()
 }
 
-fn bytes_of(change: &Change<'_>) -> usize {
-    let acl = if let Change::Create(new) = change { new.acl.as_ref() } else { None };
-    let acl_bytes: usize = acl.iter().flat_map(|acl| &acl.0).map(|entry| entry.scheme.len() + entry.id.len()).sum();
-    CHANGE_BYTES + change.path().len() + change.data()[1].map_or(0, |data| data.len()) + acl_bytes
-}
-
-fn steps<'a, 'b>(mut rest: &'a [Change<'b>]) -> impl Iterator<Item = &'a [Change<'b>]> {
-    std::iter::from_fn(move || {
-        let mut bytes = 0;
-        let fitting = rest.iter().take(STEP_CHANGES).take_while(|change| {
-            bytes += bytes_of(change);
-            bytes <= STEP_BYTES
-        });
-        rest.split_off(..fitting.count().max(1))
-    })
+pub(super) fn acl_bytes(acl: &Acl) -> usize {
+    acl.0.iter().map(|entry| ACL_ENTRY_BYTES + entry.scheme.len() + entry.id.len()).sum()
 }

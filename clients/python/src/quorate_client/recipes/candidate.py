@@ -37,6 +37,7 @@ class Candidate(Resource):
         self._runs = Turns(self._runtime)
         self._closed: Future[None] = Future()
         self._leadership: Lock | None = None
+        self._may_pass = {"SESSION_EXPIRED", "SESSION_MOVED", "NO_NODE", "DISK_FULL", "CLOSED"}
 
     async def run(self, lead: Callable[[Lock], Awaitable[object]]) -> None:
         """Runs `lead(leadership)` after each election, and cancels it when leadership is lost or may be lost.
@@ -77,7 +78,7 @@ class Candidate(Resource):
                 return None
             session, leadership = standing.result()
         except QuorateError as error:
-            if not error.is_retryable and error.reason not in ("SESSION_EXPIRED", "SESSION_MOVED", "NO_NODE", "CLOSED"):
+            if not error.is_retryable and error.reason not in self._may_pass:
                 raise
             return error
         else:
@@ -94,6 +95,7 @@ class Candidate(Resource):
 
     async def _stand(self) -> tuple[Session, Lock]:
         session = await open_session(self._calls, self._timeout)
+        self._may_pass.add("AUTH_FAILED")  # A token that has worked may be renewed late.
         try:
             self._leadership = await session.lock(self._path, data=self._data)
         except BaseException:

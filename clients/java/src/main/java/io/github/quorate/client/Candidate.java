@@ -5,8 +5,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.github.quorate.client.internal.Listeners;
 import io.github.quorate.client.internal.Upkeep;
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -36,6 +38,7 @@ public final class Candidate implements AutoCloseable {
   /** Has the reason when the last term is over. */
   private final CompletableFuture<Throwable> ended = new CompletableFuture<>();
 
+  private final Set<Reason> mayPass = EnumSet.of(Reason.NO_NODE, Reason.DISK_FULL);
   private byte @Nullable [] data;
   private Duration sessionTimeout = Duration.ofSeconds(10);
   private volatile @Nullable Thread worker;
@@ -134,6 +137,8 @@ public final class Candidate implements AutoCloseable {
   private Optional<QuorateException> stand(Session.LeaderWork<?> work) throws Exception {
     Lock lock = null;
     try (Session session = client.openSession(sessionTimeout, Limits.until(stop))) {
+      // A token that has worked may be renewed late.
+      mayPass.add(Reason.AUTH_FAILED);
       Limits limits =
           Limits.until(CompletableFuture.anyOf(session.loss(), stop).thenAccept(x -> {}));
       lock =
@@ -142,7 +147,7 @@ public final class Candidate implements AutoCloseable {
               : LockAttempt.exclusive(session, path).withData(data).take(limits);
       return lead(work, session, lock, limits);
     } catch (QuorateException e) {
-      if (lock == null && (Upkeep.passesSoon(e.failure()) || e.reason() == Reason.NO_NODE)) {
+      if (lock == null && (Upkeep.passesSoon(e.failure()) || mayPass.contains(e.reason()))) {
         return Optional.of(e);
       }
       throw e;
