@@ -106,7 +106,7 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     writer.sync().await.unwrap();
     let expected = ((CHANGES + 1) * (streams + watches), epoch);
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
-    assert!(tally.resets == 0 || is_secure || streams + watches > SUBSCRIBERS, "{note}");
+    assert!(tally.resets == 0 || is_secure, "{note}");
     table.add_at_most(&format!("{name}: current at a second observer"), 30.0, took, "s", &note);
     let peak = (ensemble.server(OBSERVERS[1]).stats().peak_bytes >> 20) as f64;
     table.add_at_most(
