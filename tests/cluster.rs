@@ -21,6 +21,7 @@ mod http_session;
 mod import;
 mod json_routes;
 mod large_znodes;
+mod load_balancers;
 pub(crate) mod locks;
 mod manual;
 mod memory_limit;

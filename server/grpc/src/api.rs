@@ -221,7 +221,7 @@ impl Api {
         let mut builder = http1::Builder::new();
         builder
             .timer(TokioTimer::new())
-            .header_read_timeout(config.handshake_timeout)
+            .header_read_timeout(config.http1_idle_timeout)
             .max_buf_size(config.header_list_bytes_max as usize)
             .auto_date_header(false);
         builder

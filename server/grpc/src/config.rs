@@ -32,8 +32,10 @@ pub struct Config {
     pub concurrent_streams_max: u32,
     /// Maximum size of the headers of a call.
     pub header_list_bytes_max: u32,
-    /// Maximum time until the HTTP version of a new connection is known, and also for the headers of an HTTP/1 request.
+    /// Maximum time until the HTTP version of a new connection is known.
     pub handshake_timeout: Duration,
+    /// Maximum time until the next request over HTTP/1. Proxies keep idle connections for up to 15 minutes.
+    pub http1_idle_timeout: Duration,
     /// Idle time after which a connection is pinged.
     pub keepalive_interval: Duration,
     /// Time after which a connection with an unanswered ping is closed.
@@ -70,6 +72,7 @@ impl Default for Config {
             concurrent_streams_max: 1_000,
             header_list_bytes_max: 32 * 1024,
             handshake_timeout: Duration::from_secs(10),
+            http1_idle_timeout: Duration::from_secs(920),
             keepalive_interval: Duration::from_secs(30),
             keepalive_timeout: Duration::from_secs(10),
             connection_age_max: None,

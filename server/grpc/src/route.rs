@@ -112,6 +112,8 @@ impl Router {
             "grpc.reflection.v1alpha.ServerReflection" => {
                 return answer(Box::pin(self.reflection.v1alpha(request)).await);
             }
+            // The default health check of AWS's load balancers expects this answer, and has no token.
+            _ if !service.starts_with("quorate.") => return answer(unknown_method(path)),
             _ => {}
         }
         let (parts, body) = request.into_parts();
