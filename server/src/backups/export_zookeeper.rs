@@ -13,7 +13,7 @@ use quorate_tree::{CONFIG, Tree, WalkItem, is_own_znode};
 use quorate_types::limits::DATA_BYTES_MAX;
 use quorate_types::takeover::Phase;
 use quorate_types::zookeeper::StoredStat;
-use quorate_types::{Acl, AclEntry, NodeKind, Perms, TenantState, Zxid};
+use quorate_types::{Acl, AclEntry, NodeKind, Perms, SubtreeEntry, TenantState, Zxid};
 use serde::Serialize;
 
 use super::backup::receive;
@@ -63,6 +63,7 @@ struct Summary {
     znodes: u64,
     containers: u64,
     ttl_znodes: u64,
+    protected_subtrees: u64,
     sessions: u64,
     largest_data_bytes: usize,
     /// Whether the ensemble waits for a ZooKeeper with this state.
@@ -133,7 +134,7 @@ impl ExportZookeeper {
             encoder.put_znode(&StoredZnode {
                 path: if path == "/" { "" } else { path.as_str() }.into(),
                 data: data.as_deref(),
-                acl: ids.get(&acl).copied().unwrap_or(OPEN_ACL_ID),
+                acl: ids.get(&without_protection(acl)).copied().unwrap_or(OPEN_ACL_ID),
                 stat: StoredStat::of(&stat, kind, creations),
             });
             out.write_all(&encoder.take())?;
@@ -164,6 +165,14 @@ fn config_acl() -> Acl {
     Acl::new(Acl::OPEN.entries().into_iter().map(|entry| AclEntry { perms: Perms::READ, ..entry }).collect())
 }
 
+/// ZooKeeper would refuse the ACL from a client that reads it and writes it back.
+fn without_protection(acl: Acl) -> Acl {
+    if !acl.protects_subtree() {
+        return acl;
+    }
+    Acl::new(acl.entries().into_iter().filter(|entry| entry.scheme != SubtreeEntry::SCHEME).collect())
+}
+
 /// Lets a dry run warn of what would stop the export, which is made while clients wait.
 fn check_writable(dir: &Path) -> Result<(), String> {
     let existing = dir.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new("."));
@@ -189,6 +198,8 @@ fn survey(tree: &mut Tree, zxid: Zxid) -> (Summary, Vec<Acl>) {
         summary.znodes += 1;
         summary.containers += u64::from(kind == NodeKind::Container);
         summary.ttl_znodes += u64::from(matches!(kind, NodeKind::Ttl { .. }));
+        summary.protected_subtrees += u64::from(acl.protects_subtree());
+        let acl = without_protection(acl);
         if !acl.is_open() && known.insert(acl.clone()) {
             acls.push(acl);
         }
@@ -201,13 +212,17 @@ impl Summary {
         if printer.is_json() {
             return printer.json(self);
         }
-        let Summary { file, zxid, znodes, containers, ttl_znodes, sessions, largest_data_bytes, returning } = self;
+        let Summary { file, zxid, znodes, containers, ttl_znodes, sessions, largest_data_bytes, returning, .. } = self;
         printer.line(&format!("zxid      {zxid}"))?;
         printer.line(&format!("znodes    {znodes} ({containers} containers, {ttl_znodes} with a TTL)"))?;
         printer.line(&format!("sessions  {sessions}"))?;
         printer.line(&format!("written   {}", file.as_deref().unwrap_or("nothing")))?;
         if *largest_data_bytes > DATA_BYTES_MAX {
             printer.line(&format!("note      ZooKeeper needs a jute.maxbuffer above {largest_data_bytes}"))?;
+        }
+        if let count @ 1.. = self.protected_subtrees {
+            printer
+                .line(&format!("note      protected subtrees ({count}): in ZooKeeper, new znodes inherit no ACL"))?;
         }
         printer.line(match returning {
             true => "next      start ZooKeeper with this dataDir, its `myid` in it, and an empty dataLogDir",

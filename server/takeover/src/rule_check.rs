@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::relay::OpenRelays;
 
-/// Maximum time for all questions: two sessions, and a message above the limit.
+/// Maximum time for all questions: three sessions, and a message above the limit.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The beginning of an answer is enough.
@@ -65,7 +65,7 @@ impl RuleCheck {
     }
 
     async fn in_sessions(&self, target: &str, relays: &OpenRelays) -> io::Result<Vec<String>> {
-        let mut requests = vec![forbidden_write()];
+        let mut requests = vec![failing_write(Acl { perms: 1, scheme: "world".into(), id: "anyone".into() })];
         requests.extend((!self.has_sasl).then_some(Request::Sasl { token: Some(&[]) }));
         // With the shortest timeout: ZooKeeper keeps the session of a client that it has thrown out.
         let answers = Answers::get(target, 1, &requests, relays).await?;
@@ -99,6 +99,10 @@ impl RuleCheck {
         .filter(|(differs, _)| *differs)
         .map(|(_, text)| text.to_owned())
         .collect();
+        if has_other_digests(target, relays).await? {
+            let advice = "set DigestAuthenticationProvider.digestAlg to SHA1 there, with new digests in the ACLs";
+            differences.push(format!("ZooKeeper hashes passwords with another algorithm: {advice}"));
+        }
         if let Some(max) = self.session_timeout_ms_max.filter(|_| !is_thrown_out) {
             let longer = max.cast_signed() + 1;
             if Answers::get(target, longer, &[], relays).await?.granted.timeout_ms >= longer {
@@ -163,9 +167,21 @@ impl Answers {
     }
 }
 
+/// Whether ZooKeeper denies a password what an ACL grants to this server's digest of it.
+async fn has_other_digests(target: &str, relays: &OpenRelays) -> io::Result<bool> {
+    const LOGIN: &str = "quorate-check:none";
+    let identity = quorate_tree::acl::digest_identity(LOGIN);
+    let login = Request::Auth { kind: 0, scheme: "digest".into(), credentials: Some(LOGIN.as_bytes()) };
+    let write = failing_write(Acl { perms: 31, scheme: "digest".into(), id: identity.id.as_str().into() });
+    let (answers, denial) = (Answers::get(target, 1, &[login, write], relays).await?, Code::NoAuth.zookeeper());
+    Ok(
+        matches!(answers.response(OpCode::Multi), Some(Response::Multi(results)) if results.last() == Some(&OpResult::Error(denial))),
+    )
+}
+
 /// A multi that fails for its ACL, or else for its version.
-fn forbidden_write() -> Request<'static> {
-    let acl = Some(vec![Acl { perms: 1, scheme: "world".into(), id: "anyone".into() }]);
+fn failing_write(entry: Acl<'_>) -> Request<'_> {
+    let acl = Some(vec![entry]);
     Request::Multi(vec![
         Request::Create(Create { opcode: OpCode::Create, path: PATH.into(), data: None, acl, flags: 0, ttl_ms: 0 }),
         Request::SetData { path: PATH.into(), data: None, version: 1 },

@@ -250,3 +250,14 @@ fn series_keeps_the_latest_backups_and_other_files() {
     assert_eq!(sorted_files(), [second, other].into(), "a failed backup deletes nothing");
     cli.run_failing(&["backup", "--keep", "1", "-"], 2, "quorate: --keep needs a directory, and - is none\n");
 }
+
+#[test]
+fn export_for_zookeeper_has_only_schemes_that_it_knows() {
+    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa,subtree:protected:"]);
+    let summary = cli.json(&["export-zookeeper", dir.path().to_str().unwrap()]);
+    let file = std::fs::read(summary["file"].as_str().unwrap()).unwrap();
+    let text = String::from_utf8_lossy(&file);
+    assert!(summary["protected_subtrees"] == 1 && text.contains("127.0.0.1") && !text.contains("subtree"), "{text:?}");
+}

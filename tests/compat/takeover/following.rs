@@ -303,13 +303,15 @@ async fn rules_that_differ_stand_in_the_way() {
 }
 
 #[tokio::test]
-async fn required_login_stands_in_the_way() {
+async fn required_login_and_other_digests_stand_in_the_way() {
     let settings = split("enforce.auth.enabled=true enforce.auth.schemes=digest");
-    let alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
+    let java_arguments = split("-Dzookeeper.DigestAuthenticationProvider.digestAlg=SHA-256");
+    let alone = Unfollowed::start(None, ZooKeeperOptions { settings, java_arguments }).await;
     let relay = split(&format!("--zookeeper 127.0.0.1:0 --relay-zookeeper {}", alone.addresses()));
     let arguments = [alone.follow_arguments(), relay].concat();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     wait_for_text(&server, &[], |status| status.contains("not ready  ZooKeeper requires a login")).await;
+    wait_for_text(&server, &[], |status| status.contains("not ready  ZooKeeper hashes passwords")).await;
 }
 
 #[tokio::test]
