@@ -157,7 +157,7 @@ pub(crate) fn parse_arguments(
     if arguments.iter().any(|argument| argument == "--temporary") {
         definition = definition.mut_subcommand("serve", serve::temporary::isolate);
     }
-    let matches = definition.try_get_matches_from(arguments)?;
+    let matches = definition.try_get_matches_from(&arguments).map_err(|error| shorten_help(error, &arguments))?;
     let cli = Cli::from_arg_matches(&matches)?;
     let name = match matches.subcommand() {
         None => "serve".to_owned(),
@@ -189,6 +189,18 @@ pub(crate) fn parse_arguments(
         client.password_file = None;
     }
     Ok((command, client))
+}
+
+/// Leaves the rarer client options out of the help of a command. Completions and manual pages keep them.
+fn shorten_help(error: clap::Error, arguments: &[OsString]) -> clap::Error {
+    if error.kind() != ErrorKind::DisplayHelp || !error.to_string().contains("\nClient options:") {
+        return error;
+    }
+    let shorter = command_line().mut_args(|option| {
+        let is_rare = !matches!(option.get_long(), Some("server" | "output"));
+        option.hide(is_rare).help_heading("Client options (`quorate --help` has all)")
+    });
+    shorter.try_get_matches_from(arguments).err().unwrap_or(error)
 }
 
 /// The client options on the command line, before or after the command.

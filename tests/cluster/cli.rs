@@ -265,7 +265,9 @@ fn help_and_version_are_printed() {
     names.sort_unstable();
     expected.sort_unstable();
     assert_eq!(names, expected);
+    assert!(help.contains("--token-file"), "{help}");
     let help = print(&["create", "--help"]);
+    assert!(help.contains("--server") && !help.contains("--token-file"), "{help}");
     assert!(help.contains("Exit codes:\n  0  done") && help.contains("  quorate create"), "{help}");
     assert_eq!(
         print(&["--version"]).split_whitespace().take(2).collect::<Vec<_>>(),
