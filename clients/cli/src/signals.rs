@@ -57,9 +57,15 @@ impl Signals {
     }
 }
 
-/// Whether this process ignores SIGHUP, for example because `nohup` has started it. Always false on systems other than
-/// Linux, and after a handler was set.
+/// Whether this process ignores SIGHUP, for example because `nohup` has started it. Always false after a handler was set.
 pub fn ignores_hangup() -> bool {
+    if !cfg!(target_os = "linux") {
+        // A child inherits that.
+        return std::process::Command::new("/bin/sh")
+            .args(["-c", "kill -HUP $$"])
+            .status()
+            .is_ok_and(|it| it.success());
+    }
     is_ignored(Signal::HUP, &fs::read_to_string("/proc/self/status").unwrap_or_default())
 }
 

@@ -1,4 +1,6 @@
 //! `RealDisk`: a directory of the operating system's file system.
+//!
+//! All syncs are those of `File`, which on macOS also flush the cache of the drive (`F_FULLFSYNC`), unlike `fsync`.
 
 use std::fs::File;
 use std::io;
@@ -271,19 +273,19 @@ impl DiskFile for RealFile {
         if self.is_durable { self.file.sync_data() } else { Ok(()) }
     }
 
-    #[cfg(target_os = "linux")]
+    #[cfg(any(target_os = "linux", target_os = "macos"))]
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         use rustix::fs::{FallocateFlags, fallocate};
         // On tmpfs, a signal interrupts the call, for example at a shutdown. This is no error of the device.
         let reserved = rustix::io::retry_on_intr(|| fallocate(&self.file, FallocateFlags::empty(), 0, len));
         match reserved {
             // Some network and stacked file systems cannot reserve space. There, writes report a full disk.
-            Err(rustix::io::Errno::OPNOTSUPP) => self.file.set_len(len),
+            Err(rustix::io::Errno::NOTSUP) => self.file.set_len(len),
             result => Ok(result?),
         }
     }
 
-    #[cfg(not(target_os = "linux"))]
+    #[cfg(not(any(target_os = "linux", target_os = "macos")))]
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
     }

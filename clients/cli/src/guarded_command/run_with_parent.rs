@@ -77,7 +77,15 @@ fn signal_when_parent_ends(signal: Signal) -> io::Result<()> {
     Ok(rustix::process::set_parent_process_death_signal(Some(signal))?)
 }
 
+/// The thread ends with an `exec`, so this serves only the supervisor.
 #[cfg(not(target_os = "linux"))]
-fn signal_when_parent_ends(_: Signal) -> io::Result<()> {
+fn signal_when_parent_ends(signal: Signal) -> io::Result<()> {
+    let parent = getppid();
+    std::thread::Builder::new().spawn(move || {
+        while getppid() == parent {
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        rustix::process::kill_process(getpid(), signal)
+    })?;
     Ok(())
 }

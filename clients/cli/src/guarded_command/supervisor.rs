@@ -65,6 +65,8 @@ impl Supervisor {
         let mut run = run_with_parent::start_again()?;
         if has_group {
             run.process_group(0);
+        } else if !cfg!(target_os = "linux") {
+            print_message("quorate: on this system, a lost lock ends the command's children only with `< /dev/null`");
         }
         let command = Pid::from_child(&run.arg("--").args(command).spawn()?);
         Ok(Supervisor { command, has_group, code: None, grace, lease, asked_by: None, was_hung_up: false, signals })
@@ -128,9 +130,8 @@ impl Supervisor {
         self.signal_all(Signal::TERM, &unaware);
         let mut report_at = Some(Instant::now() + REPORT_AFTER);
         // A listing can miss a process whose parent exits meanwhile, so an empty one is repeated.
-        while self.reap()
-            && let Some(Process { pid, .. }) = descendants().pop().or_else(|| descendants().pop())
-        {
+        let any = || descendants().pop().or_else(|| descendants().pop()).map(|process| process.pid);
+        while let Some(pid) = self.reap().then(any).flatten().or(self.has_unlisted().then_some(self.command)) {
             if report_at.take_if(|at| *at <= Instant::now()).is_some() {
                 let message = format!("quorate: the command has ended; waiting for its process {pid}");
                 tokio::task::spawn_blocking(move || print_message(message));
@@ -159,7 +160,7 @@ impl Supervisor {
             let has_children = self.reap();
             let remaining = if has_children { descendants() } else { Vec::new() };
             // A listing is no snapshot: it misses a process whose parent starts it and exits meanwhile.
-            let is_empty = self.code.is_some() && remaining.is_empty();
+            let is_empty = self.code.is_some() && remaining.is_empty() && !self.has_unlisted();
             if is_empty && (was_empty || !has_children) {
                 return;
             }
@@ -187,10 +188,16 @@ impl Supervisor {
 
     fn signal_command(&self, signal: Signal) {
         // Until the command is reaped, its id is not reused. An error means that it has ended.
-        if self.code.is_none() {
+        if self.code.is_none() || self.has_unlisted() {
             let send = if self.has_group { kill_process_group } else { kill_process };
             let _ = send(self.command, signal);
         }
+    }
+
+    /// Other systems neither list descendants nor let a process adopt them. There, the command's group stands for them.
+    /// Its id is not reused while it has members.
+    fn has_unlisted(&self) -> bool {
+        !cfg!(target_os = "linux") && self.has_group && rustix::process::test_kill_process_group(self.command).is_ok()
     }
 
     /// Reaps the children that have ended. Returns whether others remain.

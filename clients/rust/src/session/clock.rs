@@ -53,8 +53,18 @@ fn suspended() -> Duration {
     (with_suspension - monotonic).try_into().unwrap_or_default()
 }
 
+/// Since the first call. Here `Monotonic` continues while the machine sleeps, and `Instant` does not.
+#[cfg(target_os = "macos")]
+fn suspended() -> Duration {
+    use rustix::time::{ClockId, Timespec, clock_gettime};
+    static FIRST: std::sync::OnceLock<(Timespec, std::time::Instant)> = std::sync::OnceLock::new();
+    let (first, instant) = *FIRST.get_or_init(|| (clock_gettime(ClockId::Monotonic), std::time::Instant::now()));
+    let awake = instant.elapsed();
+    Duration::try_from(clock_gettime(ClockId::Monotonic) - first).unwrap_or_default().saturating_sub(awake)
+}
+
 /// Not known on this system.
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
+#[cfg(not(any(target_os = "linux", target_os = "android", target_os = "macos")))]
 fn suspended() -> Duration {
     Duration::ZERO
 }

@@ -35,6 +35,10 @@ fn address_space_limit() -> Option<u64> {
 
 /// Total memory (`proc_meminfo(5)`).
 fn machine_memory() -> Option<u64> {
+    if cfg!(target_os = "macos") {
+        let output = std::process::Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output().ok()?;
+        return str::from_utf8(&output.stdout).ok()?.trim().parse().ok();
+    }
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)

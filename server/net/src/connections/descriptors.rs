@@ -60,8 +60,10 @@ impl Descriptors {
 /// Raises the soft limit of open files to the hard limit. Returns the new limit.
 pub fn raise_limit() -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum
-        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+    // macOS reports no hard limit, but is only sure to grant its `OPEN_MAX`.
+    let wanted = maximum.or(current.map(|current| current.max(10_240)));
+    if current != wanted
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: wanted, maximum })
     {
         tracing::warn!(
             error = %error,
