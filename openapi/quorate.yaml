@@ -3077,6 +3077,381 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+    delete:
+      tags:
+      - znodes
+      summary: Delete a znode.
+      description: Without `recursive=true`, the znode must have no children.
+      operationId: deleteZnode
+      parameters:
+      - name: version
+        in: query
+        description: Expected `version` of the stat. Not with `recursive`.
+        required: false
+        schema:
+          type: integer
+          format: int32
+      - name: recursive
+        in: query
+        description: Delete all descendants too, in one txn.
+        required: false
+        schema:
+          type: boolean
+      - name: max
+        in: query
+        description: |-
+          With `recursive`: maximum number of znodes to delete. If there are more, the request fails with TOO_MANY.
+          Default and maximum: 10,000.
+        required: false
+        schema:
+          type: integer
+          format: int32
+          maximum: 10000
+          minimum: 1
+        example: 100
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      - name: If-Match
+        in: header
+        description: 'Write only if the data has not changed since the response with this entity tag. `*`: only if the znode exists. A recursive delete accepts only `*`.'
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      - name: Idempotency-Key
+        in: header
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[!-~]{1,255}$
+        example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      responses:
+        '204':
+          description: Deleted
+          headers:
+            Quorate-Deleted:
+              schema:
+                type: integer
+                format: int32
+                minimum: 0
+              description: Number of deleted znodes
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+    head:
+      tags:
+      - znodes
+      summary: Check whether a znode exists.
+      description: Returns the same headers as a read, without the data.
+      operationId: headZnode
+      parameters:
+      - name: consistency
+        in: query
+        description: 'Required freshness of the state. Default: `session`.'
+        required: false
+        schema:
+          type: string
+          description: Required freshness of the state that a read sees.
+          enum:
+          - local
+          - session
+          - linearizable
+      - name: path
+        in: path
+        description: The znode, without its leading slash; empty for the root.
+        required: true
+        schema:
+          type: string
+        example: app/config
+      - name: Quorate-Min-Zxid
+        in: header
+        description: The `Quorate-Zxid` of an earlier response. The new response shows that state or a later one.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}:0x[0-9a-fA-F]{1,16}$
+        example: 0x5eed:0x100000002
+      - name: Quorate-Session
+        in: header
+        description: The session that the request belongs to. Requires `Quorate-Session-Secret`.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-fA-F]{1,16}$
+        example: '0x1f00000001'
+      - name: Quorate-Session-Secret
+        in: header
+        description: Proves ownership of the session. Requires `Quorate-Session`.
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9A-Za-z_-]{22}$
+        example: AAECAwQFBgcICQoLDA0ODw
+      - name: If-None-Match
+        in: header
+        description: Entity tags of representations that the client has. If one of them is current, the response is 304.
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      - name: If-Match
+        in: header
+        description: Entity tags of acceptable representations. If none of them is current, the response is 412.
+        required: false
+        schema:
+          type: string
+          pattern: ^(\*|(W/)?"[^"]*"(, *(W/)?"[^"]*")*)$
+        example: '"0x100000002"'
+      responses:
+        '200':
+          description: The znode exists
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '304':
+          description: Not modified (`If-None-Match`)
+          headers:
+            ETag:
+              schema:
+                type: string
+              description: Entity tag of the representation; based on the mzxid.
+            Quorate-Stat-Aversion:
+              schema:
+                type: string
+              description: Number of changes of the ACL since the znode's creation.
+            Quorate-Stat-Ctime-Ms:
+              schema:
+                type: string
+              description: Time of the znode's creation, in milliseconds since the Unix epoch.
+            Quorate-Stat-Cversion:
+              schema:
+                type: string
+              description: Number of creations and deletions of the znode's children.
+            Quorate-Stat-Czxid:
+              schema:
+                type: string
+              description: The txn that created the znode, `0x..`.
+            Quorate-Stat-Data-Length:
+              schema:
+                type: string
+              description: Size of the znode's data in bytes; 0 for null data.
+            Quorate-Stat-Ephemeral-Owner:
+              schema:
+                type: string
+              description: The session that owns an ephemeral znode.
+            Quorate-Stat-Mtime-Ms:
+              schema:
+                type: string
+              description: Time of the last change of the znode's data, in milliseconds since the Unix epoch.
+            Quorate-Stat-Mzxid:
+              schema:
+                type: string
+              description: The txn that last changed the znode's data, `0x..`.
+            Quorate-Stat-Num-Children:
+              schema:
+                type: string
+              description: Number of the znode's children.
+            Quorate-Stat-Pzxid:
+              schema:
+                type: string
+              description: The txn that last created or deleted a child of the znode, `0x..`.
+            Quorate-Stat-Version:
+              schema:
+                type: string
+              description: Number of changes of the data since the znode's creation.
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+        default:
+          description: Error, without a body
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
   /v1/locks/{path}:
     get:
       tags:
@@ -6835,7 +7210,7 @@ paths:
       - znodes
       summary: Delete a znode.
       description: Without `recursive=true`, the znode must have no children.
-      operationId: deleteZnode
+      operationId: deleteZnodeNegotiated
       parameters:
       - name: version
         in: query
@@ -6985,7 +7360,7 @@ paths:
       - znodes
       summary: Check whether a znode exists.
       description: Returns the same headers as a read, without the data.
-      operationId: headZnode
+      operationId: headZnodeNegotiated
       parameters:
       - name: consistency
         in: query
@@ -9216,31 +9591,35 @@ components:
           pattern: ^0x[0-9a-f]{1,16}$
     SearchLine:
       oneOf:
-      - allOf:
-        - $ref: '#/components/schemas/Match'
-          description: A znode that contains the text.
-        - type: object
-          required:
-          - type
-          properties:
-            type:
-              type: string
-              enum:
-              - znode
-        description: A znode that contains the text.
-      - allOf:
-        - $ref: '#/components/schemas/TreeEnd'
-          description: The last line.
-        - type: object
-          required:
-          - type
-          properties:
-            type:
-              type: string
-              enum:
-              - end
-        description: The last line.
+      - $ref: '#/components/schemas/SearchLineOneOf'
+      - $ref: '#/components/schemas/SearchLineOneOf1'
       description: A line of the response in JSON lines.
+    SearchLineOneOf:
+      allOf:
+      - $ref: '#/components/schemas/Match'
+        description: A znode that contains the text.
+      - type: object
+        required:
+        - type
+        properties:
+          type:
+            type: string
+            enum:
+            - znode
+      description: A znode that contains the text.
+    SearchLineOneOf1:
+      allOf:
+      - $ref: '#/components/schemas/TreeEnd'
+        description: The last line.
+      - type: object
+        required:
+        - type
+        properties:
+          type:
+            type: string
+            enum:
+            - end
+      description: The last line.
     SearchResult:
       type: object
       description: The result of a search.
@@ -10102,9 +10481,7 @@ components:
     Told:
       oneOf:
       - $ref: '#/components/schemas/Event'
-        description: A change.
       - $ref: '#/components/schemas/Mark'
-        description: Another message.
       description: A change of a znode (`Event`), or another message (`Mark`).
     Tree:
       type: object
@@ -10158,31 +10535,35 @@ components:
           pattern: ^0x[0-9a-f]{1,16}$
     TreeLine:
       oneOf:
-      - allOf:
-        - $ref: '#/components/schemas/TreeNode'
-          description: A znode.
-        - type: object
-          required:
-          - type
-          properties:
-            type:
-              type: string
-              enum:
-              - znode
-        description: A znode.
-      - allOf:
-        - $ref: '#/components/schemas/TreeEnd'
-          description: The last line.
-        - type: object
-          required:
-          - type
-          properties:
-            type:
-              type: string
-              enum:
-              - end
-        description: The last line.
+      - $ref: '#/components/schemas/TreeLineOneOf'
+      - $ref: '#/components/schemas/TreeLineOneOf1'
       description: A line of the response in JSON lines.
+    TreeLineOneOf:
+      allOf:
+      - $ref: '#/components/schemas/TreeNode'
+        description: A znode.
+      - type: object
+        required:
+        - type
+        properties:
+          type:
+            type: string
+            enum:
+            - znode
+      description: A znode.
+    TreeLineOneOf1:
+      allOf:
+      - $ref: '#/components/schemas/TreeEnd'
+        description: The last line.
+      - type: object
+        required:
+        - type
+        properties:
+          type:
+            type: string
+            enum:
+            - end
+      description: The last line.
     TreeNode:
       type: object
       description: A znode of a subtree.
