@@ -46,7 +46,7 @@ impl Temporary {
         let remover =
             remover.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let lock = File::open(directory.path())?;
-        // Where a directory cannot be locked, nobody takes it for abandoned, either.
+        // Where a directory cannot be locked, no server takes it for abandoned, either.
         let _ = lock.lock();
         fs::create_dir(settings.data_dir.insert(directory.path().join(DATA)))?;
         std::thread::spawn(remove_abandoned);

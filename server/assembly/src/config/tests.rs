@@ -215,7 +215,7 @@ fn flags_and_variables_have_the_names_of_settings() {
         let id = argument.get_id().as_str();
         assert_eq!(argument.get_long(), Some(id.replace('_', "-").as_str()));
         let variable = argument.get_env().map(|variable| variable.to_str().unwrap().to_owned());
-        let is_flag_only = ["initialize", "property", "check"].contains(&id);
+        let is_flag_only = ["initialize", "property", "check", "temporary"].contains(&id);
         let expected = match id {
             // The standard variable of OpenTelemetry.
             "otlp_endpoint" => Some("OTEL_EXPORTER_OTLP_ENDPOINT".to_owned()),

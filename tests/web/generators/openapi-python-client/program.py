@@ -2,11 +2,12 @@
 
 import sys
 
-from quorate_client import Client
 from quorate_client.api.locks import acquire_lock, get_lock, release_lock
 from quorate_client.api.watch import watch
 from quorate_client.api.znodes import get_znode, put_znode
 from quorate_client.models import Encoding, ZnodeData
+
+from quorate_client import Client
 
 client = Client(base_url=sys.argv[1])
 

@@ -28,7 +28,7 @@ const ACL_ENTRY_BYTES: usize = 12;
 const STEP_BYTES: usize = 1 << 20;
 const STEP_CHANGES: usize = 1_000;
 
-/// The new parents below which everyone may create until the end of the txn, so that nobody else can make use of it.
+/// The new parents that grant CREATE to all callers until the end of the txn, so that only the txn itself can use that.
 type Opened<'a> = BTreeMap<&'a str, FinalAcl<'a>>;
 
 struct FinalAcl<'a> {
