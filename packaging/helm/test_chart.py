@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,6 +20,8 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}
 OBSERVERS = {"observers": {"replicas": 2, "env": {"QUORATE_SUBSCRIBERS_MAX": 50_000}}}
+BALANCER = {"type": "LoadBalancer"}
+PUBLISHED = {"service": BALANCER, "observers": {"replicas": 1, "service": BALANCER}}
 VALUES = {
     "default": {},
     "backups": {"replicas": 1, "separateNodes": False, "backups": ON},
@@ -82,6 +85,17 @@ def server_pod(manifests):
     return manifests["StatefulSet/quorate"]["spec"]["template"]
 
 
+def variables_of(pod):
+    return {variable["name"]: variable.get("value") for variable in pod["spec"]["containers"][0]["env"]}
+
+
+def run_membership(commands, variables):
+    """Runs commands after the definitions of the script, and returns the words that they print."""
+    definitions = (CHART / "files/membership").read_text().rsplit("\ncase ", 1)[0]
+    env = {"PATH": os.environ["PATH"]} | variables
+    return subprocess.check_output(["bash", "-c", f"{definitions}\n{commands}"], env=env, text=True).split()
+
+
 @pytest.fixture(scope="module", params=VALUES)
 def manifests(request):
     return render(VALUES[request.param])
@@ -121,6 +135,20 @@ def test_pod_of_backups_is_a_client_and_no_server():
     [clients] = manifests["NetworkPolicy/quorate"]["spec"]["ingress"][1]["from"]
     assert clients["podSelector"]["matchLabels"].items() <= labels
     assert not manifests["Service/quorate"]["spec"]["selector"].items() <= labels
+
+
+def test_job_uses_the_claim_at_the_installation_and_deletes_no_backup():
+    def job(values):
+        [found] = [each for each in render({"backups": ON} | values).values() if each["kind"] == "Job"]
+        return found
+
+    first = job({})
+    pod = first["spec"]["template"]["spec"]
+    assert pod["volumes"][0]["persistentVolumeClaim"] == {"claimName": "quorate-backups"}
+    assert "backup" not in pod["containers"][0]["args"]
+    # Kubernetes refuses to change the pod of a job.
+    assert job({"image": {"tag": "next"}})["metadata"]["name"] != first["metadata"]["name"]
+    assert job({"replicas": 5}) == first
 
 
 def test_only_an_own_account_for_backups_has_the_scope_that_releases_refuse():
@@ -176,10 +204,86 @@ def test_observers_have_their_own_memory_and_variables():
 @pytest.mark.parametrize("name", ["x" * 42, "x" * 43, "x" * 32 + "-" + "x" * 19])
 def test_script_and_chart_agree_on_the_name_of_the_observers(name):
     manifests = render({"fullnameOverride": name} | OBSERVERS)
-    definitions = manifests[f"ConfigMap/{name}"]["data"]["membership"].rsplit("\ncase ", 1)[0]
-    script = f"HOSTNAME={name}-1\n{definitions}\necho $observers_name $first_observer"
-    observers, first = subprocess.check_output(["bash", "-c", script], text=True).split()
+    observers, first = run_membership("echo $observers_name $first_observer", {"HOSTNAME": f"{name}-1"})
     assert manifests[f"StatefulSet/{observers}"]["spec"]["ordinals"] == {"start": int(first)}
+
+
+@pytest.mark.parametrize("domain", ["", "default", "default.svc", "default.svc.cluster.local"])
+def test_pods_call_servers_by_names_in_the_domain_of_the_certificates(domain):
+    manifests = render({"tls": ON | ({"domain": domain} if domain else {}), "backups": ON} | OBSERVERS)
+    voter = f"quorate-1.quorate-servers.{domain}".rstrip(".")
+    observer = f"quorate-observers-101.quorate-observers-servers.{domain or 'default.svc'}"
+    for name, number, host in ("quorate", "1", voter), ("quorate-observers", "101", observer):
+        variables = variables_of(manifests[f"StatefulSet/{name}"]["spec"]["template"])
+        variables |= {
+            "HOSTNAME": f"{name}-{number}",
+            "QUORATE_SERVER_ID": number,
+            "POD_NAMESPACE": "default",
+            "POD_IP": "",
+        }
+        server = variables["QUORATE_SERVER"].replace("(", "{").replace(")", "}")
+        called = run_membership(f"echo {server}; address_of 1; address_of_observer 101", variables)
+        assert called == [f"https://{host}:7181", f"{voter}:7182", f"{observer}:7182"]
+    backup = variables_of(manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]["template"])
+    assert backup.get("QUORATE_SERVER_NAME") == (voter if domain else None)
+
+
+def test_script_recognizes_members_from_before_a_change_of_the_domain():
+    endings = ["", ".shop", ".shop.svc", ".shop.svc.cluster.local", ".shop.svc.own", ".other.svc", ".shop.svc.remote"]
+    hosts = {number: f"quorate-{number}.quorate-servers{ending}" for number, ending in enumerate(endings, 1)}
+    hosts[101] = "quorate-observers-101.quorate-observers-servers.shop.svc"
+    members = [{"server_id": key, "membership": "participant", "peer": f"{host}:7182"} for key, host in hosts.items()]
+    reply = {"version": "1", "pending_version": None, "quorum": 5, "leader_id": 1, "members": members}
+    command = f"quorate() {{ echo '{json.dumps(reply, separators=(',', ':'))}'; }}"
+    variables = {
+        "HOSTNAME": "quorate-1",
+        "QUORATE_SERVER_ID": "1",
+        "POD_NAMESPACE": "shop",
+        "SERVERS_DOMAIN": "shop.svc.own",
+    }
+    found = run_membership(command + "; read_members; echo ${states[@]} ${!observers[@]}", variables)
+    assert found == ["voter"] * 5 + ["foreign"] * 3 + ["101"]
+
+
+def test_source_ranges_reach_their_own_service():
+    voters, observers = (BALANCER | {"loadBalancerSourceRanges": [each]} for each in ("10.1.0.0/16", "fd00::/8"))
+    manifests = render({"service": voters, "observers": {"replicas": 1, "service": observers}})
+    for name, service in ("quorate", voters), ("quorate-observers", observers):
+        assert service.items() <= manifests[f"Service/{name}"]["spec"].items()
+
+
+@pytest.mark.parametrize(
+    ("values", "services"),
+    [
+        ({"service": {"type": "ClusterIP"}, "observers": {"service": BALANCER}}, []),
+        ({"service": {"type": "NodePort"}} | OBSERVERS, ["quorate"]),
+        (PUBLISHED, ["quorate", "quorate-observers"]),
+        (PUBLISHED | {"tls": ON}, []),
+        (PUBLISHED | {"tls": ON, "env": {"QUORATE_INSECURE": True}}, ["quorate", "quorate-observers"]),
+    ],
+)
+def test_notes_warn_of_published_services_without_authentication(values, services, tmp_path):
+    # `helm template` prints no notes.
+    shutil.copytree(CHART, tmp_path, dirs_exist_ok=True)
+    notes = 'kind: Notes\nmetadata: {name: all}\ntext: {{ include "quorate/templates/NOTES.txt" . | toJson }}'
+    (tmp_path / "templates/notes.yaml").write_text(notes)
+    assert re.findall(r"WARNING: The service (\S+)", render(values, chart=tmp_path)["Notes/all"]["text"]) == services
+
+
+def test_empty_maps_and_lists_may_be_null():
+    """That is the value of a key below which there are only comments."""
+
+    def with_nulls(value):
+        if value in ({}, []):
+            return None
+        return {key: with_nulls(each) for key, each in value.items()} if isinstance(value, dict) else value
+
+    values = yaml.safe_load((CHART / "values.yaml").read_text())
+    values["observers"]["replicas"] = 1
+    values["backups"] |= ON
+    values["monitoring"] |= ON
+    assert render(with_nulls(values)) == render(values)
+    assert render(OBSERVERS | {"env": None}) == render(OBSERVERS)
 
 
 def test_variables_of_the_user_replace_those_of_the_chart():
@@ -260,7 +364,7 @@ def test_long_names_fit_and_differ(length):
     assert not one.keys() & other.keys()
     for kind, name in (key.split("/") for key in one):
         assert len(name) <= (52 if kind in ("StatefulSet", "CronJob") else 63)
-        assert "quorate" in name or kind == "CronJob"
+        assert "quorate" in name or kind in ("CronJob", "Job")
 
 
 @pytest.fixture(scope="module", params=RELEASES)
@@ -277,7 +381,8 @@ def test_upgrade_keeps_names_and_immutable_fields(released, release, values):
         [spec] = [manifest["spec"] for manifest in manifests.values() if manifest["kind"] == "StatefulSet"]
         pod = spec.pop("template")["spec"]
         claims = [each["spec"] for each in manifests.values() if each["kind"] == "PersistentVolumeClaim"]
-        return set(manifests), spec, claims, pod["volumes"], pod["securityContext"]
+        names = {name for name in manifests if not name.startswith("Job/")}
+        return names, spec, claims, pod["volumes"], pod["securityContext"]
 
     assert lasting(CHART) == lasting(released)
 
@@ -287,7 +392,8 @@ def test_defaults_of_the_release_give_the_same(released, tmp_path):
     shutil.copytree(CHART, tmp_path, dirs_exist_ok=True)
     shutil.copy(released / "values.yaml", tmp_path)
     assert render(VALUES["all"], chart=tmp_path) == render(VALUES["all"])
-    assert render(OBSERVERS, chart=tmp_path) == render(OBSERVERS)
+    observers = {"observers": {"replicas": 2, "env": None}}
+    assert render(observers, chart=tmp_path) == render(observers)
 
 
 def test_two_releases_share_no_resource():
@@ -300,6 +406,7 @@ def test_two_releases_share_no_resource():
         ({"replica": 5}, "replica"),
         ({"backups": {"keep": 0}}, "keep"),
         ({"tokens": ON}, "needs tls.enabled"),
+        ({"tls": ON | {"domain": "cluster.local"}}, "such as default.svc"),
         ({"observers": {"replicas": 156}}, "155"),
         (OBSERVERS | {"replicas": 101}, "at most 100"),
         (OBSERVERS | {"env": {"QUORATE_MEMBER": "1=a:7182"}}, "remove QUORATE_MEMBER"),

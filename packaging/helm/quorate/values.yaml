@@ -39,6 +39,7 @@ observers:
   # The service for subscribers, NAME-observers.
   service:
     type: ""
+    loadBalancerSourceRanges: []
     annotations: {}
 
 # TLS for clients and between servers. The secrets have the keys tls.crt, tls.key and ca.crt, as from cert-manager.
@@ -48,6 +49,9 @@ tls:
   secret: ""
   # Its CA must sign only for servers. Empty: NAME-peer-tls.
   peerSecret: ""
+  # For certificates with *.NAME-servers.DOMAIN: NAMESPACE, NAMESPACE.svc or NAMESPACE.svc.cluster.local.
+  # Empty: they list each server, as NAME-1.NAME-servers.
+  domain: ""
 
 # Clients need tokens instead of certificates. Needs TLS.
 tokens:
@@ -115,8 +119,9 @@ commonLabels: {}
 
 # The service for clients.
 service:
-  # Empty: ClusterIP.
+  # Empty: ClusterIP. Without `tls`, every host that reaches a LoadBalancer or a NodePort can read and change the data.
   type: ""
+  loadBalancerSourceRanges: []
   annotations: {}
 
 serviceAccount:

@@ -36,12 +36,21 @@ data:
     outage_seconds=20
 
     address_of() {
-        echo "$set_name-$1.$set_name-servers:7182"
+        echo "$set_name-$1.$set_name-servers${SERVERS_DOMAIN:+.$SERVERS_DOMAIN}:7182"
     }
 
     # With the namespace, because a wildcard in a certificate needs at least two labels after it.
     address_of_observer() {
-        echo "$observers_name-$1.$observers_name-servers.${POD_NAMESPACE:-}.svc:7182"
+        echo "$observers_name-$1.$observers_name-servers.${SERVERS_DOMAIN:-${POD_NAMESPACE:-}.svc}:7182"
+    }
+
+    # Whether the address $1 leads to the pod $3 of the set $2. A member keeps its address when SERVERS_DOMAIN changes.
+    is_pod() {
+        local ending
+        for ending in "" ".${POD_NAMESPACE:-}"{,.svc,.svc.cluster.local} ".${SERVERS_DOMAIN:-}"; do
+            if [ "$1" = "$2-$3.$2-servers$ending:7182" ]; then return; fi
+        done
+        return 1
     }
 
     # Prints `replicas` of a stateful set, or `missing` if the API says that there is no such set.
@@ -101,9 +110,9 @@ data:
                 ((others += 1))
                 if [[ $member =~ \"(leading|following)\".*\"synchronizing\":false,\"amnesiac\":false ]]; then ((others_up += 1)); fi
             fi
-            if [[ $member =~ \"peer\":\"([^\"]+) && ${BASH_REMATCH[1]} != "$(address_of "$id")" ]]; then
+            if [[ $member =~ \"peer\":\"([^\"]+) ]] && ! is_pod "${BASH_REMATCH[1]}" "$set_name" "$id"; then
                 states[id]=foreign
-                if [[ ${BASH_REMATCH[1]} == "$(address_of_observer "$id")" && $member =~ \"membership\":\"(observer|participant) ]]; then
+                if is_pod "${BASH_REMATCH[1]}" "$observers_name" "$id" && [[ $member =~ \"membership\":\"(observer|participant) ]]; then
                     observers[id]=${BASH_REMATCH[1]}
                 fi
                 continue

@@ -18,7 +18,7 @@
 {{- if $own.replicas }}
 {{- $values := deepCopy $root.Values }}
 {{- $resources := $own.resources | default (fromYaml "{requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 2Gi}}") }}
-{{- $env := mergeOverwrite $values.env ($own.env | default dict) }}
+{{- $env := mergeOverwrite ($values.env | default dict) ($own.env | default dict) }}
 {{- range $key, $value := dict "replicas" $own.replicas "resources" $resources "env" $env "service" $own.service "separateNodes" false }}
 {{- $_ := set $values $key $value }}
 {{- end }}

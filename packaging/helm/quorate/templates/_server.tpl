@@ -11,7 +11,7 @@ QUORATE_BACKUP_LABEL: $(POD_NAMESPACE)/{{ $name }}
 {{- if .isObserver }}
 OBSERVER_OF: {{ $name }}
 {{- end }}
-{{- if not (or .Values.envFrom (pick .Values.env "QUORATE_CONFIG" "QUORATE_ZOOKEEPER_CONFIG")) }}
+{{- if not (or .Values.envFrom (pick (.Values.env | default dict) "QUORATE_CONFIG" "QUORATE_ZOOKEEPER_CONFIG")) }}
 # Behind a sidecar or a load balancer, all clients have one address.
 QUORATE_ZOOKEEPER_CONNECTIONS_PER_ADDRESS: "0"
 {{- end }}
@@ -25,7 +25,15 @@ QUORATE_PEER_TLS_CERT: /peer-tls/tls.crt
 QUORATE_PEER_TLS_KEY: /peer-tls/tls.key
 QUORATE_PEER_TLS_CA: /peer-tls/ca.crt
 {{- $set := include "quorate.setName" . }}
-QUORATE_SERVER: https://{{ $set }}-$(QUORATE_SERVER_ID).{{ $set }}-servers{{ if .isObserver }}.$(POD_NAMESPACE).svc{{ end }}:7181
+{{- $domain := ternary "" "$(POD_NAMESPACE).svc" (empty .isObserver) }}
+{{- with .Values.tls.domain }}
+{{- if not (regexMatch (printf "^%s($|[.]svc($|[.]))" $.Release.Namespace) .) }}
+{{- fail (printf "the pods have no names in %s: set tls.domain to a domain of the namespace, such as %s.svc" . $.Release.Namespace) }}
+{{- end }}
+{{- $domain = . }}
+SERVERS_DOMAIN: {{ quote . }}
+{{- end }}
+QUORATE_SERVER: https://{{ $set }}-$(QUORATE_SERVER_ID).{{ $set }}-servers{{ with $domain }}.{{ . }}{{ end }}:7181
 {{ include "quorate.clientVariables" . }}
 {{- else }}
 QUORATE_ZOOKEEPER: 0.0.0.0:2181
@@ -79,7 +87,7 @@ spec:
         fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
     - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
     - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-    {{- $variables := mergeOverwrite (include "quorate.serverVariables" . | fromYaml) .Values.env }}
+    {{- $variables := mergeOverwrite (include "quorate.serverVariables" . | fromYaml) (.Values.env | default dict) }}
     {{- include "quorate.env" $variables | trim | nindent 4 }}
     {{- with .Values.envFrom }}
     envFrom: {{ toJson . }}

@@ -1,3 +1,40 @@
+{{- define "quorate.backupPod" -}}
+{{- $name := include "quorate.name" . -}}
+{{- $labels := dict "app.kubernetes.io/name" (printf "%s-backup" $name) "quorate-client" "true" }}
+{{- $labels = merge $labels (.Values.backups.podLabels | default dict) }}
+{{ include "quorate.metadata" (list . "" $labels .Values.backups.podAnnotations) }}
+spec:
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  serviceAccountName: {{ if .Values.backups.ownAccount }}{{ include "quorate.backupName" . }}{{ else }}{{ $name }}{{ end }}
+  {{- include "quorate.podSettings" . | nindent 2 }}
+  containers:
+  - name: backup
+    args: [quorate, backup, --keep, {{ quote .Values.backups.keep }}, /backups]
+    env:
+    - {name: QUORATE_SERVER, value: "{{ if .Values.tls.enabled }}https://{{ end }}{{ $name }}:7181"}
+    {{- if .Values.tls.enabled }}
+    {{- include "quorate.env" (include "quorate.clientVariables" . | fromYaml) | trim | nindent 4 }}
+    {{- with .Values.tls.domain }}
+    # All servers have the same certificate, and its wildcard does not cover the name of the service.
+    - {name: QUORATE_SERVER_NAME, value: {{ $name }}-1.{{ $name }}-servers.{{ . }}}
+    {{- end }}
+    {{- end }}
+    # The verification loads the backup, which takes as much memory as in a server.
+    {{- include "quorate.containerSettings" . | nindent 4 }}
+    volumeMounts:
+    - {name: backups, mountPath: /backups}
+    {{- if .Values.tls.enabled }}
+    {{- include "quorate.clientMounts" . | nindent 4 }}
+    {{- end }}
+  volumes:
+  - name: backups
+    persistentVolumeClaim: {claimName: {{ $name }}-backups}
+  {{- if .Values.tls.enabled }}
+  {{- include "quorate.clientVolumes" . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
 {{- if .Values.backups.enabled -}}
 {{- $name := include "quorate.name" . -}}
 apiVersion: v1
@@ -6,13 +43,11 @@ kind: PersistentVolumeClaim
 {{ include "quorate.metadata" (list . (printf "%s-backups" $name) nil (dict "helm.sh/resource-policy" "keep")) }}
 spec:
   {{- include "quorate.claim" .Values.backups.storage | nindent 2 }}
-{{- $account := $name }}
 {{- if .Values.backups.ownAccount }}
-{{- $account = include "quorate.backupName" . }}
 ---
 apiVersion: v1
 kind: ServiceAccount
-{{ include "quorate.metadata" (list . $account nil nil) }}
+{{ include "quorate.metadata" (list . (include "quorate.backupName" .) nil nil) }}
 {{- end }}
 ---
 apiVersion: batch/v1
@@ -26,33 +61,20 @@ spec:
       # A job that hangs would prevent all later ones.
       activeDeadlineSeconds: 3600
       template:
-        {{- $labels := dict "app.kubernetes.io/name" (printf "%s-backup" $name) "quorate-client" "true" }}
-        {{- $labels = merge $labels (.Values.backups.podLabels | default dict) }}
-        {{- include "quorate.metadata" (list . "" $labels .Values.backups.podAnnotations) | nindent 8 }}
-        spec:
-          restartPolicy: Never
-          automountServiceAccountToken: false
-          serviceAccountName: {{ $account }}
-          {{- include "quorate.podSettings" . | nindent 10 }}
-          containers:
-          - name: backup
-            args: [quorate, backup, --keep, {{ quote .Values.backups.keep }}, /backups]
-            env:
-            - {name: QUORATE_SERVER, value: "{{ if .Values.tls.enabled }}https://{{ end }}{{ $name }}:7181"}
-            {{- if .Values.tls.enabled }}
-            {{- include "quorate.env" (include "quorate.clientVariables" . | fromYaml) | trim | nindent 12 }}
-            {{- end }}
-            # The verification loads the backup, which takes as much memory as in a server.
-            {{- include "quorate.containerSettings" . | nindent 12 }}
-            volumeMounts:
-            - {name: backups, mountPath: /backups}
-            {{- if .Values.tls.enabled }}
-            {{- include "quorate.clientMounts" . | nindent 12 }}
-            {{- end }}
-          volumes:
-          - name: backups
-            persistentVolumeClaim: {claimName: {{ $name }}-backups}
-          {{- if .Values.tls.enabled }}
-          {{- include "quorate.clientVolumes" . | nindent 10 }}
-          {{- end }}
+        {{- include "quorate.backupPod" . | trim | nindent 8 }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "%s-backups" $name) }}
+{{- if ne (dig "status" "phase" "" $claim) "Bound" }}
+{{- $pod := include "quorate.backupPod" . | fromYaml }}
+{{- $_ := set (first $pod.spec.containers) "args" (list "quorate" "--version") }}
+---
+# Many storage classes bind a claim only when a pod uses it, and `helm install --wait` waits for that. This job takes no
+# backup: after a new installation, that of an empty ensemble would displace one that is needed.
+apiVersion: batch/v1
+kind: Job
+# The name changes with the pod, because Kubernetes refuses to change the pod of a job.
+{{ include "quorate.metadata" (list . (printf "%s-bind-backups-%s" (trunc 41 $name) (toJson $pod | sha256sum | trunc 8)) nil nil) }}
+spec:
+  template:
+    {{- toYaml $pod | nindent 4 }}
+{{- end }}
 {{- end }}

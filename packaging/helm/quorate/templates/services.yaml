@@ -11,6 +11,9 @@ spec:
   {{- with (.Values.service).type }}
   type: {{ . }}
   {{- end }}
+  {{- with (.Values.service).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector: {{ include "quorate.labels" . }}
   ports:
   - {name: zookeeper, port: {{ include "quorate.zookeeperPort" . }}}
