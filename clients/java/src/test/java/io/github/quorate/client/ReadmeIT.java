@@ -89,6 +89,9 @@ class ReadmeIT {
     command.add(Path.of(System.getProperty("java.home"), "bin", program).toString());
     // These programs end before better optimized code would pay off.
     command.add((program.equals("java") ? "" : "-J") + "-XX:TieredStopAtLevel=1");
+    if (program.equals("java") && Runtime.version().feature() >= 24) {
+      command.add("--sun-misc-unsafe-memory-access=allow");
+    }
     Stream.of(arguments).map(Object::toString).forEach(command::add);
     Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
     String output = new String(process.getInputStream().readAllBytes(), UTF_8);

@@ -98,7 +98,8 @@ class DialerTest {
     "::1, ::1:%d",
     "::1, https://[0:0:0:0:0:0:0:1]:%d/",
   })
-  void eachFormOfAddressConnects(InetAddress host, String form) throws Exception {
+  void eachFormOfAddressConnects(String literal, String form) throws Exception {
+    InetAddress host = InetAddress.getByName(literal);
     assumeTrue(isLocal(host), "this machine does not have the address");
     try (var own = new FakeServer(host, List.of(FakeServer.SUCCESS))) {
       var network = new Network(Network.ofSystem().names(), Map.of());
