@@ -11,7 +11,7 @@ from waits import eventually
 
 from quorate_client import QuorateError
 from quorate_client.address import Address
-from quorate_client.testing import Server
+from quorate_client.testing import Server, find_program
 
 
 def test_server_has_three_apis_and_closes_its_clients(quorate):
@@ -66,3 +66,20 @@ def test_missing_and_silent_programs_are_reported(tmp_path, monkeypatch):
     (tmp_path / "quorate").chmod(0o700)
     with pytest.raises(RuntimeError, match="not ready after"):
         Server(start_timeout=0.05)
+
+
+def test_program_of_the_wheel_comes_after_the_variable_and_before_path(tmp_path, monkeypatch):
+    in_path, in_wheel = tmp_path / "quorate", tmp_path / "bin/quorate"
+    record = tmp_path / "lib/quorate_server-1.dist-info/RECORD"
+    for file in in_path, in_wheel, record:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch(0o700)
+    record.write_text("../bin/quorate,,\n")
+    monkeypatch.syspath_prepend(tmp_path / "lib")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("QUORATE_BIN", sys.executable)
+    assert find_program() == sys.executable
+    monkeypatch.delenv("QUORATE_BIN")
+    assert in_wheel.samefile(find_program())
+    in_wheel.unlink()
+    assert in_path.samefile(find_program())

@@ -2,7 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { createRequire } from "node:module";
 import type { Socket } from "node:net";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 
 import { hasReason } from "./errors.js";
@@ -79,7 +81,15 @@ export async function startServer(
 
 function program(): string {
   const { QUORATE_BIN = "" } = process.env;
-  return QUORATE_BIN || "quorate";
+  if (QUORATE_BIN) return QUORATE_BIN;
+  try {
+    // The package is a dependency of the project that is tested, not of this library.
+    const requireInProject = createRequire(join(process.cwd(), "package.json"));
+    return (requireInProject("@quorate/server") as { path: string }).path;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "MODULE_NOT_FOUND") throw error;
+    return "quorate";
+  }
 }
 
 async function endSessions(client: Client): Promise<void> {

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import tempfile
 from contextlib import ExitStack, closing, suppress
+from importlib import metadata
 from typing import Any
 
 from quorate_client import Client, SessionExpired
@@ -21,12 +22,21 @@ STOP_TIMEOUT = 5.0
 
 
 def find_program() -> str:
-    """Returns the path of the program in QUORATE_BIN, or else of `quorate` in PATH."""
-    name = os.environ.get("QUORATE_BIN") or "quorate"
+    """Returns the path of the program in QUORATE_BIN, or else in the wheel `quorate-server`, or else in PATH."""
+    name = os.environ.get("QUORATE_BIN") or _program_of_wheel() or "quorate"
     path = shutil.which(name)
     if path is None:
         raise RuntimeError(f"cannot find the program {name}: put `quorate` in PATH, or set QUORATE_BIN to its path")
     return path
+
+
+def _program_of_wheel() -> str | None:
+    """Finds the program also in an environment that is not activated, as when an IDE runs the tests."""
+    with suppress(metadata.PackageNotFoundError):
+        for file in metadata.files("quorate-server") or ():
+            if file.name == "quorate":
+                return shutil.which(str(file.locate()))
+    return None
 
 
 class Server:

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -59,3 +59,16 @@ for (const end of ["is killed", "forgets to stop it"]) {
     await until(async () => !(await isListening()));
   });
 }
+
+test("the program of @quorate/server comes after QUORATE_BIN and before PATH", async (t) => {
+  const [before, project] = [process.cwd(), scratch(t)];
+  process.chdir(project);
+  t.after(() => process.chdir(before));
+  setEnvironment(t, { PATH: project, QUORATE_BIN: "" });
+  await assert.rejects(startServer(t), /spawn quorate ENOENT/);
+  mkdirSync("node_modules/@quorate/server", { recursive: true });
+  writeFileSync("node_modules/@quorate/server/index.js", "exports.path = 'of-package';");
+  await assert.rejects(startServer(t), /spawn of-package ENOENT/);
+  process.env.QUORATE_BIN = "of-variable";
+  await assert.rejects(startServer(t), /spawn of-variable ENOENT/);
+});
