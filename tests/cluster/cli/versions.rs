@@ -24,6 +24,7 @@ const PLACES: &[(&str, &str)] = &[
     ("docs/operating/kubernetes.md", "(?:the tag|`quorate`,) `"),
     ("docs/zookeeper/monitoring.md", "-quorate-"),
     ("openapi/quorate.yaml", "(?:version|example): "),
+    ("package.json", r#""version": ""#),
     ("packaging/helm/quorate/Chart.yaml", "(?:version|appVersion): "),
     ("packaging/kubernetes/base/statefulset.yaml", "image: quorate:"),
     ("packaging/kubernetes/overlays/single-node/statefulset.yaml", "image: quorate:"),
