@@ -6,7 +6,7 @@ import os
 import threading
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -52,10 +52,13 @@ class Ensemble:
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         cluster.call("POST", "namespaces", {"metadata": {"name": self.namespace, "labels": labels}})
         servers = [*SERVERS, f"*.quorate-observers-servers.{self.namespace}.svc"]
-        for name, hosts in ("quorate-tls", [*servers, "quorate", "quorate-observers"]), ("quorate-peer-tls", servers):
-            certificates = create_certificates(directory / name, hosts)
-            files = {file: (certificates / file).read_text() for file in ("tls.crt", "tls.key", "ca.crt")}
-            self.call("POST", "secrets", {"metadata": {"name": name}, "stringData": files})
+        self.create_secret("quorate-tls", [*servers, "quorate", "quorate-observers"])
+        self.create_secret("quorate-peer-tls", servers)
+
+    def create_secret(self, name: str, hosts: list[str]) -> None:
+        certificates = create_certificates(self.directory / name, hosts)
+        files = {file: (certificates / file).read_text() for file in ("tls.crt", "tls.key", "ca.crt")}
+        self.call("POST", "secrets", {"metadata": {"name": name}, "stringData": files})
 
     def call(self, method: str, path: str, body: Manifest | None = None) -> Manifest:
         return self.cluster.call(method, f"namespaces/{self.namespace}/{path}", body)
@@ -84,24 +87,25 @@ class Ensemble:
         """Does the work of a storage class. The kubelet applies `fsGroup` to volumes of the type `local`."""
         pods = [*range(1, replicas + 1), "observers-101", "observers-102"]
         for claim in "quorate-backups", *(f"data-quorate-{pod}" for pod in pods):
-            if (self.directory / claim).exists():
-                continue
-            (self.directory / claim).mkdir()
-            node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
-            spec = {
-                "local": {"path": str(self.directory / claim)},
-                "nodeAffinity": {"required": {"nodeSelectorTerms": [node]}},
-                "claimRef": {"namespace": self.namespace, "name": claim},
-                "capacity": {"storage": "20Gi"},
-                "accessModes": ["ReadWriteOnce"],
-            }
-            self.cluster.call("POST", "persistentvolumes", {"metadata": {"generateName": "volume-"}, "spec": spec})
+            if not (self.directory / claim).exists():
+                self.provide_volume(claim, {"claimRef": {"namespace": self.namespace, "name": claim}})
 
-    def apply(self, values: dict, replicas: int, chart: Path = REPOSITORY / CHART) -> None:
+    def provide_volume(self, claim: str, binding: Manifest) -> None:
+        (self.directory / claim).mkdir()
+        node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
+        spec = binding | {
+            "local": {"path": str(self.directory / claim)},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [node]}},
+            "capacity": {"storage": "20Gi"},
+            "accessModes": ["ReadWriteOnce"],
+        }
+        self.cluster.call("POST", "persistentvolumes", {"metadata": {"generateName": "volume-"}, "spec": spec})
+
+    def apply(self, values: dict, replicas: int, chart: Path = REPOSITORY / CHART, options: Sequence[str] = ()) -> None:
         self.provide_volumes(replicas)
         file = self.directory / "values.json"
         file.write_text(json.dumps(ONE_NODE | values | {"replicas": replicas}).replace("NAMESPACE", self.namespace))
-        self.run("helm", "upgrade", "--install", "quorate", chart, "--values", file)
+        self.run("helm", "upgrade", "--install", "quorate", chart, "--values", file, *options)
 
     def install(self, values: dict, replicas: int, chart: Path = REPOSITORY / CHART) -> None:
         self.apply(values, replicas, chart)
@@ -335,6 +339,30 @@ def test_observers_join_and_leave(ensemble: Ensemble, security: str) -> None:
         scale(count)
     wait_for_observer(101)
     assert voters() == before
+
+
+def test_helm_waits_with_wildcard_certificates_and_a_volume_that_needs_a_consumer(ensemble: Ensemble) -> None:
+    domains = [f"{ensemble.namespace}.svc{ending}" for ending in (".cluster.local", "")]
+    hosts = [f"*.{name}-servers.{domain}" for name in ("quorate", "quorate-observers") for domain in domains]
+    for secret in "clients", "servers":
+        ensemble.create_secret(secret, hosts)
+    late = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "late"}}
+    late |= {"provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}
+    run("kubectl", "create", "--filename=-", stdin=json.dumps(late))
+    ensemble.provide_volume("quorate-backups", {"storageClassName": "late"})
+    values = {
+        "tls": ON | {"domain": domains[0], "secret": "clients", "peerSecret": "servers"},
+        "tokens": ON,
+        "backups": ON | {"storage": {"className": "late"}},
+        "observers": {"replicas": 1, "resources": ONE_NODE["resources"]},
+    }
+    ensemble.apply(values, 3, options=["--wait", "--wait-for-jobs", "--timeout=3m"])
+    values["tls"]["domain"] = domains[1]
+    ensemble.install(values, 4)
+    assert not ensemble.run("kubectl", "get", "jobs", "--output=name")
+    wait_until(lambda: ensemble.quorate("members", pod="observers-101"))
+    ensemble.job("backup")
+    ensemble.install(values, 2)
 
 
 def test_restarts_change_no_member(ensemble: Ensemble) -> None:
