@@ -120,6 +120,7 @@ pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
 
 /// Keeps the system from holding megabytes for each client that reads slowly, which a control group counts as memory of
 /// the process. Data that is on its way does not count here, so distant clients lose no speed.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
 pub fn limit_unsent_bytes(listener: &TcpListener) {
     #[cfg(target_os = "linux")]
     if let Err(error) = SockRef::from(listener).set_tcp_notsent_lowat(32 * 1024) {

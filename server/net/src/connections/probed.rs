@@ -25,6 +25,7 @@ const STRICT: Limits =
 struct Limits {
     idle: Duration,
     interval: Duration,
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code))]
     silence: Option<Duration>,
 }
 
