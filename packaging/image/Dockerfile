@@ -9,7 +9,7 @@ FROM rust:1-slim-bookworm AS build
 WORKDIR /source
 COPY . .
 ARG QUORATE_BUILD_COMMIT
-RUN CARGO_PROFILE_DIST_STRIP=symbols cargo build --locked --profile dist --package quorate --bin quorate \
+RUN CARGO_PROFILE_DIST_STRIP=symbols cargo build --locked --profile dist --package quorate --bin quorate --features otel \
     && mv target/dist/quorate /quorate
 
 FROM debian:12-slim
@@ -26,7 +26,7 @@ ENV ZOO_CONF_DIR=/conf \
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends ca-certificates libgssapi-krb5-2 netcat-openbsd wget \
-    && rm -rf /var/lib/apt/lists/* \
+    && apt-get clean && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 1000 zookeeper \
     && useradd --uid 1000 --gid zookeeper --home-dir /data --no-create-home zookeeper \
     && install --directory --owner zookeeper --group root --mode 775 /conf \

@@ -10,8 +10,14 @@ import pytest
 from containers import Image, build, run, start_docker
 
 WORK = Path(os.environ["QUORATE_PACKAGES_WORK"])
+PACKAGES = Path(os.environ["QUORATE_PACKAGES"])
 REPOSITORY = Path(__file__).parents[2]
 PROGRAM = WORK / "program/quorate"
+
+
+def package(pattern: str) -> Path:
+    [path] = PACKAGES.glob(pattern)
+    return path
 
 
 def build_image(tag: str, sources: Path, program: Path) -> None:
@@ -26,16 +32,21 @@ def build_image(tag: str, sources: Path, program: Path) -> None:
 
 
 @pytest.fixture(scope="session")
-def docker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Docker, with a base image of Debian that needs no registry."""
+def network() -> None:
+    """The network of the tests, in which all ports are free."""
     if not Path("/run/outer-network").exists():
         pytest.exit("run these tests with packaging/check: outside of its namespaces, they would change this machine")
+    run("ip", "link", "set", "lo", "up")
+
+
+@pytest.fixture(scope="session")
+def docker(network: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Docker, with a base image of Debian that needs no registry."""
     # The caller's own Docker is left alone.
     for name in [name for name in os.environ if name.startswith("DOCKER_")]:
         del os.environ[name]
     directory = tmp_path_factory.mktemp("docker")
     os.environ.update(DOCKER_CONFIG=str(directory), DOCKER_BUILDKIT="0")
-    run("ip", "link", "set", "lo", "up")
     daemons = start_docker(directory, WORK / "docker", WORK / "base.tar")
     yield
     daemons.stop()
@@ -44,13 +55,13 @@ def docker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 @pytest.fixture(scope="session")
 def image_tag(docker: None) -> str:
     tag = f"quorate:{run(PROGRAM, '--version').split()[1]}"
-    build_image(tag, REPOSITORY, PROGRAM)
+    run("skopeo", "copy", f"oci-archive:{package('*-image.tar')}", f"docker-daemon:{tag}")
     return tag
 
 
 @pytest.fixture(scope="session")
 def debian_tag(docker: None) -> str:
-    build("host", Path(__file__).with_name("debian.Dockerfile").read_text(), WORK / "packages")
+    build("host", Path(__file__).with_name("debian.Dockerfile").read_text(), WORK / "program")
     return "host"
 
 

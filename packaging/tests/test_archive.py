@@ -1,16 +1,15 @@
 """The archive, unpacked as the documentation says."""
 
+import platform
 import shutil
 import subprocess
 from pathlib import Path
 
-from conftest import REPOSITORY, WORK
+from conftest import REPOSITORY, package
 
 
 def test_archive_installs_into_a_prefix(tmp_path: Path) -> None:
-    packages = WORK / "packages"
-    subprocess.run(["sha256sum", "--check", "--quiet", "SHA256SUMS"], cwd=packages, check=True)
-    [archive] = packages.glob("quorate-*-linux.tar.gz")
+    archive = package(f"*-{platform.machine()}-linux.tar.gz")
     subprocess.run(["tar", "-xzf", archive, "-C", tmp_path, "--strip-components=1"], check=True)
 
     version = subprocess.check_output([tmp_path / "bin/quorate", "--version"], text=True).split()[1]

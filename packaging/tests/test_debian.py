@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from string import Template
 
-from conftest import REPOSITORY, WORK
+from conftest import PACKAGES, REPOSITORY
 from containers import Container, Image, run
 
 UNITS = "/usr/lib/systemd/system"
@@ -38,7 +38,7 @@ def start_service(debian: Image, data: Path, environment: Mapping[str, str] | No
 
 
 def test_lintian_accepts_the_package() -> None:
-    subprocess.run(["lintian", "--allow-root", "--fail-on=error", WORK / "packages/quorate.deb"], check=True)
+    subprocess.run(["lintian", "--allow-root", "--fail-on=error", *PACKAGES.glob("quorate_*.deb")], check=True)
 
 
 def test_systemd_accepts_the_units_and_none_is_enabled(debian: Image) -> None:

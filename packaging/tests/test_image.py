@@ -13,8 +13,8 @@ import pytest
 import yaml
 from kazoo.client import KazooClient
 
-from conftest import REPOSITORY
-from containers import Container, Image
+from conftest import PROGRAM, REPOSITORY, build_image
+from containers import Container, Image, run
 
 IMAGE = REPOSITORY / "packaging/image"
 ZOOKEEPER_DATA = REPOSITORY / "tests/cluster/zookeeper_import/recorded/3.9.5/plain/version-2"
@@ -44,6 +44,11 @@ def test_linters_accept_the_image() -> None:
     hadolint = Path(sys.executable).with_name("hadolint")
     subprocess.run([hadolint, IMAGE / "Dockerfile"], check=True)
     subprocess.run(["shellcheck", *IMAGE.glob("*.sh")], check=True)
+
+
+def test_docker_builds_the_image_too(docker: None) -> None:
+    build_image("from-checkout", REPOSITORY, PROGRAM)
+    assert run("docker", "run", "--rm", "from-checkout", "quorate", "--version") == run(PROGRAM, "--version")
 
 
 def test_servers_of_the_compose_file_form_an_ensemble(image: Image, tmp_path: Path) -> None:

@@ -1,0 +1,2 @@
+/** The absolute path of the program `quorate` for this machine. */
+export const path: string;
