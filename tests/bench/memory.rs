@@ -92,6 +92,8 @@ async fn fill_and_replace(server: &Server) -> String {
 async fn wait_for_locks(server: &Server) -> String {
     const LOCKS: usize = 10;
     let (client, mut sockets) = (Client::builder().addresses([server.address("grpc")]).build(), Vec::new());
+    // The idle connections of refused waiters can take the room for new ones.
+    client.sync().await.unwrap();
     for number in 0..LOCKS + WAITERS {
         let target = format!("/v1/locks/locks/{}?wait=60s&timeout_ms=300000", number % LOCKS);
         let mut socket = TcpStream::connect(server.address("http")).await.unwrap();

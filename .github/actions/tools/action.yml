@@ -8,6 +8,7 @@ runs:
         git config --system safe.directory '*'
         chown "$EUID" "$HOME"
         packaging/install-packages default-jdk-headless iproute2 maven python3-venv
+        rustup target add aarch64-unknown-linux-gnu
     - uses: actions/setup-go@v6
       with:
         go-version-file: clients/go/go.mod
