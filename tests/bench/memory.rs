@@ -68,18 +68,19 @@ async fn load_states(
 async fn fill_and_replace(server: &Server) -> String {
     let counts = join_all((0..16).map(async |client| {
         let (rest, path) = (RestClient::new(server.address("http")), |number| format!("/v1/znodes/{client}-{number}"));
-        let put = async |number| loop {
-            match rest.put(&path(number), vec![b'x'; 700_000]).await.unwrap().status {
+        let send = async |method: http::Method, number, bytes| loop {
+            match rest.send(method.clone(), &path(number), &[], vec![b'x'; bytes]).await.unwrap().status {
                 http::StatusCode::TOO_MANY_REQUESTS => tokio::time::sleep(Duration::from_millis(100)).await,
                 status => break status.is_success(),
             }
         };
+        let put = |number| send(http::Method::PUT, number, 700_000);
         let mut count = 0;
         while put(count).await {
             count += 1;
         }
         for number in 0..count {
-            assert!(rest.get(&path(number)).await.unwrap().status.is_success());
+            assert!(send(http::Method::GET, number, 0).await);
         }
         for number in (0..count / 2).chain(0..count / 2) {
             assert!(put(number).await);
@@ -92,8 +93,6 @@ async fn fill_and_replace(server: &Server) -> String {
 async fn wait_for_locks(server: &Server) -> String {
     const LOCKS: usize = 10;
     let (client, mut sockets) = (Client::builder().addresses([server.address("grpc")]).build(), Vec::new());
-    // The idle connections of refused waiters can take the room for new ones.
-    client.sync().await.unwrap();
     for number in 0..LOCKS + WAITERS {
         let target = format!("/v1/locks/locks/{}?wait=60s&timeout_ms=300000", number % LOCKS);
         let mut socket = TcpStream::connect(server.address("http")).await.unwrap();

@@ -127,10 +127,16 @@ pub(crate) async fn acquire(ForCaller(gateway): ForCaller, request: Request) -> 
     if parameters.keep_place {
         call = call.keep_place();
     }
-    let _probing = parts.extensions.get().filter(|_| !wait.is_zero()).map(|it: &Connection| it.prober().begin());
-    let _permit = (!wait.is_zero()).then(|| gateway.acquire_wait_permit()).transpose()?;
+    let waiting = parts.extensions.get::<Connection>().filter(|_| !wait.is_zero()).cloned();
+    let _probing = waiting.as_ref().map(|connection| connection.prober().begin());
+    // Otherwise the idle connections of a refused crowd would take the memory that is left for other clients.
+    let retire = || waiting.iter().for_each(Connection::retire);
+    let _permit = (!wait.is_zero()).then(|| gateway.acquire_wait_permit()).transpose().inspect_err(|_| retire())?;
     let acquired =
         if wait.is_zero() { call.await } else { wait_as_stream(&gateway, parts, call.into_future()).await? };
+    if acquired.as_ref().is_err_and(|error| error.reason() == quorate_client::Reason::Throttled) {
+        retire();
+    }
     let acquired = acquired.map_err(|error| Problem::from(error).with_path(&path))?;
     let document = AcquiredDocument {
         hold: hold::encode(&acquired.hold),
