@@ -97,11 +97,14 @@ async fn every_server_error_has_a_status() {
             assert_eq!(number, 36, "a reason was added: add it to `problem/kind.rs`");
             return;
         };
-        // The gateway retries temporary failures until the time limit.
+        // The gateway retries temporary failures, unless the wait would end after the time limit. A retry just before
+        // that limit would end with another error.
         let is_retried = matches!(reason, v1::ErrorReason::Throttled | v1::ErrorReason::Unavailable);
-        let request_timeout = Duration::from_millis(if is_retried { 300 } else { 10_000 });
-        let config = Config { request_timeout, ..Config::default() };
-        let gateway = router(FakeServer::rejecting(reason).client(), config);
+        let request_timeout = Duration::from_millis(if is_retried { 1_000 } else { 10_000 });
+        let (message, retry_after_ms) = (reason.as_str_name().to_owned(), is_retried.then_some(2_000));
+        let error = v1::Error { reason: number, message, retry_after_ms, ..Default::default() };
+        let fake = FakeServer::with_replies(move |_| v1::channel_reply::Result::Error(error.clone()));
+        let gateway = router(fake.client(), Config { request_timeout, ..Config::default() });
         let response = get(&gateway, "/v1/znodes/a").await;
         check_problem(&response, "/v1/znodes/a");
         let document = response.json();
