@@ -79,6 +79,23 @@ func (c *contender) wait(ctx context.Context) error {
 	}
 }
 
+// outlastLostRoute repeats a wait of a contender that has its znode. Every server has the calls that it still needs, so
+// ErrUnimplemented means that a proxy has lost its route.
+func (c *contender) outlastLostRoute(ctx context.Context, wait func() error) error {
+	for failures := 1; ; failures++ {
+		err := wait()
+		if reasonOf(err) != ErrUnimplemented {
+			return err
+		}
+		if failures == 1 {
+			c.session.log.Warn("a proxy has no route to the servers, retrying", "lock", c.directory, "error", err)
+		}
+		if sleep(ctx, refusedBackoff.randomWait(failures)) != nil {
+			return contextError(ctx, err.Error())
+		}
+	}
+}
+
 // blocker returns the path of the znode before this one; empty if this one is the first.
 func (c *contender) blocker(ctx context.Context) (string, error) {
 	name := c.fence.path[strings.LastIndexByte(c.fence.path, '/')+1:]

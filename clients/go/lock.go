@@ -47,7 +47,7 @@ func (c *contender) acquire(ctx context.Context, data []byte) (*Lock, error) {
 	defer cancel()
 	err := c.join(waiting, data)
 	if err == nil {
-		err = c.wait(waiting)
+		err = c.outlastLostRoute(waiting, func() error { return c.wait(waiting) })
 	}
 	if err != nil {
 		if c.mayExist {
@@ -100,7 +100,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 func (l *Lock) watch() {
 	held, cancel := l.contender.session.whileAlive(l.ctx)
 	defer cancel()
-	err := l.contender.session.waitUntilGone(held, l.path)
+	err := l.contender.outlastLostRoute(held, func() error { return l.contender.session.waitUntilGone(held, l.path) })
 	if l.ctx.Err() != nil {
 		return
 	}

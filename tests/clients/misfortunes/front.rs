@@ -1,12 +1,13 @@
 //! `Front`: the proxy through which all consumers reach a server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use quorate_tests::harness::CertificateAuthority;
-use tokio::io::copy_bidirectional;
+use regex::bytes::Regex;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio_rustls::rustls::ServerConfig;
@@ -17,6 +18,9 @@ use tokio_util::io::{InspectReader, InspectWriter};
 #[derive(Clone, Debug)]
 pub(super) enum Mode {
     PassTo(String),
+    /// Does the same, but a connection stands still before the first request that matches. Collects the first group
+    /// of each match.
+    PassUntil(String, Regex, Arc<Mutex<BTreeSet<String>>>),
     /// Closes each connection.
     Down,
     /// Shows a certificate of another authority.
@@ -90,6 +94,25 @@ async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>, traffic: &Traffic
             let count = |bytes: &[u8]| _ = traffic.bytes.fetch_add(bytes.len(), Ordering::Relaxed);
             let mut server = InspectReader::new(InspectWriter::new(server, count), count);
             copy_bidirectional(&mut client.await.ok()?, &mut server).await.ok().map(drop)
+        }
+        Mode::PassUntil(server, pattern, matches) => {
+            let (mut from_server, mut to_server) = TcpStream::connect(server).await.ok()?.into_split();
+            let (mut from_client, mut to_client) = tokio::io::split(client.await.ok()?);
+            let requests = async {
+                let mut sent = Vec::new();
+                loop {
+                    let length = from_client.read_buf(&mut sent).await.ok().filter(|length| *length > 0)?;
+                    if let Some(found) = pattern.captures(&sent) {
+                        matches.lock().unwrap().insert(String::from_utf8_lossy(&found[1]).into_owned());
+                        return pending::<Option<()>>().await;
+                    }
+                    to_server.write_all(&sent[sent.len() - length..]).await.ok()?;
+                }
+            };
+            tokio::select! {
+                ended = requests => ended,
+                _ = copy(&mut from_server, &mut to_client) => None,
+            }
         }
         Mode::Untrusted => client.await.ok().map(drop),
         Mode::Down | Mode::Silent => None,

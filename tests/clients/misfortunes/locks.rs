@@ -1,12 +1,15 @@
 //! The holders and waiters of a stage: one of each in each library, on locks of their own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_client::Consistency;
+use regex::bytes::Regex;
 use tokio::time::{Instant, sleep};
 
 use super::CURRENT;
 use super::beliefs::Belief;
+use super::front::Mode;
 use super::stage::Stage;
 
 /// Stands before a waiter.
@@ -21,7 +24,8 @@ impl Stage {
     pub(super) async fn create_locks(&self) -> Vec<Belief> {
         let mut contenders = Vec::new();
         for (source, owner) in Stage::PROGRAMS.into_iter().chain(["rust"]).enumerate() {
-            for role in ["holder", "waiter"] {
+            // Once the holder has its lock, the waiter before it knows that it is in the queue.
+            for role in ["waiter", "holder"] {
                 let path = format!("/app/locks/{}-{owner}-{role}", self.truth);
                 let first = if role == "waiter" { format!("{path}/{BLOCKER}") } else { path.clone() };
                 self.operator.create(first, "").parents().await.unwrap();
@@ -66,5 +70,36 @@ impl Stage {
             assert!(Instant::now() < deadline, "{path} does not get {length} contenders after {}", self.title);
             sleep(Duration::from_millis(20)).await;
         }
+    }
+}
+
+#[tokio::test]
+async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() {
+    let mut stage = Stage::start(0, None).await;
+    stage.start_programs().await;
+    stage.beliefs.all.clear();
+    let server = stage.ensemble.server(Stage::SERVER).address("grpc").to_owned();
+    let requests = [
+        ("waiter", "its list", ".{0,99}lock-[0-9]{10}"),
+        ("waiter", "its watch", &format!("/{BLOCKER}")),
+        ("holder", "its watch", "/[-_0-9a-f]+lock-[0-9]{10}"),
+    ];
+    for (role, request, pattern) in requests {
+        stage.title = format!("a route that is lost before a {role} has {request}");
+        stage.change_truth().await;
+        let (pattern, stalled) = (format!("(?s-u)/{}-([a-z]+)-{role}{pattern}", stage.truth), Arc::default());
+        stage.set_front(Mode::PassUntil(server.clone(), Regex::new(&pattern).unwrap(), Arc::clone(&stalled)));
+        stage.beliefs.all = stage.create_locks().await.into_iter().filter(|it| it.path.ends_with(role)).collect();
+        stage.start_consumers();
+        let deadline = Instant::now() + 3 * CURRENT;
+        while stalled.lock().unwrap().len() < stage.beliefs.all.len() {
+            assert!(Instant::now() < deadline, "only {stalled:?} send {pattern}");
+            sleep(Duration::from_millis(20)).await;
+        }
+        stage.set_front(Mode::NoRoute(Arc::default()));
+        sleep(Duration::from_secs(2)).await;
+        stage.beliefs.wait(&format!("no end after {}", stage.title), Duration::ZERO, |it| !it.has_ended).await;
+        stage.pass_to("grpc");
+        stage.hand_locks_over().await;
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::{Notify, Semaphore, watch};
 
 use super::changes::wait_until_gone;
 use super::fence::Fence;
-use super::retry::Retry;
+use super::retry::{Retry, retry_without_route};
 use super::wait_queue::{Contender, QueueEntry};
 use crate::session::SessionHandle;
 use crate::{Error, Reason};
@@ -144,7 +144,7 @@ async fn watch_znode(session: &SessionHandle, path: &str, interest: &Interest, f
     }
     let mut retries = Retry::default();
     loop {
-        let error = wait_until_gone(&session.client, path).await.err();
+        let error = retry_without_route(|| wait_until_gone(&session.client, path)).await.err();
         let error = error.unwrap_or_else(|| Error::new(Reason::NoNode, "the guard's znode was deleted"));
         failure.send_replace(Some(error.clone()));
         if is_loss(&error) || session.has_ended() {

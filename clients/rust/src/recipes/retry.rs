@@ -65,6 +65,15 @@ where
     retry_unless(|error| !error.is_retryable() && error.reason() != Reason::DiskFull, call).await
 }
 
+/// Repeats the wait of a contender that has its znode. Every server has the calls that it still needs, so
+/// [`Reason::Unimplemented`] means that a proxy has lost its route.
+pub(super) async fn retry_without_route<T, C>(call: impl FnMut() -> C) -> Result<T, Error>
+where
+    C: Future<Output = Result<T, Error>>,
+{
+    retry_unless(|error| error.reason() != Reason::Unimplemented, call).await
+}
+
 async fn retry_unless<T, C>(is_final: impl Fn(&Error) -> bool, mut call: impl FnMut() -> C) -> Result<T, Error>
 where
     C: Future<Output = Result<T, Error>>,

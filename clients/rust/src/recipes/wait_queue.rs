@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use super::changes::wait_until_gone;
 use super::names::{ContenderKind, ContenderName, Guid};
 use super::paths::join_path;
-use super::retry::{Retry, retry};
+use super::retry::{Retry, retry, retry_without_route};
 use super::znodes::{delete, ensure_directory, list_all_pages, list_names, list_with_data, settle_earlier_writes};
 use crate::core::backoff::Backoff;
 use crate::session::SessionHandle;
@@ -138,13 +138,13 @@ impl Contender {
         &self,
         select_blocker: impl Fn(&[ContenderName]) -> Option<&ContenderName>,
     ) -> Result<(), Error> {
-        let waiting = async {
+        let wait = || async {
             while let Some(path) = self.find_blocker(&select_blocker).await? {
                 wait_until_gone(&self.queue.session.client, &path).await?;
             }
             Ok(())
         };
-        self.queue.session.while_alive(waiting).await
+        self.queue.session.while_alive(retry_without_route(wait)).await
     }
 
     /// Returns the path of the znode that blocks this contender, if any.

@@ -57,6 +57,20 @@ export class Contender {
 
   /** Waits until no earlier contender is left. */
   async awaitTurn(signal: AbortSignal): Promise<void> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.#awaitEarlier(signal);
+      } catch (error) {
+        // Every server has these calls, so a proxy has lost its route.
+        if (!hasReason(error, "UNIMPLEMENTED")) throw error;
+        const { logger } = this.session.calls.core;
+        if (failures === 1) logger?.warn(`a proxy has no route for the lock ${this.directory}, retrying:`, error);
+        await sleep(waitBeforeRetryMs(failures, error, Backoff.refusal), signal);
+      }
+    }
+  }
+
+  async #awaitEarlier(signal: AbortSignal): Promise<void> {
     for (;;) {
       const names = await listNames(this.session, this.directory, signal, this.#path?.split("/").pop());
       const numbers = names.map((name) => ({ name, number: contenderNumber(name) ?? -1n }));

@@ -17,7 +17,7 @@ from quorate_client.future import Future
 from quorate_client.model import Znode
 from quorate_client.recipes.directory import create_in_directory
 from quorate_client.recipes.names import contender_number, contender_prefix
-from quorate_client.recipes.waiting import OPERATIONAL, persist, wait_until_gone
+from quorate_client.recipes.waiting import OPERATIONAL, outlast_lost_route, persist, wait_until_gone
 from quorate_client.resource import Resource
 
 if TYPE_CHECKING:
@@ -112,13 +112,13 @@ class Lock(Resource):
             self._is_gone |= await self._session.exists(self.path) is None
 
     async def _watch(self) -> None:
-        wait, failures = WATCH_DELAY, 0
+        runtime, wait, failures = self._session.runtime, WATCH_DELAY, 0
         while not (failures and self._is_gone) and not self._session.has_ended:
-            await self._session.runtime.wait_any(timeout=wait)
+            await runtime.wait_any(timeout=wait)
             if failures:
                 self._failure = Future()
             try:
-                await wait_until_gone(self._session, self.path)
+                await outlast_lost_route(runtime, self.path, lambda: wait_until_gone(self._session, self.path))
                 error = QuorateError("NO_NODE", "the lock is lost: its znode was deleted", path=self.path)
             except QuorateError as refusal:
                 error = refusal
@@ -198,11 +198,15 @@ class Contender:
     async def acquire(self, data: bytes | None, *, can_wait: bool) -> tuple[str, int]:
         """Joins the queue, and waits until all earlier contenders are gone. Returns the znode's path, and the token."""
         self._znode = znode = await persist(self._session.runtime, lambda: self._join(data))
-        while blocker := await persist(self._session.runtime, lambda: self._find_blocker(znode)):
-            if not can_wait:
-                raise QuorateError("TIMEOUT", "another session holds the lock")
-            await wait_until_gone(self._session, blocker)
+        if can_wait:
+            await outlast_lost_route(self._session.runtime, self._directory, lambda: self._wait_for_turn(znode))
+        elif await persist(self._session.runtime, lambda: self._find_blocker(znode)):
+            raise QuorateError("TIMEOUT", "another session holds the lock")
         return znode.path, znode.stat.czxid
+
+    async def _wait_for_turn(self, znode: Znode) -> None:
+        while blocker := await persist(self._session.runtime, lambda: self._find_blocker(znode)):
+            await wait_until_gone(self._session, blocker)
 
     async def leave(self) -> None:
         """Deletes the znode, even if the reply to its creation was lost. Retries until the session has ended."""

@@ -39,6 +39,18 @@ async def persist(runtime: Runtime, call: Callable[[], Awaitable[T]], *, also: f
         await runtime.wait_any(timeout=wait)
 
 
+async def outlast_lost_route(runtime: Runtime, path: str, wait: Callable[[], Awaitable[T]]) -> T:
+    """Repeats a wait of a contender that has its znode. Every server has the calls that it still needs, so
+    `UNIMPLEMENTED` means that a proxy has lost its route."""
+    try:
+        return await wait()
+    except QuorateError as error:
+        if error.reason != "UNIMPLEMENTED":
+            raise
+        log.warning("a proxy has no route to the servers, retrying lock=%s error=%s", path, error)
+    return await persist(runtime, wait, also=frozenset({"UNIMPLEMENTED"}))
+
+
 async def wait_until_gone(znodes: Znodes, path: str) -> None:
     """Returns when the znode does not exist, or has not existed at some moment since the call."""
     while not await _wait_for_deletion(znodes, path, path):

@@ -95,6 +95,22 @@ final class Contender {
   /** Waits until no other contender is before this one. */
   void awaitTurn(Limits limits, Created znode) {
     known = Optional.of(znode);
+    var retries = new Retries();
+    while (true) {
+      try {
+        awaitEarlier(limits, znode);
+        return;
+      } catch (QuorateException e) {
+        // Every server has these calls, so a proxy has lost its route.
+        if (e.reason() != Reason.UNIMPLEMENTED) {
+          throw e;
+        }
+        limits.sleep(retries.waitAfter(e));
+      }
+    }
+  }
+
+  private void awaitEarlier(Limits limits, Created znode) {
     Optional<String> last = Optional.empty();
     int repetitions = 0;
     while (true) {

@@ -3,6 +3,7 @@ package io.github.quorate.client;
 import io.github.quorate.client.internal.Backoff;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -147,23 +148,34 @@ public final class Lock implements AutoCloseable {
    * complete the future.
    */
   public synchronized CompletableFuture<QuorateException> lost() {
-    if (lost != null) {
-      return lost;
+    if (lost == null) {
+      lost = new CompletableFuture<>();
+      awaitLoss(lost, new Retries());
     }
-    var reason = new CompletableFuture<QuorateException>();
-    if (!isReleased) {
-      CompletableFuture<Void> deleted = watch();
-      CompletableFuture.anyOf(sessionLoss, deleted)
-          .whenCompleteAsync(
-              (done, failure) -> {
-                if (!deleted.isCancelled()) {
-                  reason.complete(reason(failure));
-                }
-              },
-              session.transport().executor());
+    return lost;
+  }
+
+  private synchronized void awaitLoss(CompletableFuture<QuorateException> loss, Retries retries) {
+    if (isReleased) {
+      return;
     }
-    lost = reason;
-    return reason;
+    Executor executor = session.transport().executor();
+    CompletableFuture<Void> deleted = watch();
+    CompletableFuture.anyOf(sessionLoss, deleted)
+        .whenCompleteAsync(
+            (done, failure) -> {
+              QuorateException reason = reason(failure);
+              if (reason.reason() == Reason.UNIMPLEMENTED) {
+                // Every server has watches, so a proxy has lost its route.
+                CompletableFuture.anyOf(sessionLoss)
+                    .completeOnTimeout(
+                        null, retries.waitAfter(reason).toNanos(), TimeUnit.NANOSECONDS)
+                    .whenCompleteAsync((waited, ended) -> awaitLoss(loss, retries), executor);
+              } else if (!deleted.isCancelled()) {
+                loss.complete(reason);
+              }
+            },
+            executor);
   }
 
   private static QuorateException reason(@Nullable Throwable failure) {
