@@ -106,12 +106,12 @@ async fn full_disk_of_a_follower_is_shown_by_all_servers() {
     full.run_ok(&["sync"]);
     let ballast = disk.path().join("ballast");
     std::fs::write(&ballast, vec![0; 64 << 20]).unwrap_err();
-    full.wait_for_first_line(&["server 1 is ", " of 67 MB free)", "remove other files"]);
+    full.wait_for_first_line(&["server 1 is ", " of 64 MiB free)", "remove other files"]);
     assert!(!full.run_ok(&["status"]).contains("disk      ok"));
 
     // The log has reserved its next segment, so the server still follows.
     other.run_ok(&["create", "/a"]);
-    other.wait_for_first_line(&["server 1 is low on disk space (", " of 67 MB free)", "remove other files"]);
+    other.wait_for_first_line(&["server 1 is low on disk space (", " of 64 MiB free)", "remove other files"]);
     assert!(other.run_ok(&["members"]).contains("following, disk low"));
     std::fs::remove_file(ballast).unwrap();
     full.wait_until_well();

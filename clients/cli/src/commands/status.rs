@@ -243,7 +243,7 @@ mod tests {
         for (milliseconds, text) in times {
             assert_eq!(format_duration(milliseconds), text);
         }
-        for (size, text) in [(0, "0 bytes"), (9_999, "9999 bytes"), (12_345, "12 kB"), (12_345_678, "12 MB")] {
+        for (size, text) in [(0, "0 bytes"), (9_999, "9999 bytes"), (12_345, "12 KiB"), (12_345_678, "11 MiB")] {
             assert_eq!(format_size(size), text);
         }
     }
@@ -266,7 +266,7 @@ mod tests {
         (disk.available_bytes, disk.capacity_bytes) = (60_000_000, 67_000_000);
         status.members = vec![proto::Member { server_id: 1, disk_low: true, ..Default::default() }];
         let shown = show(&status);
-        assert!(shown.contains("is low on disk space") && shown.contains("low: 60 MB free"), "{shown}");
+        assert!(shown.contains("is low on disk space") && shown.contains("low: 57 MiB free"), "{shown}");
         status.storage.get_or_insert_default().sync_ms = 1_540;
         assert!(show(&status).contains("slow: a sync takes 1.5 s"));
     }

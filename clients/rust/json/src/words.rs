@@ -23,12 +23,12 @@ pub fn count_of(count: u64, noun: &str) -> String {
     format!("{count} {noun}{ending}")
 }
 
-/// Formats a size with its unit.
+/// Formats a size in the units of the settings and of the console.
 #[must_use]
 pub fn format_size(size: u64) -> String {
     match size {
-        0..10_000 => format!("{size} bytes"),
-        10_000..10_000_000 => format!("{} kB", size / 1000),
-        _ => format!("{} MB", size / 1_000_000),
+        0..10_240 => format!("{size} bytes"),
+        10_240..10_485_760 => format!("{} KiB", size >> 10),
+        _ => format!("{} MiB", size >> 20),
     }
 }
