@@ -5,6 +5,7 @@
 // `println!` and `eprintln!` panic if their stream is closed: use `writeln!` and `print_message`.
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+mod allocator;
 mod arguments;
 mod backups;
 mod dev_cluster;
@@ -31,9 +32,6 @@ use quorate_server::server::StartError;
 
 use crate::arguments::{Command, command_line, parse_arguments};
 use crate::telemetry::Telemetry;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Exit code after a failed start, or a failure of the server (`EX_SOFTWARE`).
 const EXIT_FAILURE: u8 = 70;
@@ -99,7 +97,8 @@ fn run_daemon(
     daemon: impl Future<Output = anyhow::Result<()>>,
 ) -> ExitCode {
     // The main thread. The daemon starts the API threads, which have runtimes of their own.
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = match allocator::start_trimming().and(runtime) {
         Ok(runtime) => runtime,
         Err(error) => return fail(EXIT_FAILURE, &anyhow::Error::new(error).context("cannot start the runtime")),
     };

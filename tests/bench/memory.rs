@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use quorate_client::{Client, WatchKind};
-use quorate_tests::harness::{Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server};
+use quorate_tests::harness::{Crowd, Ensemble, EnsembleOptions, EventStreams, Server, fill_and_replace};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
@@ -27,20 +27,26 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     run("400, each read at 500 kB a second", 256, "0", &|it| Box::pin(load_states(it, 400, 0, Some(500_000)))).await;
     run("4,000 initial states of 2 MB", 512, "0", &|server| Box::pin(load_states(server, 4_000, 0, None))).await;
     run("4,000 over gRPC", 512, "0", &|server| Box::pin(load_states(server, 0, 4_000, None))).await;
-    run("full of large values, with 16 threads", 1024, "16", &|server| Box::pin(fill_and_replace(server))).await;
+    run("full of large values, with 16 threads", 1024, "16", &|server| Box::pin(fill(server))).await;
     run("10,000 requests wait for locks", 384, "0", &|server| Box::pin(wait_for_locks(server))).await;
     run("the same with less memory", 290, "0", &|server| Box::pin(wait_for_locks(server))).await;
 
-    // Followers cannot refuse the changes during their snapshots.
-    let arguments = ["--process-memory-limit", "512MiB"].map(str::to_owned).into();
+    for mib in [256, 512] {
+        measure_full_ensemble(plan, mib, table).await;
+    }
+}
+
+/// Followers cannot refuse the changes during their snapshots.
+async fn measure_full_ensemble(plan: &Plan, mib: u32, table: &mut Table) {
+    let arguments = vec![format!("--process-memory-limit={mib}MiB")];
     let dir = tempfile::tempdir_in(&plan.dir).unwrap();
     let ensemble =
         Ensemble::start_with(EnsembleOptions { arguments, dir: Some(dir.path().into()), ..Default::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
-    let note = fill_and_replace(ensemble.server(ensemble.leader().await)).await;
+    let values = fill(ensemble.server(ensemble.leader().await)).await;
     let peaks = [1, 2, 3].map(|id| (ensemble.server(id).stats().peak_bytes >> 20) as f64);
-    let highest = peaks.into_iter().fold(0.0, f64::max);
-    table.add_at_most("three servers full of large values", 512.0, highest, "MiB", &format!("{note}; {peaks:?}"));
+    let (highest, note) = (peaks.into_iter().fold(0.0, f64::max), format!("{values}; {peaks:?}"));
+    table.add_at_most("three servers full of large values", mib.into(), highest, "MiB", &note);
 }
 
 /// Returns a note.
@@ -64,30 +70,8 @@ async fn load_states(
     format!("{} resets, {} retries", tally.resets, tally.ended)
 }
 
-/// Each of 16 clients creates values of 700 kB until the server refuses, reads them, and replaces half of them twice.
-async fn fill_and_replace(server: &Server) -> String {
-    let counts = join_all((0..16).map(async |client| {
-        let (rest, path) = (RestClient::new(server.address("http")), |number| format!("/v1/znodes/{client}-{number}"));
-        let send = async |method: http::Method, number, bytes| loop {
-            match rest.send(method.clone(), &path(number), &[], vec![b'x'; bytes]).await.unwrap().status {
-                http::StatusCode::TOO_MANY_REQUESTS => tokio::time::sleep(Duration::from_millis(100)).await,
-                status => break status.is_success(),
-            }
-        };
-        let put = |number| send(http::Method::PUT, number, 700_000);
-        let mut count = 0;
-        while put(count).await {
-            count += 1;
-        }
-        for number in 0..count {
-            assert!(send(http::Method::GET, number, 0).await);
-        }
-        for number in (0..count / 2).chain(0..count / 2) {
-            assert!(put(number).await);
-        }
-        count
-    }));
-    format!("{} values", counts.await.iter().sum::<usize>())
+async fn fill(server: &Server) -> String {
+    format!("{} values", fill_and_replace(server).await)
 }
 
 async fn wait_for_locks(server: &Server) -> String {

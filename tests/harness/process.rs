@@ -19,6 +19,8 @@ pub struct ProcessStats {
     pub resident_bytes: u64,
     /// The highest resident memory since the start.
     pub peak_bytes: u64,
+    /// The part of the resident memory that is mapped from files, such as the code.
+    pub file_bytes: u64,
     /// CPU time of all threads since the start, in user and kernel mode.
     pub cpu_micros: u64,
     /// Open file descriptors.
@@ -62,7 +64,7 @@ impl ProcessStats {
     #[must_use]
     pub fn of(pid: u32) -> ProcessStats {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("the process exists");
-        let [resident_bytes, peak_bytes] = ["VmRSS:", "VmHWM:"].map(|name| {
+        let [resident_bytes, peak_bytes, file_bytes] = ["VmRSS:", "VmHWM:", "RssFile:"].map(|name| {
             let kib = status.lines().find_map(|line| line.strip_prefix(name)).expect("a process has memory");
             1024 * kib.trim().trim_end_matches(" kB").parse::<u64>().expect("a number of KiB")
         });
@@ -73,7 +75,13 @@ impl ProcessStats {
             |index: usize| fields.get(index).and_then(|field| field.parse::<u64>().ok()).expect("a number of ticks");
         let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).expect("the process is ours").count();
         // The fields 11 and 12 are the times in user and kernel mode, in ticks of 10 ms.
-        ProcessStats { resident_bytes, peak_bytes, cpu_micros: (ticks(11) + ticks(12)) * 10_000, descriptors }
+        ProcessStats {
+            resident_bytes,
+            peak_bytes,
+            file_bytes,
+            cpu_micros: (ticks(11) + ticks(12)) * 10_000,
+            descriptors,
+        }
     }
 }
 

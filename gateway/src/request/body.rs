@@ -2,7 +2,7 @@
 //! are limited.
 
 use axum::body::Body;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
 use http_body::Body as _;
 use http_body_util::BodyExt;
@@ -17,6 +17,10 @@ use crate::config::Config;
 use crate::gateway::Gateway;
 use crate::problem::{Limit, Problem, Rejection};
 use crate::representation::ENVELOPE;
+
+/// Factor by which the buffer of a body grows. Each step leaves a gap in the memory, but a client must not get much more
+/// memory than it has sent.
+const GROWTH: usize = 4;
 
 pub(crate) struct ReceivedBody {
     pub(crate) bytes: Bytes,
@@ -40,7 +44,8 @@ pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> 
     if declared.is_some_and(|length| length > config.body_bytes_max as u64) {
         return Err(too_large(config));
     }
-    match time::timeout(config.body_timeout, collect(gateway, body)).await {
+    let length_max = declared.map_or(config.body_bytes_max, |length| length as usize);
+    match time::timeout(config.body_timeout, collect(gateway, body, length_max)).await {
         Ok(collected) => collected,
         Err(_elapsed) => {
             let detail = format!("the body did not arrive within {} s", config.body_timeout.as_secs());
@@ -105,38 +110,48 @@ pub(crate) fn check_unencoded(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Problem::rejection(Rejection::UnsupportedMediaType, detail))
 }
 
-async fn collect(gateway: &Gateway, mut body: Body) -> Result<ReceivedBody, Problem> {
+async fn collect(gateway: &Gateway, mut body: Body, length_max: usize) -> Result<ReceivedBody, Problem> {
     // A single piece stays in `first`. When a second piece arrives, all data moves to `whole`.
     let mut first = Bytes::new();
-    let mut whole = BytesMut::new();
+    let mut whole = Vec::new();
     let mut permit = None;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
         // Trailers are ignored.
         let Ok(data) = frame.into_data() else { continue };
-        if first.len() + whole.len() + data.len() > gateway.config.body_bytes_max {
+        let length = first.len() + whole.len() + data.len();
+        if length > gateway.config.body_bytes_max {
             return Err(too_large(&gateway.config));
         }
         let is_only_piece = first.is_empty() && whole.is_empty() && body.is_end_stream();
+        let capacity = if length <= whole.capacity() { whole.capacity() } else { next_capacity(length, length_max) };
         if !is_only_piece && !data.is_empty() {
-            extend_permit(gateway, &mut permit, data.len())?;
+            extend_permit(gateway, &mut permit, data.len(), capacity)?;
         }
         if first.is_empty() && whole.is_empty() {
             first = data;
         } else {
+            whole.reserve_exact(capacity - whole.len());
             whole.extend_from_slice(&std::mem::take(&mut first));
             whole.extend_from_slice(&data);
         }
     }
-    let bytes = if whole.is_empty() { first } else { whole.freeze() };
+    let bytes = if whole.is_empty() { first } else { whole.into() };
     Ok(ReceivedBody { bytes, permit: BodyPermit { _bytes: permit } })
 }
 
-/// Adds `bytes` to the permit.
+/// The size of the next buffer for a body of which `length` bytes have arrived.
+fn next_capacity(length: usize, length_max: usize) -> usize {
+    let ceiling = if length <= EXEMPT_BYTES { EXEMPT_BYTES.min(length_max) } else { length_max };
+    (length * GROWTH).min(ceiling).max(length)
+}
+
+/// Adds `bytes` to the permit of a body whose buffer has this `capacity`.
 fn extend_permit(
     gateway: &Gateway,
     permit: &mut Option<(OwnedSemaphorePermit, Charge)>,
     bytes: usize,
+    capacity: usize,
 ) -> Result<(), Problem> {
     let permits = &gateway.body_byte_permits;
     let more = u32::try_from(bytes).ok().and_then(|bytes| permits.clone().try_acquire_many_owned(bytes).ok());
@@ -148,10 +163,13 @@ fn extend_permit(
         return Err(Problem::at_limit(limit, detail));
     };
     match permit {
-        Some((_, memory)) if memory.bytes() > EXEMPT_BYTES && !PROCESS.has_room(Use::Requests) => Err(NoMemory)?,
         Some((permit, memory)) => {
+            // A body that has its memory may finish.
+            if capacity > memory.bytes().max(EXEMPT_BYTES) && !PROCESS.may_grow_request(memory.bytes()) {
+                return Err(NoMemory.into());
+            }
             permit.merge(more);
-            memory.set(permit.num_permits());
+            memory.set(capacity);
         }
         None => *permit = Some((more, PROCESS.charge(Use::Requests, bytes))),
     }

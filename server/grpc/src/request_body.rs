@@ -51,7 +51,7 @@ impl UndecodedBytes {
         let mut state = self.state.lock();
         state.bytes += bytes;
         let unreserved_bytes = state.bytes.saturating_sub(EXEMPT_BYTES).saturating_sub(state.reserved_bytes);
-        let is_accepted = unreserved_bytes == 0 || self.budget.reserve(unreserved_bytes);
+        let is_accepted = unreserved_bytes == 0 || self.budget.reserve(unreserved_bytes, state.reserved_bytes);
         if is_accepted {
             state.reserved_bytes += unreserved_bytes;
         }

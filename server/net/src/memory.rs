@@ -30,15 +30,12 @@ const PROGRAM_BYTES: usize = 32 * MIB;
 /// The routes of an API thread, and what the allocator keeps for it.
 const THREAD_BYTES: usize = 2 * MIB;
 
-/// Clients get this much even if the state leaves less, so that all data that a server can load is served.
+/// What stays gets this much even if the state leaves less, so that all data that a server can load is served.
 const CLIENTS_BYTES_MIN: usize = 48 * MIB;
 
 /// One for each kind of data that passes through, and two for its copies and for the gaps that it leaves.
 const SHARES: usize = 6;
 const SHARE_BYTES_MIN: usize = 2 * MIB;
-
-/// A request is refused while it arrives, so its share has to hold the longest one.
-const REQUESTS_BYTES_MIN: usize = 28 * MIB;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
@@ -160,9 +157,14 @@ impl Memory {
             Use::Waits => staying_below(93),
             Use::Connections => staying_below(95),
             Use::Streams => staying_below(96),
-            Use::Requests => self.used(kind) < self.share().max(REQUESTS_BYTES_MIN),
-            Use::Queued | Use::Unsent | Use::OldVersions => self.used(kind) < self.share(),
+            Use::Requests | Use::Queued | Use::Unsent | Use::OldVersions => self.used(kind) < self.share(),
         }
+    }
+
+    /// Whether a request that has `own_bytes` may get more. Only the other requests count, so that even the longest one
+    /// can arrive.
+    pub fn may_grow_request(&self, own_bytes: usize) -> bool {
+        self.used(Use::Requests).saturating_sub(own_bytes) < self.share()
     }
 
     /// Whether subscribers have to go, because the state has grown into the room that they were to leave.
@@ -172,15 +174,19 @@ impl Memory {
 
     /// The bytes for each kind of data that passes through.
     pub fn share(&self) -> usize {
-        (self.for_clients().saturating_sub(self.staying()) / SHARES).max(SHARE_BYTES_MIN)
+        (self.left_by_state().saturating_sub(self.staying()) / SHARES).max(SHARE_BYTES_MIN)
     }
 
     fn for_clients(&self) -> usize {
+        self.left_by_state().max(CLIENTS_BYTES_MIN)
+    }
+
+    fn left_by_state(&self) -> usize {
         // The allocator rounds sizes up, by at most an eighth.
         let taken = self.used(Use::Program) + (self.used(Use::Znodes) + self.used(Use::History)) / 8 * 9;
         match self.limit() {
             0 => usize::MAX,
-            limit => limit.saturating_sub(taken).max(CLIENTS_BYTES_MIN),
+            limit => limit.saturating_sub(taken),
         }
     }
 

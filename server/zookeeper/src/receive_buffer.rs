@@ -32,7 +32,7 @@ impl ReceiveBuffer {
         self.bytes.extend_from_slice(received);
         let excess = self.bytes.len().saturating_sub(EXEMPT_BYTES);
         if excess > self.reserved {
-            if !self.budget.reserve(excess - self.reserved) {
+            if !self.budget.reserve(excess - self.reserved, self.reserved) {
                 return false;
             }
             self.reserved = excess;

@@ -10,7 +10,9 @@ use quorate_client::recipes::Lock;
 use quorate_client::{Client, WatchKind};
 use quorate_proto::v1;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
-use quorate_tests::harness::{Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server, ServerOptions};
+use quorate_tests::harness::{
+    Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server, ServerOptions, fill_and_replace,
+};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
@@ -63,6 +65,15 @@ async fn large_event_for_many_stays_within_the_memory() {
     assert!(server.stats().peak_bytes < 192 << 20, "{:?}", server.stats());
     let figures = &server.rest().get("/v1/cluster/servers").await.unwrap().json()["servers"][0]["figures"];
     assert!(figures["memory_uses"]["subscribers"].as_u64() > Some(1 << 20), "{figures}");
+}
+
+#[tokio::test]
+async fn large_writes_of_many_stay_within_the_memory_of_a_full_server() {
+    let server = start("--process-memory-limit 256MiB");
+    assert!(fill_and_replace(&server).await > 200);
+    // The code of an unoptimized program takes several times as much as that of a release.
+    let stats = server.stats();
+    assert!(stats.peak_bytes - stats.file_bytes < 256 << 20, "{stats:?}");
 }
 
 #[tokio::test]

@@ -29,11 +29,11 @@ impl MemoryBudget {
         self.reserved.lock().bytes()
     }
 
-    /// Reserves `bytes` and returns `true`, or returns `false` if the budget is exhausted.
-    pub fn reserve(&self, bytes: usize) -> bool {
+    /// Reserves `bytes` more for a message that has reserved `own_bytes`. Returns `false` if the budget is exhausted.
+    pub fn reserve(&self, bytes: usize, own_bytes: usize) -> bool {
         let mut reserved = self.reserved.lock();
         let total = reserved.bytes() + bytes;
-        let fits = bytes == 0 || self.bytes_max.is_none_or(|max| total <= max && PROCESS.has_room(Use::Requests));
+        let fits = bytes == 0 || self.bytes_max.is_none_or(|max| total <= max && PROCESS.may_grow_request(own_bytes));
         if fits {
             reserved.set(total);
         }

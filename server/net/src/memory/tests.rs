@@ -28,6 +28,14 @@ async fn subscribers_leave_room_and_yield_to_znodes() {
     }
 }
 
+#[tokio::test]
+async fn full_server_receives_one_request_of_any_length_at_a_time() {
+    let memory = with_limit(256);
+    memory.set(Use::Znodes, 300 * MIB);
+    let longest = memory.charge(Use::Requests, 28 * MIB);
+    assert!(memory.may_grow_request(longest.bytes()) && !memory.may_grow_request(0));
+}
+
 #[tokio::test(start_paused = true)]
 async fn reader_that_keeps_others_waiting_is_disconnected() {
     let memory = with_limit(64);

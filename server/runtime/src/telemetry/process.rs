@@ -36,8 +36,12 @@ pub fn usage() -> Option<Usage> {
 
 /// Returns the CPU time in seconds and the resident bytes. Unlike [`usage`], it takes no time for each open file.
 pub(crate) fn cpu_and_memory() -> Option<(f64, u64)> {
-    let [stat, status] = ["/proc/self/stat", "/proc/self/status"].map(|file| std::fs::read_to_string(file).ok());
-    cpu_seconds(&stat?).zip(bytes_of(&status?, "VmRSS:"))
+    cpu_seconds(&std::fs::read_to_string("/proc/self/stat").ok()?).zip(resident_bytes())
+}
+
+/// Returns `None` on systems without `/proc`, and while the process has too many open files.
+pub fn resident_bytes() -> Option<u64> {
+    bytes_of(&std::fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")
 }
 
 /// Returns the limit of open file descriptors; `None` if there is none.
