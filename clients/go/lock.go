@@ -100,7 +100,16 @@ func (l *Lock) Unlock(ctx context.Context) error {
 func (l *Lock) watch() {
 	held, cancel := l.contender.session.whileAlive(l.ctx)
 	defer cancel()
-	err := l.contender.outlastLostRoute(held, func() error { return l.contender.session.waitUntilGone(held, l.path) })
+	err := l.contender.outlastLostRoute(held, func() error {
+		err := l.contender.session.waitUntilGone(held, l.path)
+		if reasonOf(err) == ErrUnimplemented {
+			// A proxy may lack the route for watches alone, while the session lives on.
+			if _, exists, failure := l.contender.session.Exists(held, l.path); failure == nil && !exists {
+				return nil
+			}
+		}
+		return err
+	})
 	if l.ctx.Err() != nil {
 		return
 	}

@@ -5,6 +5,11 @@ use std::future::pending;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
+use http_body_util::{Either, Empty};
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_tests::harness::CertificateAuthority;
 use regex::bytes::Regex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional};
@@ -27,6 +32,8 @@ pub(super) enum Mode {
     Untrusted,
     /// Answers each call with `UNIMPLEMENTED`, as Envoy does, and counts the calls of each method.
     NoRoute(Arc<Mutex<BTreeMap<String, usize>>>),
+    /// Does so only for watches, and passes the other calls on to this server.
+    NoRouteForWatches(String),
     /// Connections stay open, and never pass anything on again.
     Silent,
 }
@@ -121,11 +128,30 @@ async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>, traffic: &Traffic
             loop {
                 let (call, mut reply) = connection.accept().await?.ok()?;
                 *calls.lock().unwrap().entry(call.uri().path().to_owned()).or_default() += 1;
-                let response = http::Response::builder().header("content-type", "application/grpc");
-                let response = response.header("server", "proxy").header("grpc-status", "12");
                 // Fails if the client has cancelled the call.
-                let _ = reply.send_response(response.body(()).unwrap(), true);
+                let _ = reply.send_response(no_route(()), true);
             }
         }
+        Mode::NoRouteForWatches(server) => {
+            let server = TokioIo::new(TcpStream::connect(server).await.ok()?);
+            let (calls, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), server).await.ok()?;
+            tokio::spawn(connection);
+            let route = service_fn(move |call: http::Request<Incoming>| {
+                let mut calls = calls.clone();
+                async move {
+                    if call.uri().path().contains("WatchService") {
+                        return Ok(no_route(Either::Left(Empty::<Bytes>::new())));
+                    }
+                    calls.send_request(call).await.map(|reply| reply.map(Either::Right))
+                }
+            });
+            let proxy = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+            proxy.serve_connection(TokioIo::new(client.await.ok()?), route).await.ok()
+        }
     }
+}
+
+fn no_route<B>(body: B) -> http::Response<B> {
+    let response = http::Response::builder().header("content-type", "application/grpc");
+    response.header("server", "proxy").header("grpc-status", "12").body(body).unwrap()
 }

@@ -102,4 +102,15 @@ async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() 
         stage.pass_to("grpc");
         stage.hand_locks_over().await;
     }
+
+    // Sessions live on, so holders have to find out by themselves that their locks are taken away.
+    stage.title = "a lost route for watches".to_owned();
+    stage.change_truth().await;
+    stage.set_front(Mode::NoRouteForWatches(server));
+    stage.beliefs.all = stage.create_locks().await.into_iter().filter(|it| !is_waiter(it)).collect();
+    stage.start_consumers();
+    stage.beliefs.wait("locks", CURRENT, |it| it.shows == "held").await;
+    sleep(Duration::from_millis(300)).await;
+    stage.beliefs.wait("no end without watches", Duration::ZERO, |it| !it.has_ended).await;
+    stage.hand_locks_over().await;
 }

@@ -127,13 +127,25 @@ fn is_loss(error: &Error) -> bool {
     matches!(error.reason(), Reason::NoNode | Reason::NoAuth)
 }
 
+async fn is_missing(session: &SessionHandle, path: &str) -> bool {
+    session.client.exists(path).await.is_ok_and(|found| found.stat.is_none())
+}
+
+/// Returns when the znode is gone. A proxy may lack the route for watches alone, while the session lives on.
+async fn watch_or_look(session: &SessionHandle, path: &str) -> Result<(), Error> {
+    match wait_until_gone(&session.client, path).await {
+        Err(error) if error.reason() == Reason::Unimplemented && is_missing(session, path).await => Ok(()),
+        watched => watched,
+    }
+}
+
 async fn watch_znode(session: &SessionHandle, path: &str, interest: &Interest, failure: &watch::Sender<Option<Error>>) {
     tokio::time::sleep(WATCH_DELAY).await;
     let permit = WATCHES.try_acquire();
     if permit.is_err() {
         let missed = async {
             interest.checks.notified().await;
-            while !session.client.exists(path).await.is_ok_and(|found| found.stat.is_none()) {
+            while !is_missing(session, path).await {
                 tokio::join!(tokio::time::sleep(LOOK_INTERVAL), interest.checks.notified());
             }
         };
@@ -144,7 +156,7 @@ async fn watch_znode(session: &SessionHandle, path: &str, interest: &Interest, f
     }
     let mut retries = Retry::default();
     loop {
-        let error = retry_without_route(|| wait_until_gone(&session.client, path)).await.err();
+        let error = retry_without_route(|| watch_or_look(session, path)).await.err();
         let error = error.unwrap_or_else(|| Error::new(Reason::NoNode, "the guard's znode was deleted"));
         failure.send_replace(Some(error.clone()));
         if is_loss(&error) || session.has_ended() {

@@ -103,6 +103,8 @@ export class Lock {
           await untilGone(this.#session, this.path, this.signal);
           isGone = true;
         } catch (error) {
+          // A proxy may lack the route for watches alone, while the session lives on.
+          if (hasReason(error, "UNIMPLEMENTED") && !(await this.#session.exists(this.path).catch(() => true))) break;
           // A holder that cannot see its znode cannot count on it. Other refusals end the session if they last.
           await upkeep.recover(error, this.signal, !hasReason(error, "NO_AUTH", "CLOSED"));
         }

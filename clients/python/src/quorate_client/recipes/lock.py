@@ -111,6 +111,16 @@ class Lock(Resource):
         with suppress(QuorateError):
             self._is_gone |= await self._session.exists(self.path) is None
 
+    async def _watch_or_look(self) -> None:
+        """Returns when the znode is gone. A proxy may lack the route for watches alone, while the session lives on."""
+        try:
+            await wait_until_gone(self._session, self.path)
+        except QuorateError as error:
+            if error.reason == "UNIMPLEMENTED":
+                await self._look()
+            if not self._is_gone:
+                raise
+
     async def _watch(self) -> None:
         runtime, wait, failures = self._session.runtime, WATCH_DELAY, 0
         while not (failures and self._is_gone) and not self._session.has_ended:
@@ -118,7 +128,7 @@ class Lock(Resource):
             if failures:
                 self._failure = Future()
             try:
-                await outlast_lost_route(runtime, self.path, lambda: wait_until_gone(self._session, self.path))
+                await outlast_lost_route(runtime, self.path, self._watch_or_look)
                 error = QuorateError("NO_NODE", "the lock is lost: its znode was deleted", path=self.path)
             except QuorateError as refusal:
                 error = refusal

@@ -75,6 +75,18 @@ public final class Lock implements AutoCloseable {
     }
   }
 
+  private void look() {
+    session
+        .async()
+        .exists(path)
+        .thenAccept(
+            stat -> {
+              if (stat.isEmpty()) {
+                isGone = true;
+              }
+            });
+  }
+
   /** Returns the deletion of the znode. Starts a watch unless there is one. */
   private synchronized CompletableFuture<Void> watch() {
     if (deletion != null && (isGone || !deletion.isCompletedExceptionally())) {
@@ -127,15 +139,7 @@ public final class Lock implements AutoCloseable {
         && !isReleased
         && System.nanoTime() - nextLook >= 0) {
       nextLook = System.nanoTime() + LOOK_INTERVAL.toNanos();
-      session
-          .async()
-          .exists(path)
-          .thenAccept(
-              stat -> {
-                if (stat.isEmpty()) {
-                  isGone = true;
-                }
-              });
+      look();
     }
     return !isReleased
         && !isGone
@@ -165,8 +169,11 @@ public final class Lock implements AutoCloseable {
         .whenCompleteAsync(
             (done, failure) -> {
               QuorateException reason = reason(failure);
-              if (reason.reason() == Reason.UNIMPLEMENTED) {
-                // Every server has watches, so a proxy has lost its route.
+              if (reason.reason() == Reason.UNIMPLEMENTED && isGone) {
+                loss.complete(reason(null));
+              } else if (reason.reason() == Reason.UNIMPLEMENTED) {
+                // Every server has watches, so a proxy has lost its route, perhaps for them alone.
+                look();
                 CompletableFuture.anyOf(sessionLoss)
                     .completeOnTimeout(
                         null, retries.waitAfter(reason).toNanos(), TimeUnit.NANOSECONDS)
