@@ -20,7 +20,8 @@ pub async fn fill_and_replace(server: &Server) -> usize {
     let counts = join_all((0..CLIENTS).map(async |client| {
         let (rest, path) = (RestClient::new(server.address("http")), |number| format!("/v1/znodes/{client}-{number}"));
         let send = async |method: Method, number, bytes| loop {
-            match rest.send(method.clone(), &path(number), &[], value.slice(..bytes)).await.unwrap().status {
+            let response = rest.send(method.clone(), &path(number), &[], value.slice(..bytes)).await;
+            match response.expect("the server runs").status {
                 StatusCode::TOO_MANY_REQUESTS => tokio::time::sleep(Duration::from_millis(100)).await,
                 status => break status,
             }

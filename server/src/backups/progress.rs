@@ -25,9 +25,9 @@ impl Progress {
         if self.is_terminal && (is_due || self.bytes == self.total_bytes) {
             self.updated = Some(Instant::now());
             let end = if self.bytes == self.total_bytes { "\n" } else { "" };
-            let (done, total) = (self.bytes / 1000, self.total_bytes / 1000);
+            let (done, total) = (self.bytes / 1024, self.total_bytes / 1024);
             // Progress is optional, so errors are ignored.
-            let _ = write!(io::stderr(), "\r{done} of {total} kB{end}");
+            let _ = write!(io::stderr(), "\r{done} of {total} KiB{end}");
         }
     }
 
