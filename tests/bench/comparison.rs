@@ -1,14 +1,18 @@
-//! `Comparison`: measures Quorate and ZooKeeper alternately, A B A B, because the speed of a machine changes from
-//! minute to minute, but seldom within seconds. A round consists of one run of each server.
+//! `Comparison`: measures Quorate and its rivals alternately, A B A B, because the speed of a machine changes from
+//! minute to minute, but seldom within seconds. A round consists of one run of each service.
 
+use std::future::Ready;
 use std::time::Duration;
 
 use super::Plan;
 use super::latency::measure_fdatasync;
 use super::load::Measurement;
 
-/// Duration of a warm-up run. Each server has warm-up runs before the first round.
+/// Duration of a warm-up run of ZooKeeper, before the first round.
 const WARM_UP_DURATION: Duration = Duration::from_secs(10);
+
+/// Duration of the warm-up of a program that is compiled already.
+const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 
 /// Number of operations after which a server is warm: a JVM compiles code only after a number of calls.
 const WARM_UP_OPERATIONS: u64 = 20_000;
@@ -18,6 +22,11 @@ const WARM_UP_RUNS_MAX: u32 = 6;
 
 /// Duration of the disk measurement before each round.
 const DISK_MEASUREMENT: Duration = Duration::from_millis(500);
+
+/// Puts load on a service for the given duration.
+pub(crate) trait Load: AsyncFnMut(Duration) -> Measurement {}
+
+impl<T: AsyncFnMut(Duration) -> Measurement> Load for T {}
 
 /// Medians over the runs of one server.
 #[derive(Clone, Copy, Debug)]
@@ -34,34 +43,45 @@ pub(crate) struct Medians {
 pub(crate) struct Comparison {
     pub(crate) quorate: Medians,
     pub(crate) zookeeper: Medians,
+    pub(crate) etcd: Option<Medians>,
     /// Median duration of an `fdatasync`, measured before each round. Every write waits for at least one.
     pub(crate) fdatasync_ms: f64,
 }
 
 impl Comparison {
-    /// Runs `plan.rounds` rounds, and prints the result of each run. `quorate` and `zookeeper` each put load on their
-    /// server for the given duration.
-    pub(crate) async fn measure(
+    /// Compares Quorate with ZooKeeper alone.
+    pub(crate) async fn measure(name: &str, plan: &Plan, quorate: impl Load, zookeeper: impl Load) -> Comparison {
+        Comparison::with_etcd(name, plan, quorate, zookeeper, None::<fn(Duration) -> Ready<Measurement>>).await
+    }
+
+    /// Runs `plan.rounds` rounds, and prints the result of each run.
+    pub(crate) async fn with_etcd(
         name: &str,
         plan: &Plan,
-        mut quorate: impl AsyncFnMut(Duration) -> Measurement,
-        mut zookeeper: impl AsyncFnMut(Duration) -> Measurement,
+        mut quorate: impl Load,
+        mut zookeeper: impl Load,
+        mut etcd: Option<impl Load>,
     ) -> Comparison {
-        let print = |server: &str, run: &Measurement| {
-            println!("  {name}: {server} {:.2} µs CPU/op, {}", run.cpu_per_operation(), run.describe());
+        let printed = |service: &str, run: Measurement| {
+            println!("  {name}: {service} {:.2} µs CPU/op, {}", run.cpu_per_operation(), run.describe());
+            run
         };
-        warm_up(&mut quorate).await;
+        quorate(SHORT_WARM_UP).await;
         warm_up(&mut zookeeper).await;
-        let (mut quorate_runs, mut zookeeper_runs, mut disk) = (Vec::new(), Vec::new(), Vec::new());
+        if let Some(etcd) = &mut etcd {
+            etcd(SHORT_WARM_UP).await;
+        }
+        let (mut runs, mut disk) = (<[Vec<Measurement>; 3]>::default(), Vec::new());
         for _ in 0..plan.rounds {
             disk.push(measure_fdatasync(&plan.dir, DISK_MEASUREMENT) as f64 / 1000.0);
-            quorate_runs.push(quorate(plan.duration).await);
-            zookeeper_runs.push(zookeeper(plan.duration).await);
-            print("Quorate", &quorate_runs[quorate_runs.len() - 1]);
-            print("ZooKeeper", &zookeeper_runs[zookeeper_runs.len() - 1]);
+            runs[0].push(printed("Quorate", quorate(plan.duration).await));
+            runs[1].push(printed("ZooKeeper", zookeeper(plan.duration).await));
+            if let Some(etcd) = &mut etcd {
+                runs[2].push(printed("etcd", etcd(plan.duration).await));
+            }
         }
-        let (quorate, zookeeper) = (Medians::of(&quorate_runs), Medians::of(&zookeeper_runs));
-        Comparison { quorate, zookeeper, fdatasync_ms: median(disk) }
+        let (quorate, zookeeper) = (Medians::of(&runs[0]), Medians::of(&runs[1]));
+        Comparison { quorate, zookeeper, etcd: etcd.map(|_| Medians::of(&runs[2])), fdatasync_ms: median(disk) }
     }
 
     /// Returns ZooKeeper's CPU time per operation as a multiple of Quorate's.
@@ -74,11 +94,12 @@ impl Comparison {
         self.quorate.rate / self.zookeeper.rate
     }
 
-    /// Formats both results.
+    /// Formats the results.
     pub(crate) fn describe(&self) -> String {
-        let Comparison { quorate, zookeeper, fdatasync_ms } = self;
+        let Comparison { quorate, zookeeper, etcd, fdatasync_ms } = self;
         let (quorate, zookeeper) = (quorate.describe(), zookeeper.describe());
-        format!("Quorate {quorate}, ZooKeeper {zookeeper}; fdatasync p50 {fdatasync_ms:.2} ms")
+        let etcd = etcd.map(|etcd| format!(", etcd {}", etcd.describe())).unwrap_or_default();
+        format!("Quorate {quorate}, ZooKeeper {zookeeper}{etcd}; fdatasync p50 {fdatasync_ms:.2} ms")
     }
 }
 
@@ -102,7 +123,7 @@ impl Medians {
 }
 
 /// Runs `load` until the server is warm, and ignores the results.
-async fn warm_up(load: &mut impl AsyncFnMut(Duration) -> Measurement) {
+async fn warm_up(load: &mut impl Load) {
     let mut operations = 0;
     for _ in 0..WARM_UP_RUNS_MAX {
         operations += load(WARM_UP_DURATION).await.result.operations;

@@ -101,12 +101,12 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     ensemble.kill(OBSERVERS[0]);
     writer.set("/app", "missed").await.unwrap();
     let tally = crowd.until_events(CHANGES + 1).await;
-    let (took, note) =
-        (began.elapsed().as_secs_f64(), format!("{} resets, {:.0} writes/s", tally.resets, 100.0 * writes().1));
+    let (took, note) = (began.elapsed().as_secs_f64(), format!("{:.0} writes/s", 100.0 * writes().1));
     writer.sync().await.unwrap();
     let expected = ((CHANGES + 1) * (streams + watches), epoch);
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
-    assert!(tally.resets == 0 || is_secure, "{note}");
+    // They follow from a move that outlasts the history, so they depend on the speed of the machine.
+    table.add_at_most(&format!("{name}: resets"), 0.0, tally.resets as f64, "subscribers", "");
     table.add_at_most(&format!("{name}: current at a second observer"), 30.0, took, "s", &note);
     let peak = (ensemble.server(OBSERVERS[1]).stats().peak_bytes >> 20) as f64;
     table.add_at_most(

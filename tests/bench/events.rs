@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::Plan;
 use super::comparison::median;
-use super::locks::start_etcd;
+use super::etcd::Etcd;
 use super::table::Table;
 
 /// For the bare writes, this process has both ends of each connection.
@@ -42,13 +42,13 @@ pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, table: &mut Table)
     table.add_at_most("event stream: CPU time for an event", 1.5, ratio, "times a bare write", &note);
 
     let Some(etcd) = etcd else { return };
-    let (etcd, url) = start_etcd(etcd, &plan.dir.join("etcd-events")).await;
-    let address = url.trim_start_matches("http://");
+    let etcd = Etcd::start(etcd, &plan.dir.join("etcd-events")).await;
+    let address = &etcd.address;
     let (rest, put) = (RestClient::new(address), json!({"key": "YQ==", "value": "eHh4".repeat(33)}).to_string());
     let set =
         async || assert!(rest.send(Method::POST, "/v3/kv/put", &[], put.clone()).await.unwrap().status.is_success());
     let body = json!({"create_request": {"key": "YQ=="}}).to_string();
-    let (kib, micros) = run(etcd.id().unwrap(), EventStreams { body, ..streams(address, "/v3/watch") }, set).await;
+    let (kib, micros) = run(etcd.pid(), EventStreams { body, ..streams(address, "/v3/watch") }, set).await;
     table.add_without_target("the same at etcd", &format!("{kib:.0} KiB, {micros:.1} µs"), "");
 }
 

@@ -10,6 +10,7 @@ use quorate_tests::harness::{ProcessStats, Server};
 use tonic::transport;
 
 use super::channel;
+use super::etcd::{self, Etcd};
 use super::table::histogram;
 use super::zookeeper::{self, Connection};
 
@@ -70,11 +71,14 @@ pub(crate) enum Api<'a> {
     /// ZooKeeper's protocol, one session per client. Clients are distributed over the servers, which are pairs of
     /// address and process id.
     ZooKeeper(&'a [(SocketAddr, u32)]),
+    /// etcd's gRPC API, one connection per client. Clients are distributed over the servers.
+    Etcd(&'a [Etcd]),
 }
 
 enum ClientConnection {
     Channel(transport::Channel),
     ZooKeeper(Connection),
+    Etcd(transport::Channel),
 }
 
 pub(crate) fn payload() -> Bytes {
@@ -86,6 +90,8 @@ impl Concurrency {
 
     /// Many clients that wait for each reply before the next operation.
     pub(crate) const SERIAL: Concurrency = Concurrency { clients: 64, outstanding: 1 };
+
+    pub(crate) const SINGLE: Concurrency = Concurrency { clients: 1, outstanding: 1 };
 
     pub(crate) fn describe(self) -> String {
         format!("{} x {}", self.clients, self.outstanding)
@@ -168,6 +174,7 @@ impl<'a> Api<'a> {
         match self {
             Api::Channel(servers) => servers.iter().map(Server::pid).collect(),
             Api::ZooKeeper(servers) => servers.iter().map(|(_, pid)| *pid).collect(),
+            Api::Etcd(servers) => servers.iter().map(Etcd::pid).collect(),
         }
     }
 
@@ -188,7 +195,18 @@ impl<'a> Api<'a> {
     /// Opens connections, then runs a workload on them for `duration`. Deletes the created znodes afterwards, so that
     /// every measurement starts with the same tree.
     pub(crate) async fn run(self, workload: Workload, concurrency: Concurrency, duration: Duration) -> Measurement {
-        let connections = join_all((0..concurrency.clients).map(|client| self.connect(client))).await;
+        self.run_from(0, workload, concurrency, duration).await
+    }
+
+    /// Does the same, with the first client at the server with this number.
+    pub(crate) async fn run_from(
+        self,
+        first_server: u64,
+        workload: Workload,
+        concurrency: Concurrency,
+        duration: Duration,
+    ) -> Measurement {
+        let connections = join_all((0..concurrency.clients).map(|client| self.connect(first_server + client))).await;
         let mut counts = Vec::new();
         let load = async {
             let until = Instant::now() + duration;
@@ -229,6 +247,7 @@ impl<'a> Api<'a> {
                 let (address, _) = servers[client as usize % servers.len()];
                 ClientConnection::ZooKeeper(Connection::open(address).await.unwrap())
             }
+            Api::Etcd(servers) => ClientConnection::Etcd(servers[client as usize % servers.len()].connect().await),
         }
     }
 }
@@ -246,6 +265,9 @@ impl ClientConnection {
             ClientConnection::ZooKeeper(connection) => {
                 let next = |id| next(id).map(|operation| zookeeper::Request::new(operation, &data));
                 zookeeper::run_requests(connection, outstanding, until, next).await
+            }
+            ClientConnection::Etcd(connection) => {
+                etcd::run_operations(connection, outstanding, until, &data, next).await
             }
         }
     }

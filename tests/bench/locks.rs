@@ -3,7 +3,6 @@
 
 use std::cell::Cell;
 use std::path::Path;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
@@ -12,12 +11,10 @@ use prost::Message;
 use quorate_proto::v1;
 use quorate_proto::v1::lock_service_client::LockServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
-use quorate_tests::harness::free_address;
-use tokio::process::{Child, Command};
 use tokio::time::sleep;
-use tonic::transport::Channel;
 
 use super::Plan;
+use super::etcd::{Etcd, call};
 use super::table::Table;
 
 const CONTENDERS: u64 = 1_000;
@@ -83,25 +80,10 @@ struct Locked {
     key: String,
 }
 
-/// Returns the process and its URL.
-pub(crate) async fn start_etcd(program: &Path, data_dir: &Path) -> (Child, String) {
-    let [url, peer_url] = [(); 2].map(|()| format!("http://{}", free_address()));
-    let mut command = Command::new(program);
-    command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url, "--listen-peer-urls", &peer_url]);
-    command.arg("--data-dir").arg(data_dir).stderr(Stdio::null()).kill_on_drop(true);
-    let (mut etcd, endpoint) = (command.spawn().unwrap(), Channel::from_shared(url.clone()).unwrap());
-    while endpoint.connect().await.is_err() {
-        assert_eq!(etcd.try_wait().unwrap(), None, "{command:?} has ended");
-        sleep(POLL_INTERVAL).await;
-    }
-    (etcd, url)
-}
-
 async fn measure_etcd(plan: &Plan, program: &Path) -> (f64, f64) {
-    let (_etcd, url) = start_etcd(program, &plan.dir.join("etcd")).await;
-    let endpoint = Channel::from_shared(url).unwrap();
+    let etcd = Etcd::start(program, &plan.dir.join("etcd")).await;
     run(plan, async |lease, handovers| {
-        let connection = endpoint.connect().await.unwrap();
+        let connection = etcd.connect().await;
         let () = call(&connection, "/etcdserverpb.Lease/LeaseGrant", Lease { seconds: 3_600, id: lease }).await;
         loop {
             let Locked { key } = call(&connection, "/v3lockpb.Lock/Lock", Lock { name: "/lock".into(), lease }).await;
@@ -110,12 +92,6 @@ async fn measure_etcd(plan: &Plan, program: &Path) -> (f64, f64) {
         }
     })
     .await
-}
-
-async fn call<R: Message + Default + 'static>(connection: &Channel, path: &str, request: impl Message + 'static) -> R {
-    let (mut grpc, codec) = (tonic::client::Grpc::new(connection.clone()), tonic_prost::ProstCodec::default());
-    grpc.ready().await.unwrap();
-    grpc.unary(tonic::Request::new(request), path.parse().unwrap(), codec).await.unwrap().into_inner()
 }
 
 /// Returns the handovers in a second, and the bytes for each, once the queue has gone round.

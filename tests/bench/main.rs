@@ -31,10 +31,12 @@
 //! | `tenants` | fairness: the latency of a tenant while another one floods the servers |
 //! | `flood` | the requests of a tenant that uses all capacity |
 //! | `channel_comparison` | get, set and create over Channels, compared with ZooKeeper |
-//! | `zookeeper_api` | the ZooKeeper API, compared with ZooKeeper |
+//! | `zookeeper_api` | the ZooKeeper API, compared with ZooKeeper and etcd |
+//! | `chart` | the picture of that comparison |
 //! | `builds` | the CPU time and the latency of two builds of Quorate, compared (`--against`) |
-//! | `comparison` | measures Quorate and ZooKeeper alternately, A B A B |
+//! | `comparison` | measures Quorate and its rivals alternately, A B A B |
 //! | `zookeeper` | a real ZooKeeper, and a client of its protocol |
+//! | `etcd` | a real etcd, and its calls |
 //!
 //! Comparisons with ZooKeeper need Java and Maven. Maven downloads ZooKeeper below `target/`.
 #![allow(clippy::unwrap_used, reason = "an error ends the benchmark")]
@@ -44,11 +46,13 @@ mod bursts;
 mod certificate;
 mod channel;
 mod channel_comparison;
+mod chart;
 mod churn;
 mod comparison;
 mod crowds;
 mod development;
 mod ensemble;
+mod etcd;
 mod events;
 mod failover;
 mod flood;
@@ -118,7 +122,7 @@ enum Group {
     /// gRPC Channels, compared with ZooKeeper.
     #[value(alias = "rivals")]
     Comparisons,
-    /// The ZooKeeper API, compared with ZooKeeper.
+    /// The ZooKeeper API, compared with ZooKeeper and etcd.
     Zookeeper,
     /// Several servers: CPU time, latency, a server that restarts or joins.
     Ensemble,
@@ -171,9 +175,12 @@ struct Arguments {
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
     #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
     burst: Vec<Burst>,
-    /// The program of etcd, with which the groups `locks` and `sse` compare.
+    /// The program of etcd, with which the groups `zookeeper`, `locks` and `sse` compare.
     #[arg(long, value_name = "PROGRAM")]
     etcd: Option<PathBuf>,
+    /// An SVG file, into which the group `zookeeper` draws its rates of three servers.
+    #[arg(long, value_name = "FILE")]
+    chart: Option<PathBuf>,
     /// Set by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
@@ -313,7 +320,7 @@ fn main() {
         }
         if is_selected(Group::Zookeeper) {
             zookeeper_api::measure_idle(&plan, &mut table).await;
-            zookeeper_api::measure(&plan, &mut table).await;
+            zookeeper_api::measure(&plan, arguments.etcd.as_deref(), arguments.chart.as_deref(), &mut table).await;
         }
         if is_selected(Group::Failover) {
             failover::measure(&plan, &mut table).await;

@@ -1,20 +1,23 @@
-//! The ZooKeeper API of Quorate compared with a real ZooKeeper: the same load generator measures both alternately,
-//! first one server of each, then three. Also the memory of a connection with an idle session.
+//! The ZooKeeper API of Quorate compared with a real ZooKeeper, and with etcd: the same load generator measures them
+//! alternately, first one server of each, then three. Also the memory of a connection with an idle session.
 //!
 //! With one operation at a time, half of the CPU time of a get is the kernel, which sends and receives single messages.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_tests::harness::Server;
+use quorate_tests::harness::zookeeper::ZooKeeper;
 
-use super::Plan;
 use super::comparison::Comparison;
 use super::ensemble::{DirectEnsemble, THREE_VOTERS};
+use super::etcd::Etcd;
 use super::load::{Api, Concurrency, Workload};
 use super::table::Table;
 use super::zookeeper::{self, Connection};
+use super::{Plan, chart};
 
 /// Arguments of a server: no limit of ZooKeeper connections per address, as in the configuration of the ZooKeeper
 /// servers here.
@@ -37,30 +40,40 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// Number of connections that are opened concurrently.
 const CONCURRENT_CONNECTS: usize = 100;
 
-pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
+pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, chart_file: Option<&Path>, table: &mut Table) {
     let installation = match zookeeper::install() {
         Ok(installation) => installation,
         Err(reason) => return table.add_without_target("ZooKeeper API", "not measured", &reason),
     };
     println!("compared with {}:", installation.describe());
+    let start_etcd = async |count| match etcd {
+        Some(program) => Some(Etcd::start_cluster(program, &plan.dir.join(format!("etcd-{count}")), count).await),
+        None => None,
+    };
     let server = super::start(plan, "zookeeper-api", &UNLIMITED_CONNECTIONS);
     let zookeeper = zookeeper::start(&installation, &plan.dir.join("zookeeper-api-zookeeper")).await;
-    let (quorate_endpoints, zookeeper_endpoints) = ([endpoint(&server)], [(zookeeper.address(), zookeeper.pid())]);
-    let pair =
-        ServerPair { quorate: Api::ZooKeeper(&quorate_endpoints), zookeeper: Api::ZooKeeper(&zookeeper_endpoints) };
-    pair.prepare().await;
-    pair.compare("one server", Concurrency::PIPELINED, ONE_SERVER_PIPELINED, plan, table).await;
-    pair.compare("one server", Concurrency::SERIAL, ONE_SERVER_SERIAL, plan, table).await;
-    drop((server, zookeeper));
+    let services = Services::prepare(&[&server], &[&zookeeper], start_etcd(1).await).await;
+    services.compare("one server", Concurrency::PIPELINED, ONE_SERVER_PIPELINED, plan, table).await;
+    services.compare("one server", Concurrency::SERIAL, ONE_SERVER_SERIAL, plan, table).await;
+    drop((server, zookeeper, services));
 
     let ensemble = DirectEnsemble::start(plan, "zookeeper-api-three", THREE_VOTERS, &UNLIMITED_CONNECTIONS).await;
     let zookeepers = zookeeper::start_three(&installation, &plan.dir.join("zookeeper-api-zookeepers")).await;
-    let quorate_endpoints: Vec<_> = ensemble.servers.iter().map(endpoint).collect();
-    let zookeeper_endpoints: Vec<_> = zookeepers.iter().map(|server| (server.address(), server.pid())).collect();
-    let pair =
-        ServerPair { quorate: Api::ZooKeeper(&quorate_endpoints), zookeeper: Api::ZooKeeper(&zookeeper_endpoints) };
-    pair.prepare().await;
-    pair.compare("three servers", Concurrency::PIPELINED, THREE_SERVERS_PIPELINED, plan, table).await;
+    let (servers, zookeepers) = (Vec::from_iter(&ensemble.servers), Vec::from_iter(&zookeepers));
+    let services = Services::prepare(&servers, &zookeepers, start_etcd(3).await).await;
+    let mut panels = Vec::new();
+    for (concurrency, targets, title) in [
+        (Concurrency::PIPELINED, THREE_SERVERS_PIPELINED, "512 at a time"),
+        (Concurrency::SINGLE, [f64::INFINITY; 3], "one at a time"),
+    ] {
+        let comparisons = services.compare("three servers", concurrency, targets, plan, table).await;
+        panels.extend(
+            ["Reads", "Writes"].into_iter().zip(comparisons).map(|(kind, it)| (format!("{kind}, {title}"), it)),
+        );
+    }
+    if let Some(file) = chart_file {
+        std::fs::write(file, chart::draw("Operations per second, with three servers", &panels)).unwrap();
+    }
 }
 
 /// Returns the address of a server's ZooKeeper API, and the server's process id.
@@ -68,29 +81,48 @@ fn endpoint(server: &Server) -> (SocketAddr, u32) {
     (server.address("zookeeper").parse().unwrap(), server.pid())
 }
 
-#[derive(Clone, Copy)]
-struct ServerPair<'a> {
-    quorate: Api<'a>,
-    zookeeper: Api<'a>,
+/// Equally many servers of each service.
+struct Services {
+    quorate: Vec<(SocketAddr, u32)>,
+    zookeeper: Vec<(SocketAddr, u32)>,
+    etcd: Option<Vec<Etcd>>,
 }
 
-impl ServerPair<'_> {
-    async fn prepare(self) {
-        self.quorate.prepare().await;
-        self.zookeeper.prepare().await;
+impl Services {
+    async fn prepare(quorate: &[&Server], zookeeper: &[&ZooKeeper], etcd: Option<Vec<Etcd>>) -> Services {
+        let quorate: Vec<_> = quorate.iter().map(|server| endpoint(server)).collect();
+        let zookeeper: Vec<_> = zookeeper.iter().map(|server| (server.address(), server.pid())).collect();
+        for api in
+            [Api::ZooKeeper(&quorate), Api::ZooKeeper(&zookeeper)].into_iter().chain(etcd.as_deref().map(Api::Etcd))
+        {
+            api.prepare().await;
+        }
+        Services { quorate, zookeeper, etcd }
     }
 
-    async fn compare(self, servers: &str, concurrency: Concurrency, targets: [f64; 3], plan: &Plan, table: &mut Table) {
-        let ServerPair { quorate, zookeeper } = self;
+    /// Returns a comparison for each of [`Workload::COMMON`].
+    async fn compare(
+        &self,
+        servers: &str,
+        concurrency: Concurrency,
+        targets: [f64; 3],
+        plan: &Plan,
+        table: &mut Table,
+    ) -> Vec<Comparison> {
+        let mut comparisons = Vec::new();
         for (workload, target) in Workload::COMMON.into_iter().zip(targets) {
             let name = format!("{servers}, {}, {}", workload.describe(), concurrency.describe());
-            let comparison = Comparison::measure(
-                &name,
-                plan,
-                async |duration| quorate.run(workload, concurrency, duration).await,
-                async |duration| zookeeper.run(workload, concurrency, duration).await,
-            );
-            let comparison = comparison.await;
+            // A single client is faster at the leader. So it takes the servers in turn, and the median is a follower's.
+            let load = |api| {
+                let mut runs = 0;
+                move |duration| {
+                    runs += 1;
+                    Api::run_from(api, runs, workload, concurrency, duration)
+                }
+            };
+            let [quorate, zookeeper] = [&self.quorate, &self.zookeeper].map(|servers| load(Api::ZooKeeper(servers)));
+            let etcd = self.etcd.as_deref().map(Api::Etcd).map(load);
+            let comparison = Comparison::with_etcd(&name, plan, quorate, zookeeper, etcd).await;
             let ratios = format!(
                 "1/{:.1} of ZooKeeper's CPU, {:.1} x its rate, {:.2} x its p99: {}",
                 comparison.cpu_ratio(),
@@ -103,7 +135,9 @@ impl ServerPair<'_> {
                 true => table.add_at_most(&name, target, cpu_us, "µs CPU/op", &ratios),
                 false => table.add_without_target(&name, &format!("{cpu_us:.2} µs CPU/op"), &ratios),
             }
+            comparisons.push(comparison);
         }
+        comparisons
     }
 }
 
