@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
-use tokio::task::JoinHandle;
+use tokio::sync::oneshot;
 use tonic::transport::{Channel, Endpoint};
 
 /// Delay after a failed write or connection attempt. Short, because it adds to the measured gaps.
@@ -15,10 +15,11 @@ const RETRY_DELAY: Duration = Duration::from_millis(1);
 /// Timeout of a connection attempt, and of a write. After a write has timed out, the writer opens a new connection.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Writes through one server, one write at a time.
+/// Writes through one server, one write at a time. It has a thread of its own, because a test blocks its thread while it
+/// starts or stops a server.
 pub struct ContinuousWriter {
     stop: Arc<AtomicBool>,
-    writing: JoinHandle<Vec<Instant>>,
+    writing: oneshot::Receiver<Vec<Instant>>,
 }
 
 impl ContinuousWriter {
@@ -33,7 +34,17 @@ impl ContinuousWriter {
     pub fn with_pause(address: &str, path: &str, pause: Duration) -> ContinuousWriter {
         let stop = Arc::new(AtomicBool::new(false));
         let writer = write(format!("http://{address}"), path.to_owned(), pause, Arc::clone(&stop));
-        ContinuousWriter { stop, writing: tokio::spawn(writer) }
+        let (mut result, writing) = oneshot::channel();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
+        std::thread::spawn(move || {
+            runtime.block_on(async {
+                tokio::select! {
+                    acknowledged = writer => drop(result.send(acknowledged)),
+                    () = result.closed() => {}
+                }
+            });
+        });
+        ContinuousWriter { stop, writing }
     }
 
     /// Stops the writer. Returns the times at which writes were acknowledged.

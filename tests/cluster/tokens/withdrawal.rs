@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use http::StatusCode;
-use quorate_client::{Acl, WatchEvent};
+use quorate_client::{Acl, EventKind, WatchEvent};
 use quorate_jute::Request;
 use quorate_tests::harness::CertificateAuthority;
 use serde_json::{Value, json};
@@ -23,6 +23,11 @@ const SLACK: Duration = Duration::from_secs(3);
 const QUIET: Duration = Duration::from_millis(300);
 
 const MEMBER: &str = "tenant_claim = '/tenant'\ntenant_required = false";
+
+/// Whether a notification of ZooKeeper's protocol has the type `NodeDataChanged`, which follows its header.
+fn is_change(notification: &[u8]) -> bool {
+    notification[16..20] == 3_i32.to_be_bytes()
+}
 
 /// A caller with these claims, or without a token, reads and watches `/a`. After `commands` of the super user, that has to
 /// end within `seconds`. They run beside the files `auth.toml` and `test.pub`; `other.pub` is another key.
@@ -59,7 +64,7 @@ async fn check(rules: &str, claims: Value, commands: &str, seconds: u64) -> Site
     let mut events = async |wait| {
         let grpc = async {
             while let Some(Ok(item)) = watch.next().await {
-                if matches!(item, WatchEvent::Events(_)) {
+                if matches!(item, WatchEvent::Events(events) if events.iter().any(|it| it.kind == EventKind::Changed)) {
                     return true;
                 }
             }
@@ -73,11 +78,11 @@ async fn check(rules: &str, claims: Value, commands: &str, seconds: u64) -> Site
             }
             false
         };
-        // The znode of a deleted tenant is gone, which is an event, too.
+        // The znode of a deleted tenant is gone. That event can be on its way when a stream ends, and is no news.
         let _ = root.set(&top, "news").await;
         let (grpc, http, notification) =
             tokio::join!(timeout(wait, grpc), timeout(wait, http), timeout(wait, watcher.message()));
-        [grpc == Ok(true), http == Ok(true), matches!(notification, Ok(Ok(Some(_))))]
+        [grpc == Ok(true), http == Ok(true), matches!(notification, Ok(Ok(Some(it))) if is_change(&it))]
     };
     assert_eq!(events(WAIT_MAX).await, [true; 3], "{commands}");
 
