@@ -19,6 +19,7 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.cache.CuratorCache;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.LockInternalsDriver;
+import org.apache.curator.framework.recipes.locks.PredicateResults;
 import org.apache.curator.framework.recipes.locks.StandardLockInternalsDriver;
 import org.apache.curator.framework.state.ConnectionState;
 import org.apache.curator.retry.RetryForever;
@@ -35,11 +36,23 @@ public final class Load {
     private static final int PAUSE_MS = 20;
     private static final int TIMEOUT_MS = 40_000;
 
-    /** Orders the contenders of kazoo and of Curator by their numbers. */
-    private static final LockInternalsDriver BY_NUMBER = new StandardLockInternalsDriver() {
+    private static final LockInternalsDriver SHARED_LOCK = new StandardLockInternalsDriver() {
+        /** Orders the contenders of kazoo and of Curator by their numbers. */
         @Override
         public String fixForSorting(String name, String lockName) {
             return name.substring(name.length() - 10);
+        }
+
+        /** Deletes its own second znode, as `load.rs` explains. */
+        @Override
+        public PredicateResults getsTheLock(CuratorFramework client, List<String> children, String own, int leases)
+                throws Exception {
+            for (String child : children) {
+                if (child.startsWith(own.substring(0, own.length() - 10)) && !child.equals(own)) {
+                    client.delete().quietly().forPath("/locks/shared/" + child);
+                }
+            }
+            return super.getsTheLock(client, children, own, leases);
         }
     };
 
@@ -145,9 +158,9 @@ public final class Load {
 
     /** Takes a lock in turns with the other programs. Its holder has to find no other one. */
     private static void compete(CuratorFramework client) throws Exception {
-        InterProcessMutex lock = new InterProcessMutex(client, "/locks/shared", BY_NUMBER);
+        InterProcessMutex lock = new InterProcessMutex(client, "/locks/shared", SHARED_LOCK);
         while (pause()) {
-            lock.acquire();
+            check(lock.acquire(TIMEOUT_MS, TimeUnit.MILLISECONDS), "the lock is not passed on");
             try {
                 client.create().withMode(CreateMode.EPHEMERAL).forPath("/locks/holder");
             } catch (KeeperException.NodeExistsException exists) {

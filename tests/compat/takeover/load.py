@@ -15,6 +15,7 @@ import traceback
 
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import BadVersionError, ConnectionLoss, NodeExistsError
+from kazoo.recipe.lock import Lock
 from kazoo.retry import KazooRetry
 
 ADDRESSES, FIRST, COUNT = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
@@ -25,6 +26,16 @@ TIMEOUT_S = 40
 stopping = threading.Event()
 printing = threading.Lock()
 clients = []
+
+
+class SharedLock(Lock):
+    """Deletes its own second znode, as `load.rs` explains."""
+
+    def _get_predecessor(self, node):
+        for child in self.client.get_children(self.path):
+            if child.startswith(self.prefix) and child != node:
+                self._delete_node(child)
+        return super()._get_predecessor(node)
 
 
 def fail(text):
@@ -84,9 +95,10 @@ def write(client, number):
 
 def compete(client):
     """Takes a lock in turns with the other programs. Its holder has to find no other one."""
-    lock = client.Lock("/locks/shared", extra_lock_patterns=["-lock-"])
+    lock = SharedLock(client, "/locks/shared", extra_lock_patterns=["-lock-"])
     while not stopping.wait(PAUSE_S):
-        lock.acquire()
+        if not lock.acquire(timeout=TIMEOUT_S):
+            fail("the lock is not passed on")
         with contextlib.suppress(NodeExistsError):
             client.retry(client.create, "/locks/holder", ephemeral=True)
         if client.retry(client.exists, "/locks/holder").ephemeralOwner != session_of(client):

@@ -7,6 +7,10 @@
 //! set CLIENT START END PATH VALUE EXPECTED_VERSION (VERSION ZXID | bad-version | lost)
 //! log CLIENT START END NAME (PATH | lost)
 //! ```
+//!
+//! After a lost connection, the lock recipes look for the znode that they may have created. A slow leader of ZooKeeper
+//! can commit it after that. The recipe then creates a second one and waits for the first forever, so the programs delete
+//! the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
