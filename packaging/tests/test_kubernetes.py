@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import socket
 import threading
 import time
 import uuid
@@ -79,8 +80,14 @@ class Ensemble:
         return self.call("GET", f"pods/quorate-{number}")
 
     def address(self) -> str:
-        """Returns the host of the service for clients."""
+        """Returns the host of the service for clients, once the node routes it. That is later than a pod is ready."""
         address = self.call("GET", "services/quorate")["spec"]["clusterIP"]
+
+        def connect() -> bool:
+            with socket.create_connection((address, 7181), timeout=3):
+                return True
+
+        wait_until(connect)
         return f"[{address}]" if ":" in address else address
 
     def provide_volumes(self, replicas: int) -> None:
@@ -166,7 +173,7 @@ class Ensemble:
         times = [time.monotonic()]
         has_ended = threading.Event()
         create = ["create", "--sequential", "/write-"]
-        server = f"--server={self.address()}:7181"
+        server = f"--server={self.address()}:7181" if through_service else ""
 
         def write() -> None:
             while not has_ended.wait(0.3):

@@ -72,8 +72,10 @@ def test_debug_symbols_belong_to_the_program(arch: str) -> None:
 
 @each_architecture
 def test_sbom_has_the_crates_whose_files_the_program_names(arch: str) -> None:
-    # The standard library's own dependencies have other paths.
     named = set(re.findall(r"/registry/src/[^/]+/([^/]+)/", run("strings", program(arch))))
+    # A standard library that was built from source has its own dependencies at such paths, too.
+    locked = re.findall(r'name = "(.+)"\nversion = "(.+)"', (REPOSITORY / "Cargo.lock").read_text())
+    named &= {f"{name}-{version}" for name, version in locked}
     components = json.loads(package(f"*-{arch}-linux.cdx.json").read_text())["components"]
     assert named <= {f"{crate['name']}-{crate['version']}" for crate in components}
     assert any(name.startswith("opentelemetry-otlp-") for name in named), "the program lacks the feature otel"
