@@ -43,7 +43,7 @@ public final class Load {
             return name.substring(name.length() - 10);
         }
 
-        /** Deletes its own second znode, as `load.rs` explains. */
+        /** Deletes its own earlier znode, as `load.rs` explains. */
         @Override
         public PredicateResults getsTheLock(CuratorFramework client, List<String> children, String own, int leases)
                 throws Exception {

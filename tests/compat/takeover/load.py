@@ -29,7 +29,7 @@ clients = []
 
 
 class SharedLock(Lock):
-    """Deletes its own second znode, as `load.rs` explains."""
+    """Deletes its own earlier znode, as `load.rs` explains."""
 
     def _get_predecessor(self, node):
         for child in self.client.get_children(self.path):
