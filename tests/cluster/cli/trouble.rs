@@ -112,7 +112,9 @@ async fn full_disk_of_a_follower_is_shown_by_all_servers() {
     // The log has reserved its next segment, so the server still follows.
     other.run_ok(&["create", "/a"]);
     other.wait_for_first_line(&["server 1 is low on disk space (", " of 64 MiB free)", "remove other files"]);
-    assert!(other.run_ok(&["members"]).contains("following, disk low"));
+    // The status has measured the volume. The list of members has the report of the log, which may come later.
+    let is_noted = async || other.run_ok(&["members"]).contains("following, disk low").then_some(());
+    ensemble.wait_for("the low disk to be noted", is_noted).await;
     std::fs::remove_file(ballast).unwrap();
     full.wait_until_well();
     other.wait_until_well();
