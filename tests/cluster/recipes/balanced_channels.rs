@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_client::Client;
 use quorate_client::recipes::{BalancedChannel, PersistentEphemeral, Services};
+use quorate_tests::harness::free_address;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -26,7 +27,8 @@ struct Instance {
 
 impl Instance {
     async fn start(client: &Client) -> Instance {
-        let incoming = TcpIncoming::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_nodelay(Some(true));
+        // The system could assign the port of an instance that has stopped, but is still listed.
+        let incoming = TcpIncoming::bind(free_address()).unwrap().with_nodelay(Some(true));
         let (address, calls) = (incoming.local_addr().unwrap().to_string(), Arc::new(Notify::new()));
         let (counted, (stop, stopped)) = (Arc::clone(&calls), oneshot::channel());
         let count = InterceptorLayer::new(move |request| {
@@ -37,7 +39,7 @@ impl Instance {
         let serving = tokio::spawn(server.serve_with_incoming_shutdown(incoming, async { drop(stopped.await) }));
         let registration =
             Services::new(client, "/services").register("search", &address, address.clone(), SESSION_TIMEOUT);
-        registration.present().await.unwrap();
+        timeout(WAIT_MAX, registration.present()).await.unwrap().unwrap();
         Instance { calls, registration, stop, serving }
     }
 
