@@ -32,7 +32,7 @@ info:
   license:
     name: Apache-2.0
     identifier: Apache-2.0
-  version: 0.1.4
+  version: 0.1.5
 servers:
 - url: http://localhost:7180
   description: A server on this machine
@@ -8195,7 +8195,7 @@ components:
         version:
           type: string
           description: The version of that server.
-          example: 0.1.4
+          example: 0.1.5
         watches:
           type: integer
           format: int64
@@ -8594,7 +8594,7 @@ components:
         version:
           type: string
           description: Release of the gateway.
-          example: 0.1.4
+          example: 0.1.5
     History:
       type: object
       description: A page of the changes of a znode.
@@ -9822,7 +9822,7 @@ components:
         version:
           type: string
           description: The version of the server.
-          example: 0.1.4
+          example: 0.1.5
         watches:
           type: integer
           format: int64
