@@ -4,7 +4,7 @@ use std::process::Child;
 
 use super::process::{send_signal, wait_for_exit};
 use super::server::WorkingDir;
-use super::{RestClient, quorate_command};
+use super::{RestClient, free_address, quorate_command};
 
 /// A gateway process. Killed when dropped. The test then fails if the gateway has written a secret to its log. If the
 /// test has failed already, the end of the log is printed.
@@ -23,7 +23,8 @@ impl Gateway {
     pub fn start(servers: &[&str], arguments: &[&str]) -> Gateway {
         let mut command = quorate_command();
         command
-            .args(["gateway", "--server", &servers.join(","), "--http", "127.0.0.1:0", "--print-addresses", "json"])
+            .args(["gateway", "--server", &servers.join(","), "--http", &free_address().to_string()])
+            .args(["--print-addresses", "json"])
             .args(arguments);
         let home = WorkingDir::new();
         let (child, addresses) = home.start(&mut command);
@@ -63,7 +64,7 @@ impl Gateway {
     /// If it does not stop in time, or exits with an error.
     pub fn stop(&mut self) {
         send_signal(self.child.id(), "TERM");
-        let status = wait_for_exit(&mut self.child).expect("the gateway stops in time");
+        let status = wait_for_exit(&mut self.child);
         assert!(status.success(), "the gateway ended with {status}");
     }
 }

@@ -65,7 +65,7 @@ pub(super) fn assert_in_own_network() {
     assert!(is_in_own_network(), "the test does not run in its own network");
 }
 
-fn test_name() -> String {
+pub(super) fn test_name() -> String {
     std::thread::current().name().expect("the thread of a test has its name").to_owned()
 }
 

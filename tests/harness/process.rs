@@ -3,14 +3,8 @@
 use std::fmt;
 use std::fs;
 use std::process::{Child, Command, ExitStatus};
-use std::thread;
-use std::time::{Duration, Instant};
 
-/// Maximum time to wait for the exit of a process.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Interval at which the state of a process is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+use super::wait;
 
 /// The current resource usage of a process.
 #[derive(Clone, Copy, Debug)]
@@ -44,16 +38,12 @@ pub fn is_running(pid: u32) -> bool {
     fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !is_zombie(&stat))
 }
 
-/// Waits until a process exits. Returns its exit status, or `None` if it does not exit in time.
-pub(super) fn wait_for_exit(child: &mut Child) -> Option<ExitStatus> {
-    let deadline = Instant::now() + EXIT_TIMEOUT;
-    loop {
-        let status = child.try_wait().expect("the process is our child");
-        if status.is_some() || Instant::now() > deadline {
-            return status;
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
+/// Waits until a process exits.
+///
+/// # Panics
+/// If it does not exit in time.
+pub fn wait_for_exit(child: &mut Child) -> ExitStatus {
+    wait::until_blocking("the exit of a process", || child.try_wait().expect("the process is our child"))
 }
 
 impl ProcessStats {

@@ -12,7 +12,7 @@ use tonic::transport::{Channel, Endpoint};
 pub(super) use self::secrets::find_secret;
 pub(super) use self::working_dir::WorkingDir;
 use super::process::{send_signal, wait_for_exit};
-use super::{Faults, ProcessStats, RestClient, server_binary};
+use super::{Faults, ProcessStats, RestClient, free_address, server_binary, wait};
 
 /// Options of a server.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +29,8 @@ pub struct ServerOptions {
     pub wrapper: Vec<String>,
     /// Whether faults of the disk and the clocks can be injected.
     pub allows_faults: bool,
+    /// Whether the server has the program's own, short limit of silence. Only for tests whose subject is silence.
+    pub is_impatient: bool,
 }
 
 /// A server process. Killed when dropped. The test then fails if the server has written a secret to its log or another
@@ -40,8 +42,6 @@ pub struct Server {
     home: WorkingDir,
     addresses: Value,
     faults: Option<Faults>,
-    /// The ports of killed processes, bound without listening.
-    dead_ports: Vec<tokio::net::TcpSocket>,
 }
 
 impl Server {
@@ -59,11 +59,16 @@ impl Server {
     /// # Panics
     /// If it does not start.
     #[must_use]
-    pub fn start_with(options: ServerOptions) -> Server {
+    pub fn start_with(mut options: ServerOptions) -> Server {
+        for api in ["--zookeeper", "--http", "--grpc"].map(str::to_owned) {
+            if !options.arguments.contains(&api) {
+                options.arguments.splice(..0, [api, free_address().to_string()]);
+            }
+        }
         let home = WorkingDir::new();
         let faults = options.allows_faults.then(|| Faults::new(home.path().join("faults")));
         let (child, addresses) = spawn(&options, &home, faults.as_ref());
-        Server { options, child, home, addresses, faults, dead_ports: Vec::new() }
+        Server { options, child, home, addresses, faults }
     }
 
     /// Kills the process with SIGKILL, and waits for its end.
@@ -73,13 +78,6 @@ impl Server {
     pub fn kill(&mut self) {
         self.child.kill().expect("the server can be killed");
         self.child.wait().expect("a killed process can be waited for");
-        // Otherwise the system could assign a port to the server of another test, which this test's clients would reach.
-        let keep = |api: &str| {
-            let socket = tokio::net::TcpSocket::new_v4().ok()?;
-            socket.set_reuseaddr(true).ok()?;
-            socket.bind(self.addresses[api].as_str()?.parse().ok()?).ok().map(|()| socket)
-        };
-        self.dead_ports = ["grpc", "http", "zookeeper"].into_iter().filter_map(keep).collect();
     }
 
     /// Pauses the process with SIGSTOP until [`Server::resume`].
@@ -120,10 +118,10 @@ impl Server {
     /// # Panics
     /// If it does not exit in time.
     pub fn wait_for_exit(&mut self) -> ExitStatus {
-        wait_for_exit(&mut self.child).unwrap_or_else(|| panic!("the server does not exit: {}", self.log()))
+        wait_for_exit(&mut self.child)
     }
 
-    /// Starts the server again with the same data. Only ports that the options set stay the same.
+    /// Starts the server again with the same data and arguments.
     ///
     /// # Panics
     /// If it does not start.
@@ -214,6 +212,11 @@ impl Server {
         self.home.log()
     }
 
+    /// Waits until the log contains a text.
+    pub async fn wait_for_log(&self, text: &str) {
+        wait::until(&format!("{text:?} in the log"), async || self.log().contains(text)).await;
+    }
+
     /// Searches a text, such as an error, for the secrets that no output of a server may contain. Returns the number of
     /// the first line with a secret, and this line. The secret is shortened.
     #[must_use]
@@ -249,19 +252,19 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
         }
     };
     remove_settings(&mut command);
+    if options.is_impatient {
+        command.env_remove("QUORATE_SYNC_LIMIT_MS");
+    }
     // Tests with a `SmallDisk` check the size that the server chooses for it.
     let volume = data_dir(options, home).ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok());
     if volume.is_some_and(|volume| volume.f_blocks * volume.f_frsize <= 1 << 30) {
         command.env_remove("QUORATE_SEGMENT_BYTES");
     }
-    let has = |option: &str| options.arguments.iter().any(|argument| argument == option);
     command
         .arg("serve")
         .arg("--data-dir")
         .arg(data_dir(options, home))
         .args(["--print-addresses", "json"])
-        // Free ports, unless the test chooses the addresses.
-        .args(["--grpc", "--http", "--zookeeper"].iter().filter(|api| !has(api)).flat_map(|api| [*api, "127.0.0.1:0"]))
         .args(&options.arguments)
         .envs(options.environment.iter().map(|(key, value)| (key, value)))
         .envs(faults.map(Faults::environment).into_iter().flatten());
@@ -270,14 +273,14 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
 
 /// Removes the `QUORATE_` variables of the tests, which must not configure the program.
 ///
-/// Two settings are passed on, and have other defaults in tests. Servers and gateways get three API threads on every
-/// machine. Segments of the log are small, because each new server fills two of them with zeros. Benchmarks, which are
-/// optimized, have the defaults of the program.
+/// Three settings are passed on, and have other defaults in tests. Servers and gateways get three API threads on every
+/// machine. Segments of the log are small, because each new server fills two of them with zeros. The limit of silence
+/// is long, so that a busy machine causes no election. Benchmarks, which are optimized, have the program's defaults.
 pub fn remove_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
         command.env_remove(name);
     }
-    for (name, default) in [("QUORATE_THREADS", "3"), ("QUORATE_SEGMENT_BYTES", "4MiB")] {
+    for (name, default) in [("QUORATE_THREADS", "3"), ("QUORATE_SEGMENT_BYTES", "4MiB"), ("QUORATE_SYNC_LIMIT_MS", "10000")] {
         let value = std::env::var_os(name).or_else(|| cfg!(debug_assertions).then(|| default.into()));
         command.envs(value.map(|value| (name, value)));
     }

@@ -4,18 +4,12 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::secrets::find_secret;
-
-/// Maximum time until a started process prints its addresses.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Interval at which the output of a starting process is read.
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+use crate::harness::wait;
 
 /// Number of log lines that are shown when a test has failed.
 const LOG_LINES_MAX: usize = 40;
@@ -51,20 +45,16 @@ impl WorkingDir {
         let earlier_bytes = stdout.metadata().expect("the file exists").len() as usize;
         command.current_dir(self.path()).stdin(Stdio::null()).stdout(stdout).stderr(output("log"));
         let mut child = command.spawn().expect("the program runs");
-        let deadline = Instant::now() + START_TIMEOUT;
-        loop {
-            let has_ended = child.try_wait().expect("the process is our child").is_some();
+        let addresses = wait::until_blocking("the addresses of a new process", || {
+            let exit = child.try_wait().expect("the process is our child");
             let printed = fs::read_to_string(self.path().join("stdout")).expect("the program prints text");
-            if let Some((line, _)) = printed[earlier_bytes..].split_once('\n') {
-                let addresses = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error} in {line:?}"));
-                return (child, addresses);
-            }
-            if has_ended || Instant::now() > deadline {
-                let _ = child.kill();
-                panic!("the process does not start ({:?}): {}", child.wait(), self.log());
-            }
-            thread::sleep(POLL_INTERVAL);
-        }
+            let Some((line, _)) = printed[earlier_bytes..].split_once('\n') else {
+                assert!(exit.is_none(), "the process does not start ({exit:?}): {}", self.log());
+                return Err(self.log());
+            };
+            Ok(serde_json::from_str(line).unwrap_or_else(|error| panic!("{error} in {line:?}")))
+        });
+        (child, addresses)
     }
 
     /// Searches the output of an ended process for secrets. If the test has failed, prints the end of the log instead.
