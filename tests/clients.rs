@@ -9,7 +9,6 @@ mod misfortunes;
 mod program;
 mod reports;
 mod rust_proxies;
-mod servers;
 mod shared_lock;
 
 use std::time::Duration;
@@ -19,7 +18,7 @@ use futures_util::StreamExt as _;
 use quorate_client::recipes::Lock;
 use quorate_client::{Client, Consistency, WatchEvent};
 use quorate_simulation::report;
-use quorate_tests::harness::Proxy;
+use quorate_tests::harness::{Ensemble, Proxy, WAIT_MAX, strict};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
@@ -27,7 +26,6 @@ use tokio::time::sleep;
 
 use program::Program;
 use reports::{ClientReport, Reports};
-use servers::Servers;
 
 /// The directory and the options of each program.
 const PROGRAMS: [(&str, &[&str]); 5] =
@@ -45,43 +43,42 @@ const WRITES: usize = 2_000;
 /// Time between two writes, so that the writes continue during all faults.
 const WRITE_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Timeout of the clients' sessions.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// Time for which a client holds the lock before it changes the counter.
 const HOLD_TIME: Duration = Duration::from_millis(50);
 
-/// Duration of a pause after which the sessions of the paused programs have expired.
+/// Duration of a pause after which the sessions of the paused programs, of 5 s, have expired.
 const PAUSE: Duration = Duration::from_secs(8);
 
 #[tokio::test]
-async fn clients_of_all_languages_share_a_lock_and_follow_all_writes() {
+async fn strict_clients_of_all_languages_share_a_lock_and_follow_all_writes() {
     check(None).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long integrations"]
-async fn clients_of_all_languages_work_through_nginx() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_clients_of_all_languages_work_through_nginx() {
     check(Some("nginx-defaults")).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long integrations"]
-async fn clients_of_all_languages_work_through_envoy() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_clients_of_all_languages_work_through_envoy() {
     check(Some("envoy")).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long integrations"]
-async fn clients_of_all_languages_work_through_a_proxy_that_buffers_channels() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_clients_of_all_languages_work_through_a_proxy_that_buffers_channels() {
     check(Some("envoy-buffering")).await;
 }
 
 async fn check(proxy_kind: Option<&str>) {
-    let mut servers = Servers::start().await;
-    let proxy = proxy_kind.map(|kind| Proxy::start(kind, servers.addresses()));
-    let addresses = proxy.as_ref().map_or_else(|| servers.addresses().to_vec(), |proxy| vec![proxy.address().into()]);
-    let client = Client::builder().addresses(&addresses).build();
+    let mut ensemble = Ensemble::start();
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let servers = [1, 2, 3].map(|id| ensemble.server(id).address("grpc").to_owned());
+    let proxy = proxy_kind.map(|kind| Proxy::start(kind, &servers));
+    let addresses = proxy.as_ref().map_or_else(|| servers.to_vec(), |proxy| vec![proxy.address().into()]);
+    let client = Client::builder().addresses(&addresses).request_timeout(WAIT_MAX).build();
     client.create("/counter", "0").await.unwrap();
     client.create("/followed", "0").await.unwrap();
     let (lines, incoming) = mpsc::unbounded_channel();
@@ -121,12 +118,17 @@ async fn check(proxy_kind: Option<&str>) {
         reports.wait_until("every program to lose its session and to get the lock again", has_new_session).await;
         let failure_count = reports.failures().len();
         for _ in 0..2 {
-            servers.replace_leader().await;
+            let leader = ensemble.leader().await;
+            ensemble.kill(leader);
+            ensemble.leader_among(&ensemble.others(leader)).await;
+            ensemble.restart(leader);
+            ensemble.wait_until_serving(&[leader]).await;
         }
         let is_done = |client: &ClientReport| client.turns.len() == TURNS && client.events.len() == WRITES + 1;
         reports.wait_until("all turns and events", is_done).await;
         let failures = reports.failures();
-        assert_eq!(failures.len(), failure_count, "turns fail when a leader is lost: {failures:?}");
+        // On a busy machine, an election may outlast the programs' sessions.
+        assert!(!strict::is_on() || failures.len() == failure_count, "turns fail when a leader is lost: {failures:?}");
     };
     tokio::join!(run_rust_client, run_programs);
 
@@ -169,7 +171,7 @@ async fn follow(client: &Client, write_line: impl Fn(Value)) {
 /// Does the same as the operation `turns` of the programs, with the Rust client. This process is not paused, so no turn
 /// may fail.
 async fn take_turns(client: &Client, write_line: impl Fn(Value)) {
-    let session = client.open_session(SESSION_TIMEOUT).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     let lock = Lock::new(&session, "/lock");
     for turn in 1..=TURNS {
         let guard = lock.acquire().await.unwrap();

@@ -12,12 +12,13 @@ mod old_data;
 mod stage;
 mod workers;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_simulation::report;
 use quorate_storage::sim::Rng;
-use quorate_tests::harness::released_binary;
+use quorate_tests::harness::{EnsembleOptions, WAIT_MAX, released_binary, strict};
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -26,8 +27,11 @@ use self::beliefs::Belief;
 use self::front::Mode;
 use self::stage::Stage;
 
+/// The promises of `docs/using/failures.md`.
 const TOLD: Duration = Duration::from_secs(15);
 const TOLD_OF_SILENCE: Duration = Duration::from_secs(25);
+
+/// For a recovery. A contender that has failed closes its session only after 15 s, and has to leave its queue sooner.
 const CURRENT: Duration = Duration::from_secs(10);
 
 /// Longer than the sessions of registrations, and than any patience with a broken connection.
@@ -129,41 +133,55 @@ impl Misfortune {
         stage.queue_for_locks().await;
         let (listed, began) = (stage.instances().await, Instant::now());
         if let Some(limit) = self.begin(stage).await {
-            stage.all_are_told(limit).await;
+            let what = format!("told of {self:?}");
+            within(&what, limit, stage.beliefs.wait(&what, |belief| !belief.is_current)).await;
             let is_kept =
                 |it: &Belief| !matches!(it.kind, "cache" | "discovery") || it.shows == stage.truth.to_string();
-            stage.beliefs.wait("the last content", Duration::ZERO, is_kept).await;
+            stage.beliefs.assert("the last content", is_kept);
         }
         match self {
             NoQuorum { seconds } => sleep_until(began + Duration::from_secs(seconds)).await,
             RollingRestart => {
                 sleep(AFTERMATH).await;
-                stage.beliefs.wait("no alarm", Duration::ZERO, |belief| !belief.was_alarmed).await;
+                stage.beliefs.assert("no alarm", |belief| !belief.was_alarmed);
             }
             // Others must get the locks meanwhile.
-            LockedOut => stage.hand_locks_over().await,
-            ProxyWithoutRoute => stage.beliefs.wait("no end", Duration::ZERO, |belief| !belief.has_ended).await,
+            LockedOut => within("the handover of locks", CURRENT, stage.hand_locks_over()).await,
+            ProxyWithoutRoute => stage.beliefs.assert("no end", |belief| !belief.has_ended),
             _ => {}
         }
         if REFUSALS.contains(&self) || DETOURS.contains(&self) {
             // No later event tells of this change.
             stage.change_truth().await;
             self.end(stage);
-            stage.all_show_the_truth().await;
+            within(&format!("current after {self:?}"), CURRENT, stage.all_show_the_truth()).await;
         } else {
             self.end(stage);
         }
-        stage.all_are_current().await;
+        within(&format!("current after {self:?}"), CURRENT, stage.all_are_current()).await;
         if let NoQuorum { seconds } = self {
             // In a long outage, contenders give up their sessions of 30 s, which expire only afterwards.
             sleep(if seconds < 30 { AFTERMATH } else { Duration::from_secs(30) }).await;
             assert_eq!(stage.instances().await, listed, "healthy instances have left the list");
         }
-        stage.hand_locks_over().await;
+        within("the handover of locks", CURRENT, stage.hand_locks_over()).await;
     }
 }
 
-async fn check(mut stage: Stage, misfortunes: impl IntoIterator<Item = Misfortune>) {
+/// Awaits a step that has a strict limit.
+async fn within(what: &str, limit: Duration, step: impl Future<Output = ()>) {
+    let began = Instant::now();
+    step.await;
+    strict::at_most(what, began.elapsed(), limit);
+}
+
+fn options_for(misfortunes: &[Misfortune]) -> EnsembleOptions {
+    let has_silent_server = misfortunes.iter().any(|it| matches!(it, CutOff | HangingServer));
+    EnsembleOptions { is_impatient: has_silent_server || strict::is_on(), ..EnsembleOptions::default() }
+}
+
+async fn check(instances: usize, program: Option<PathBuf>, misfortunes: &[Misfortune]) {
+    let mut stage = Stage::start_with(instances, EnsembleOptions { program, ..options_for(misfortunes) }).await;
     stage.start_programs().await;
     stage.start_consumers();
     stage.all_are_current().await;
@@ -174,7 +192,7 @@ async fn check(mut stage: Stage, misfortunes: impl IntoIterator<Item = Misfortun
 
 async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
     for misfortune in misfortunes {
-        let mut stage = Stage::start(1, None).await;
+        let mut stage = Stage::start_with(1, options_for(&[misfortune])).await;
         let contenders = stage.create_locks().await;
         let limit = misfortune.begin(&mut stage).await.unwrap();
         stage.title += " at the start";
@@ -183,14 +201,15 @@ async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
         stage.beliefs.all.extend(contenders);
         stage.start_consumers();
         let is_told = |it: &Belief| !it.is_current && it.has_reason(limit == TOLD_OF_SILENCE);
-        stage.beliefs.wait(&format!("a reason for {}", stage.title), limit, is_told).await;
+        let what = format!("a reason for {}", stage.title);
+        within(&what, limit, stage.beliefs.wait(&what, is_told)).await;
         let goes_on = |it: &Belief| misfortune != LockedOut || it.kind != "discovery" || !it.has_ended;
-        stage.beliefs.wait("a stale start", Duration::ZERO, goes_on).await;
-        stage.beliefs.wait("no lock", Duration::ZERO, |it| !it.is_lock() || it.shows.is_empty()).await;
+        stage.beliefs.assert("a stale start", goes_on);
+        stage.beliefs.assert("no lock", |it| !it.is_lock() || it.shows.is_empty());
         let names_port = |it: &Belief| it.kind != "leader" || it.owner == "gateway" || it.message.contains("HTTP API");
-        stage.beliefs.wait("a hint", limit, |it| misfortune != WrongPort || names_port(it)).await;
+        stage.beliefs.wait("a hint", |it| misfortune != WrongPort || names_port(it)).await;
         misfortune.end(&mut stage);
-        stage.all_are_current().await;
+        within(&format!("current after {misfortune:?}"), CURRENT, stage.all_are_current()).await;
         stage.hand_locks_over().await;
         stage.queue_for_locks().await;
         stage.hand_locks_over().await;
@@ -199,7 +218,7 @@ async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
 
 #[tokio::test]
 async fn subscriber_without_access_is_told_and_cannot_resume_once_it_has_access() {
-    let stage = Stage::start(0, None).await;
+    let stage = Stage::start(0).await;
     stage.run(&["protect", "/app", CONSUMERS]);
     let poll = async |subject: &str, start: &str| {
         stage.hand_out(json!({"sub": subject}));
@@ -217,10 +236,10 @@ async fn subscriber_without_access_is_told_and_cannot_resume_once_it_has_access(
 
 #[tokio::test]
 async fn contender_of_lock_service_can_leave_when_it_is_locked_out() {
-    let stage = Stage::start(0, None).await;
+    let stage = Stage::start(0).await;
     let client =
         stage.ensemble.client(&[Stage::SERVER]).token_file(stage.file("token")).allow_token_without_tls().build();
-    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     let held = session.acquire_lock("/app/lock").await.unwrap();
     stage.run(&["protect", "/app"]);
     client.release_lock(&held.hold).await.unwrap();
@@ -228,57 +247,56 @@ async fn contender_of_lock_service_can_leave_when_it_is_locked_out() {
 }
 
 #[tokio::test]
-async fn consumers_are_current_or_told() {
-    check(Stage::start(1, None).await, [LockedOut, ReplacedKey, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
+async fn strict_consumers_are_current_or_told() {
+    check(1, None, &[LockedOut, ReplacedKey, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn consumers_outlast_all_misfortunes_in_any_order() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     report::note(&format!("misfortunes: QUORATE_SEED={seed}"));
     let (mut all, mut rng) =
         ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat(), Rng::new(seed));
     all.sort_by_cached_key(|_| rng.next_u64());
-    check(Stage::start(1, None).await, all).await;
-}
-
-/// These servers do not report changes of access.
-#[tokio::test]
-#[ignore = "needs a released program: tests/run --long misfortunes"]
-async fn consumers_of_released_servers_outlast_the_other_misfortunes() {
-    let all = [&REFUSALS[..4], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
-    check(Stage::start(1, Some(released_binary("1bb3f034"))).await, all).await;
+    check(1, None, &all).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn ten_instances_of_each_library_stay_listed_through_outages() {
-    check(Stage::start(10, None).await, [4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
+#[ignore = "needs a released program: tests/run --long strict"]
+async fn strict_consumers_of_released_servers_outlast_all_misfortunes() {
+    let all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
+    check(1, Some(released_binary("8d3bf350")), &all).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn consumers_that_start_without_access_say_so() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_ten_instances_of_each_library_stay_listed_through_outages() {
+    check(10, None, &[4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
+}
+
+#[tokio::test]
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_consumers_that_start_without_access_say_so() {
     check_starts(REFUSALS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn consumers_that_start_behind_a_wrong_front_say_so() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_consumers_that_start_behind_a_wrong_front_say_so() {
     check_starts(DETOURS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn consumers_that_start_in_an_outage_say_so() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_consumers_that_start_in_an_outage_say_so() {
     check_starts(OUTAGES).await;
 }
 
 #[tokio::test]
 #[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
-    let (mut stage, calls) = (Stage::start(1, None).await, Arc::default());
+    let (mut stage, calls) = (Stage::start(1).await, Arc::default());
     stage.start_programs().await;
     // This test would be the one that repeats their requests.
     stage.beliefs.all.retain(|belief| belief.owner != "gateway");

@@ -5,16 +5,13 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
 
+use quorate_tests::harness::wait_for_exit;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::reports::Line;
-
-/// Time limit for the end of a program after its last operation.
-const EXIT_TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// A program, in a process group of its own, because it may start other processes. Killed when dropped.
 pub(super) struct Program {
@@ -71,15 +68,8 @@ impl Program {
     }
 
     pub(super) fn wait_for_success(&mut self) {
-        let deadline = Instant::now() + EXIT_TIME_LIMIT;
-        loop {
-            if let Some(status) = self.process.try_wait().unwrap() {
-                assert!(status.success(), "{} ended with {status}", self.title);
-                return;
-            }
-            assert!(Instant::now() < deadline, "{} does not exit after its last operation", self.title);
-            thread::sleep(Duration::from_millis(10));
-        }
+        let status = wait_for_exit(&mut self.process);
+        assert!(status.success(), "{} ended with {status}", self.title);
     }
 }
 

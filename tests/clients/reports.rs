@@ -2,14 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::time::Duration;
 
+use quorate_tests::harness::wait;
 use serde_json::Value;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, timeout_at};
-
-/// Maximum time to wait for a condition. Programs may have to be compiled before their first line.
-const WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// The index of a client, and a line that it has written; null after the last one.
 pub(super) type Line = (usize, Value);
@@ -48,11 +44,10 @@ impl Reports {
 
     /// Receives lines until a condition holds for all clients.
     pub(super) async fn wait_until(&mut self, what: &str, is_met: impl Fn(&ClientReport) -> bool) {
-        let deadline = Instant::now() + WAIT_MAX;
         while let Some(client) = self.clients.iter().find(|client| !is_met(client)) {
             assert!(!client.has_ended, "{} ended while the test waited for {what}: {self}", client.title);
-            let received = timeout_at(deadline, self.incoming.recv()).await;
-            let line = received.unwrap_or_else(|_| panic!("timed out waiting for {what}: {self}"));
+            let what = format!("{what}: {self}");
+            let line = wait::on(&what, self.incoming.recv()).await;
             self.record(line.expect("the test has a sender"));
         }
     }

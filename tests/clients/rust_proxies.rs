@@ -1,10 +1,8 @@
 //! The Rust client behind real proxies: it uses Channels where they pass, and otherwise unary calls, in the same order.
 
-use std::time::Duration;
-
 use futures_util::future::try_join_all;
 use quorate_client::{Client, CreateMode, Reason, SessionState};
-use quorate_tests::harness::{Proxy, Server};
+use quorate_tests::harness::{Proxy, Server, WAIT_MAX};
 
 const WRITES: u64 = 50;
 
@@ -30,7 +28,7 @@ async fn unary_calls_continue_if_a_proxy_also_chooses_a_dead_server() {
     dead.kill();
     let proxy = Proxy::start("envoy-no-retries", &[live.address("grpc"), dead.address("grpc")]);
     let client = Client::builder().addresses([proxy.address()]).build();
-    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     let create = |_| session.create("/j-", "").mode(CreateMode::EphemeralSequential).into_future();
     let created = try_join_all((0..WRITES).map(create)).await.unwrap();
     let paths: Vec<String> = created.into_iter().map(|created| created.path).collect();
@@ -48,7 +46,7 @@ async fn check(kind: &str, passes_channels: bool) {
     client.create("/jobs", "").await.unwrap();
     assert_eq!(client.get("/missing").await.unwrap_err().reason(), Reason::NoNode);
 
-    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     let create = |_| session.create("/jobs/j-", "").mode(CreateMode::EphemeralSequential).into_future();
     // The read starts before any write has its reply.
     let (created, listed) = tokio::join!(biased; try_join_all((0..WRITES).map(create)), session.get("/jobs"));

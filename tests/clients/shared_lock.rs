@@ -13,7 +13,7 @@ use quorate_client::recipes::Lock;
 use quorate_proto::v1;
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Installation;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, free_address};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::time::sleep;
@@ -21,32 +21,28 @@ use tokio::time::sleep;
 use super::program::Program;
 use super::reports::{Line, Reports};
 use super::{HOLD_TIME, PROGRAMS, read_counter};
-use crate::cluster::locks::{Caller, LOCK, attempt, one_call};
+use crate::cluster::locks::{Caller, LOCK, attempt};
 
 /// Each fault lasts until every contender has had two more turns.
 const FAULTS: usize = 4;
 const TURNS: usize = 2 * (FAULTS + 2);
-
-/// Of the sessions and calls in this process: longer than any fault.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[tokio::test]
 async fn clients_of_all_languages_share_a_lock_with_curl_and_curator() {
     let installation = Installation::prepare(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
-    let [grpc, http, zookeeper] = [(); 3].map(|()| [(); 3].map(|()| free_address().to_string()));
-    let arguments =
-        |at: usize| ["--grpc", &grpc[at], "--http", &http[at], "--zookeeper", &zookeeper[at]].map(Into::into);
-    let own_arguments = (1..).zip([0, 1, 2].map(|at| arguments(at).into())).collect();
-    let mut ensemble = Ensemble::start_with(EnsembleOptions { own_arguments, ..EnsembleOptions::default() });
+    let mut ensemble = Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() });
+    let [grpc, http, zookeeper] =
+        ["grpc", "http", "zookeeper"].map(|api| [1, 2, 3].map(|id| ensemble.server(id).address(api).to_owned()));
     ensemble.wait_until_serving(&[1, 2, 3]).await;
-    let client = Client::builder().addresses(&grpc).request_timeout(TIMEOUT).build();
+    let client = Client::builder().addresses(&grpc).request_timeout(WAIT_MAX).build();
     let callers = [1, 2, 3].map(|id| Caller::at(ensemble.server(id)));
     client.create("/counter", "0").await.unwrap();
 
     // All begin together, however long they take to start.
-    let gate = callers[0].acquire(one_call()).await.unwrap().hold.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
+    let gate = Lock::new(&session, LOCK).acquire().await.unwrap();
     let (lines, incoming) = mpsc::unbounded_channel();
     let mut reports = Reports::new(incoming);
     let mut programs = Vec::new();
@@ -75,7 +71,7 @@ async fn clients_of_all_languages_share_a_lock_with_curl_and_curator() {
         tokio::spawn(worker("curl").use_curl(http)),
     ];
     callers[0].wait_for_length(1 + programs.len() + tasks.len()).await;
-    callers[0].release(&gate).await.unwrap();
+    gate.release().await.unwrap();
 
     let mut wait_for = async |turns| reports.wait_until("turns of all", |client| client.turns.len() >= turns).await;
     wait_for(1).await;
@@ -127,7 +123,7 @@ impl Worker {
     }
 
     async fn use_recipe(self) {
-        let session = self.client.open_session(TIMEOUT).await.unwrap();
+        let session = self.client.open_session(WAIT_MAX).await.unwrap();
         for turn in 1..=TURNS {
             let guard = Lock::new(&session, LOCK).acquire().await.unwrap();
             assert!(self.work(turn, guard.fence().path(), guard.token()).await);

@@ -20,15 +20,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_tests::harness::zookeeper::Installation;
-use quorate_tests::harness::{remove_settings, server_binary};
+use quorate_tests::harness::{WAIT_MAX, remove_settings, server_binary};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 
 use super::proxy::BreakableProxy;
 use super::servers::Servers;
-
-/// Time limit for one client.
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// No logging, and a fast start.
 const JAVA_OPTIONS: &[&str] =
@@ -131,7 +128,7 @@ pub(super) async fn run(command: &mut Command, stdin: Stdio) -> String {
     let program = command.spawn().unwrap();
     let pid = Pid::from_raw(program.id().unwrap().cast_signed()).unwrap();
     let mut running = pin!(program.wait_with_output());
-    let (is_in_time, output) = match tokio::time::timeout(TIMEOUT, &mut running).await {
+    let (is_in_time, output) = match tokio::time::timeout(WAIT_MAX, &mut running).await {
         Ok(output) => (true, output.unwrap()),
         Err(_) => {
             // On SIGQUIT, Java and Go print the stack of every thread.
@@ -142,7 +139,7 @@ pub(super) async fn run(command: &mut Command, stdin: Stdio) -> String {
         }
     };
     let streams = [output.stdout, output.stderr].map(|stream| String::from_utf8_lossy(&stream).into_owned());
-    assert!(is_in_time, "the program did not exit within {TIMEOUT:?}: {}\n{}", streams[0], streams[1]);
+    assert!(is_in_time, "the program did not exit within {WAIT_MAX:?}: {}\n{}", streams[0], streams[1]);
     assert!(output.status.success(), "the program failed, {}: {}\n{}", output.status, streams[0], streams[1]);
     streams.concat()
 }

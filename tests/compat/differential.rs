@@ -38,22 +38,19 @@ use self::step::Step;
 use super::servers::Servers;
 
 /// Default number of sequences. `QUORATE_TEST_SCALE` multiplies it.
-const SEQUENCES: u64 = 300;
-
-/// Number of sequences in which even the rarest outcomes occur. `tests/run --long` has more.
-const FULL_RUN: u64 = 1_000;
+const SEQUENCES: u64 = 1_000;
 
 /// Maximum number of sequences that run at a time.
-const CONCURRENCY: usize = 8;
+const CONCURRENCY: usize = 16;
 
 /// Maximum number of kinds of differences for which a sequence is shrunk and printed.
 const KINDS_MAX: usize = 30;
 
 /// Operations that never succeed in a sequence: a check is valid only within a multi, sequences contain no pings, and
-/// both servers reject reconfigurations. All others must succeed at least once in a full run.
+/// both servers reject reconfigurations. All others must succeed at least once in [`SEQUENCES`] sequences.
 const NEVER_SUCCEEDING: &[OpCode] = &[OpCode::Check, OpCode::Ping, OpCode::Reconfig];
 
-/// Values of `KeeperException.Code`. Each must occur at least once in a full run.
+/// Values of `KeeperException.Code`. Each must occur at least once in [`SEQUENCES`] sequences.
 const ERRORS: &[i32] = &[-5, -6, -8, -101, -102, -103, -108, -110, -111, -114, -115, -121, -123, -125];
 
 /// Totals over several sequences.
@@ -121,7 +118,7 @@ async fn random_requests_behave_as_with_zookeeper() {
     let mut totals = Totals::default();
     workers.await.into_iter().for_each(|worker| totals.add(worker));
     // A difference ends the comparison of its sequence, so outcomes may be missing after one.
-    if seeds >= FULL_RUN && totals.failed.is_empty() {
+    if seeds >= SEQUENCES && totals.failed.is_empty() {
         totals.assert_all_outcomes_occurred();
     }
     let Totals { steps, compared, known, outcomes: _, failed } = totals;

@@ -3,17 +3,13 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
 
 use quorate_tests::harness::zookeeper::{Installation, ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Server, ServerOptions, quorate_command};
+use quorate_tests::harness::{Server, ServerOptions, quorate_command, wait};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 
 use super::clients::{run, source};
-
-/// Time limit for the client's start, and for its end after the migration. The client's session timeout is 30 s.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test]
 async fn client_session_survives_the_migration_from_zookeeper() {
@@ -27,8 +23,8 @@ async fn client_session_survives_the_migration_from_zookeeper() {
     client.arg("python").arg(source("migration.py")).arg(&address).kill_on_drop(true);
     let mut client = client.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut output = BufReader::new(client.stdout.take().unwrap()).lines();
-    let ready = tokio::time::timeout(TIMEOUT, output.next_line()).await;
-    assert_eq!(ready.expect("the client opens its session").unwrap().as_deref(), Some("ready"));
+    let ready = wait::on("the session of the client", output.next_line()).await;
+    assert_eq!(ready.unwrap().as_deref(), Some("ready"));
 
     drop(zookeeper);
     let mut import = Command::from(quorate_command());
@@ -38,6 +34,6 @@ async fn client_session_survives_the_migration_from_zookeeper() {
     let _server =
         Server::start_with(ServerOptions { data_dir: Some(quorate_dir), arguments, ..ServerOptions::default() });
     client.stdin.take().unwrap().write_all(b"\n").await.unwrap();
-    let status = tokio::time::timeout(TIMEOUT, client.wait()).await.expect("the client ends in time").unwrap();
+    let status = wait::on("the end of the client", client.wait()).await.unwrap();
     assert!(status.success(), "the client failed after the migration: {status}");
 }

@@ -31,7 +31,8 @@ impl Servers {
                 "-Xmx512m -XX:+UseSerialGC -Dzookeeper.extendedTypesEnabled=true -Dzookeeper.enforceQuota=true \
                  -Dzookeeper.forceSync=no -Dznode.container.checkIntervalMs=1000000000",
             ),
-            settings: split("tickTime=500 maxSessionTimeout=40000 4lw.commands.whitelist=*"),
+            // The shortest session outlasts a stall, and ends well before Quorate deletes an empty container.
+            settings: split("tickTime=500 minSessionTimeout=3000 maxSessionTimeout=40000 4lw.commands.whitelist=*"),
         };
         let zookeeper = ZooKeeper::start(&installation, &home.path().join("zookeeper"), &options).await;
         let subject = if std::env::var("QUORATE_COMPAT_SUBJECT").is_ok_and(|subject| subject == "zookeeper") {
@@ -39,7 +40,7 @@ impl Servers {
         } else {
             let arguments = split(
                 "--zookeeper-tick-ms 500 --zookeeper-session-timeout-ms-max 40000 --zookeeper-words * \
-                 --zookeeper-connections-per-address 0",
+                 --zookeeper-session-timeout-ms-min 3000 --zookeeper-connections-per-address 0",
             );
             Subject::Quorate(Server::start_with(ServerOptions { arguments, ..ServerOptions::default() }))
         };

@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_client::recipes::{LeaderLatch, Lock, RwLock};
 use quorate_client::{Client, CreateMode, Session};
-use quorate_tests::harness::Server;
 use quorate_tests::harness::zookeeper::Installation;
+use quorate_tests::harness::{Server, WAIT_MAX, wait};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
@@ -22,10 +22,7 @@ use super::clients::{curator, java, run, source};
 /// Number of increments by the client of the other library.
 const INCREMENTS: usize = 20;
 
-/// Session timeout of the gRPC clients.
-const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A lock of the Rust client that is not held after this time counts as waiting.
+/// A lock of the Rust client that is in the queue for this time counts as waiting.
 const WAITING_AFTER: Duration = Duration::from_millis(500);
 
 #[tokio::test]
@@ -40,7 +37,7 @@ async fn lock_is_exclusive_across_client_libraries() {
     kazoo.arg("python").arg(source("shared_lock.py"));
     for (lock, program) in [("/kazoo", &mut kazoo), ("/curator", &mut curator(&installation))] {
         client.set("/count", "0").await.unwrap();
-        let sessions = [client.open_session(TIMEOUT).await.unwrap(), client.open_session(TIMEOUT).await.unwrap()];
+        let sessions = [client.open_session(WAIT_MAX).await.unwrap(), client.open_session(WAIT_MAX).await.unwrap()];
         let has_ended = Cell::new(false);
         let increments = join_all(sessions.iter().map(|session| increment_under_lock(session, lock, &has_ended)));
         let program = async {
@@ -99,16 +96,28 @@ struct Libraries {
 }
 
 impl Libraries {
-    /// Returns what keeps the lock; `None` if the lock is not held. `time` limits the wait of the Rust client.
-    async fn ask(&self, kind: &Kind<'_>, path: &str, time: Duration) -> Option<Box<dyn Any>> {
+    /// Returns what keeps the lock; `None` if the lock is not held.
+    async fn ask(&self, kind: &Kind<'_>, path: &str, should_wait: bool) -> Option<Box<dyn Any>> {
         let mut program = match kind.library {
             "Curator" => self.curator.lock().await,
             "kazoo" => self.kazoo.lock().await,
-            _ => return tokio::time::timeout(time, self.acquire(kind.name, path)).await.ok(),
+            _ if should_wait => {
+                return tokio::select! {
+                    held = self.acquire(kind.name, path) => Some(held),
+                    () = self.let_asker_wait(path) => None,
+                };
+            }
+            _ => return Some(wait::on(kind.name, self.acquire(kind.name, path)).await),
         };
         program.stdin.as_mut().unwrap().write_all(format!("{} {path}\n", kind.name).as_bytes()).await.unwrap();
         let answer = BufReader::new(program.stdout.as_mut().unwrap()).lines().next_line().await.unwrap();
         answer.expect("the program runs").parse::<bool>().unwrap().then(|| Box::new(()) as Box<dyn Any>)
+    }
+
+    async fn let_asker_wait(&self, path: &str) {
+        wait::until("the asker in the queue", async || self.session.get(path).await.unwrap().stat.num_children == 2)
+            .await;
+        tokio::time::sleep(WAITING_AFTER).await;
     }
 
     async fn acquire(&self, name: &str, path: &str) -> Box<dyn Any> {
@@ -135,7 +144,7 @@ async fn locks_wait_for_the_holders_that_the_manual_names() {
     };
     let client = Client::builder().addresses([server.address("grpc")]).build();
     let libraries = &Libraries {
-        session: client.open_session(TIMEOUT).await.unwrap(),
+        session: client.open_session(WAIT_MAX).await.unwrap(),
         curator: start(java(&installation).arg(source("TryLock.java"))),
         kazoo: start(Command::new(source("../kazoo/run")).arg("python").arg(source("try_lock.py"))),
     };
@@ -146,8 +155,8 @@ async fn locks_wait_for_the_holders_that_the_manual_names() {
     let pairs = kinds.iter().flat_map(|holder| kinds.iter().map(move |asker| (holder, asker)));
     let checks = pairs.enumerate().map(async |(number, (holder, asker))| {
         let (path, waits) = (format!("/{number}"), asker.waits_for(holder));
-        let _held = libraries.ask(holder, &path, TIMEOUT).await.expect("the lock is free");
-        let asked = libraries.ask(asker, &path, if waits { WAITING_AFTER } else { TIMEOUT }).await;
+        let _held = libraries.ask(holder, &path, false).await.expect("the lock is free");
+        let asked = libraries.ask(asker, &path, waits).await;
         let (asker, holder) = ((asker.library, asker.name), (holder.library, holder.name));
         assert_eq!(asked.is_none(), waits, "whether {asker:?} waits for {holder:?}");
     });

@@ -11,8 +11,6 @@
 //! | `kafka`, `KafkaUser.java` | a broker with its clients |
 //! | `manual` | the steps in the manual, as they are printed |
 //! | `million` | a large state with many sessions |
-//!
-//! The tests limit the pauses of clients, so they need a quiet machine: see `.config/nextest.toml`.
 
 mod fleet;
 mod following;
@@ -27,7 +25,7 @@ mod session;
 use std::time::Duration;
 
 use quorate_simulation::report;
-use quorate_tests::harness::send_signal;
+use quorate_tests::harness::{send_signal, strict};
 
 use self::fleet::{Fleet, FleetOptions};
 use self::load::Load;
@@ -35,20 +33,23 @@ use self::load::Load;
 /// Maximum time between two writes of a client, if no server fails. Java's clients wait up to 1 s to reconnect.
 const GAP_MAX: Duration = Duration::from_secs(2);
 
+/// Keeps a busy machine from aborting a takeover.
+pub(super) const PATIENCE: &str = "--abort-after=30s";
+
 #[tokio::test]
-async fn zookeeper_3_9_is_taken_over_and_given_back() {
+async fn strict_zookeeper_3_9_is_taken_over_and_given_back() {
     take_over_and_give_back(None).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long takeovers"]
-async fn zookeeper_3_5_is_taken_over_and_given_back() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_zookeeper_3_5_is_taken_over_and_given_back() {
     take_over_and_give_back(Some("3.5.10")).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long takeovers"]
-async fn other_versions_are_taken_over_and_given_back() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_other_versions_are_taken_over_and_given_back() {
     for version in ["3.4.14", "3.6.4", "3.7.2", "3.8.4"] {
         take_over_and_give_back(Some(version)).await;
     }
@@ -63,7 +64,8 @@ async fn take_over_and_give_back(version: Option<&'static str>) {
         .wait_for_status("a relay for each session", |status| status["relayed_connections"] == status["sessions"])
         .await;
 
-    let rehearsal = load.gap_during(async { assert_eq!(fleet.takeover(&["--rehearse"]).await["phase"], "following") });
+    let rehearsal =
+        load.gap_during(async { assert_eq!(fleet.takeover(&["--rehearse", PATIENCE]).await["phase"], "following") });
     let rehearsal = rehearsal.await;
 
     // ZooKeeper's leader does not commit the sentinel in time.
@@ -80,12 +82,13 @@ async fn take_over_and_give_back(version: Option<&'static str>) {
     fleet.wait_until_ready().await;
     let mut paused_ms = 0;
     let switch = load.gap_during(async {
-        let status = fleet.takeover(&[]).await;
+        let status = fleet.takeover(&[PATIENCE]).await;
         assert_eq!(status["phase"], "leading");
         assert_eq!(status["digest_equal"].as_bool(), fleet.has_digests().then_some(true), "{status}");
         paused_ms = status["paused_ms"].as_u64().unwrap();
     });
     let switch = switch.await;
+    strict::at_most("ms until a takeover is decided", paused_ms, 1_000);
     let refusal = fleet.refusal(&["takeover", "--back"]).await;
     assert!(refusal.contains("ZooKeeper still runs"), "{refusal}");
     fleet.stop_zookeeper().await;
@@ -95,7 +98,7 @@ async fn take_over_and_give_back(version: Option<&'static str>) {
     let back = load.gap_during(fleet.go_back()).await;
     let status = fleet.wait_until_ready().await;
     assert_eq!(status["digest_equal"].as_bool(), fleet.has_digests().then_some(true), "{status}");
-    let again = load.gap_during(async { assert_eq!(fleet.takeover(&[]).await["phase"], "leading") }).await;
+    let again = load.gap_during(async { assert_eq!(fleet.takeover(&[PATIENCE]).await["phase"], "leading") }).await;
     fleet.stop_zookeeper().await;
     assert_eq!(fleet.takeover(&["--end"]).await["phase"], "ended");
     assert!(fleet.refusal(&["takeover", "--back"]).await.contains("no way back"));
@@ -106,5 +109,5 @@ async fn take_over_and_give_back(version: Option<&'static str>) {
          abort {abort:.2?}, takeover {switch:.2?}, way back {back:.2?}, second takeover {again:.2?}",
         fleet.installation.describe()
     ));
-    assert!([rehearsal, abort, switch, again].into_iter().all(|gap| gap <= GAP_MAX), "see the gaps in the report");
+    strict::at_most("the longest gap around a takeover", rehearsal.max(abort).max(switch).max(again), GAP_MAX);
 }

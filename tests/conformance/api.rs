@@ -4,16 +4,13 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use serde_json::{Map, Value};
 
 use super::channel::ChannelApi;
 use super::messages::{self, SessionHandle};
 use super::rest::RestApi;
 use super::unary::UnaryApi;
-
-/// Time limit for each reply and each event.
-pub(super) const TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// Why an operation failed.
 #[derive(Debug)]
@@ -118,7 +115,7 @@ impl Api {
                 Api::Rest(api) => api.next_event(id).await,
             }
         };
-        tokio::time::timeout(TIME_LIMIT, event).await.unwrap_or_else(|_| panic!("no event of watch {id} in time"))
+        wait::on(&format!("an event of watch {id}"), event).await
     }
 }
 

@@ -8,13 +8,13 @@ use quorate_proto::v1::channel_item::Item;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::channel_reply::Result as Reply;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::api::{Failure, TIME_LIMIT};
+use super::api::Failure;
 use super::messages::{self, SessionHandle};
 use super::unary::{self, MESSAGE_BYTES_MAX};
 use super::watches::UnreadEvents;
@@ -90,7 +90,7 @@ impl ChannelApi {
                 }
             }
         };
-        tokio::time::timeout(TIME_LIMIT, reply).await.unwrap_or_else(|_| panic!("no reply to operation {id} in time"))
+        wait::on(&format!("the reply to operation {id}"), reply).await
     }
 
     /// Sends an operation, and returns its id.

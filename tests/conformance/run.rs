@@ -4,19 +4,15 @@ pub(crate) mod clients;
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
-use std::time::Duration;
 
 use futures_util::FutureExt;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use serde_json::{Map, Value, json};
 
 use super::api::{Api, Failure, StepRequest};
 use super::matching::{self, Variables};
 use super::messages::{self, SessionHandle};
 use super::vector::{Case, Step};
-
-/// Time limit for a case.
-const CASE_TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// Performs the operations of steps.
 trait Target {
@@ -51,15 +47,10 @@ pub(super) async fn run(case: &Case, api: &str, server: &Server, number: usize) 
 /// Returns the result of a running case, or an error if the case panics or does not end in time.
 async fn supervise(running: impl Future<Output = Result<usize, String>>) -> Result<usize, String> {
     // A panic, for example because of a malformed reply, fails only this case.
-    let running = AssertUnwindSafe(running).catch_unwind();
-    match tokio::time::timeout(CASE_TIME_LIMIT, running).await {
-        Ok(Ok(result)) => result,
-        Ok(Err(panic)) => {
-            let text = panic.downcast_ref::<String>().cloned();
-            Err(text.or(panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default())
-        }
-        Err(_) => Err(format!("not finished after {CASE_TIME_LIMIT:?}")),
-    }
+    AssertUnwindSafe(wait::on("the end of the case", running)).catch_unwind().await.unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().cloned();
+        Err(text.or(panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default())
+    })
 }
 
 /// Runs the steps that are for `api`.

@@ -1,10 +1,8 @@
 //! `Beliefs`: what each consumer shows, and whether it has said that this may be wrong.
 
-use std::time::Duration;
-
+use quorate_tests::harness::wait;
 use serde_json::Value;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, timeout_at};
 
 use crate::clients::reports::Line;
 
@@ -82,13 +80,24 @@ pub(super) struct Beliefs {
 
 impl Beliefs {
     /// Waits until the condition holds for all consumers at once.
-    pub(super) async fn wait(&mut self, what: &str, limit: Duration, holds: impl Fn(&Belief) -> bool) {
-        let deadline = Instant::now() + limit;
-        while !self.lines.is_empty() || !self.all.iter().all(&holds) {
-            let Ok(Some((source, line))) = timeout_at(deadline, self.lines.recv()).await else {
-                let late: Vec<_> = self.all.iter().filter(|it| !holds(it)).map(|it| format!("{it:?}")).collect();
-                panic!("expected within {limit:?}: {what}\n{}", late.join("\n"));
-            };
+    pub(super) async fn wait(&mut self, what: &str, holds: impl Fn(&Belief) -> bool) {
+        wait::until(what, async || self.check(&holds)).await;
+    }
+
+    #[track_caller]
+    pub(super) fn assert(&mut self, what: &str, holds: impl Fn(&Belief) -> bool) {
+        assert_eq!(self.check(holds), Ok(()), "expected: {what}");
+    }
+
+    /// The error lists the consumers for which the condition does not hold.
+    pub(super) fn check(&mut self, holds: impl Fn(&Belief) -> bool) -> Result<(), String> {
+        self.read_lines();
+        let others: Vec<&Belief> = self.all.iter().filter(|it| !holds(it)).collect();
+        if others.is_empty() { Ok(()) } else { Err(format!("{others:?}")) }
+    }
+
+    fn read_lines(&mut self) {
+        while let Ok((source, line)) = self.lines.try_recv() {
             println!("{source} {line}");
             for belief in self.all.iter_mut().filter(|belief| belief.source == source) {
                 assert!(!line.is_null() || belief.owner == "command", "the program has ended: {belief:?}");

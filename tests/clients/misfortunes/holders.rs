@@ -9,14 +9,13 @@ use quorate_client::{Client, CreateMode};
 use quorate_simulation::report;
 use quorate_tests::harness::{
     CertificateAuthority, Ensemble, EnsembleOptions, Link, Proxy, Server, ServerOptions, Wan, enter_own_network,
-    is_in_own_network,
+    is_in_own_network, strict, wait,
 };
 use tokio::time::{Instant, sleep};
 
-use super::CURRENT;
 use super::front::{Front, Mode};
 use super::workers::Workers;
-use crate::cluster::ensemble::tolerance;
+use super::{CURRENT, within};
 
 async fn start_behind_front(address: &str) -> (Front, Workers) {
     let front = Front::start().await;
@@ -25,15 +24,13 @@ async fn start_behind_front(address: &str) -> (Front, Workers) {
     (front, workers)
 }
 
-async fn wait_for_children(client: &Client, path: &str, count: usize, deadline: Instant) {
-    while client.get(path).await.map_or(0, |znode| znode.stat.num_children) as usize != count {
-        assert!(Instant::now() < deadline, "{path} does not get {count} children in time");
-        sleep(Duration::from_millis(20)).await;
-    }
+async fn wait_for_children(client: &Client, path: &str, count: usize) {
+    let has_count = async || client.get(path).await.map_or(0, |znode| znode.stat.num_children) as usize == count;
+    wait::until(&format!("{count} children of {path}"), has_count).await;
 }
 
 #[tokio::test]
-async fn handover_is_cheap_and_holder_notices_its_deletion_and_value_of_lock_stays() {
+async fn strict_handover_is_cheap_and_holder_notices_its_deletion_and_value_of_lock_stays() {
     let server = Server::start();
     let operator = Client::builder().addresses([server.address("grpc")]).build();
     let mut workers = Workers::start(&[server.address("grpc")], None).await;
@@ -47,7 +44,7 @@ async fn handover_is_cheap_and_holder_notices_its_deletion_and_value_of_lock_sta
         let znode = operator.children(&worker.path).await.unwrap().children.remove(0).name;
         operator.delete(format!("{}/{znode}", worker.path)).await.unwrap();
     }
-    workers.beliefs.wait("the loss", CURRENT, |it| it.has_ended).await;
+    within("the loss is noticed", CURRENT, workers.beliefs.wait("the loss", |it| it.has_ended)).await;
     let held = operator.acquire_lock("/new/lock").await.unwrap();
     operator.set("/new", "value").await.unwrap();
     operator.release_lock(&held.hold).await.unwrap();
@@ -61,7 +58,7 @@ async fn handover_is_cheap_and_holder_notices_its_deletion_and_value_of_lock_sta
         let contender = || operator.create(&name, "").mode(CreateMode::PersistentSequential);
         let first = contender().parents().await.unwrap().path;
         let owner = workers.add(source, "worker", &path);
-        wait_for_children(&operator, &path, 2, Instant::now() + CURRENT).await;
+        wait_for_children(&operator, &path, 2).await;
         (2..1_000).fold(operator.multi(), |multi, _| multi.add(contender())).await.unwrap().into_result().unwrap();
         sleep(Duration::from_millis(300)).await;
         front.traffic.bytes.store(0, Relaxed);
@@ -70,36 +67,40 @@ async fn handover_is_cheap_and_holder_notices_its_deletion_and_value_of_lock_sta
         // The holder begins to watch its own znode.
         sleep(Duration::from_millis(300)).await;
         let bytes = front.traffic.bytes.load(Relaxed);
-        report::note(&format!("a handover among 1,000 contenders in {owner}: {bytes} bytes"));
-        assert!(bytes <= 5_000, "{owner}: {bytes} bytes");
+        // On a busy machine, the count may include what a slow contender reads when it joins.
+        strict::at_most(&format!("bytes of a handover among 1,000 contenders in {owner}"), bytes, 5_000);
     }
 
     // This container is the last to become empty.
-    wait_for_children(&operator, "/new", 0, Instant::now() + 3 * CURRENT).await;
+    wait_for_children(&operator, "/new", 0).await;
     operator.create("/own/container", "value").mode(CreateMode::Container).parents().await.unwrap();
     operator.create("/own/container/child", "").await.unwrap();
     operator.delete("/own/container/child").await.unwrap();
-    wait_for_children(&operator, "/own", 0, Instant::now() + 3 * CURRENT).await;
+    wait_for_children(&operator, "/own", 0).await;
     for path in (0..Workers::SOURCES).map(|source| format!("/300/{source}")).chain(["/new".to_owned()]) {
         assert_eq!(operator.get(path).await.unwrap().data.unwrap(), "value");
     }
 }
 
 #[tokio::test]
-async fn silent_client_loses_its_lock_while_it_waits_for_another() {
+async fn strict_silent_client_loses_its_lock_while_it_waits_for_another() {
     let server = Server::start();
     let operator = Client::builder().addresses([server.address("grpc")]).build();
     operator.create("/busy/lock-", "").mode(CreateMode::PersistentSequential).parents().await.unwrap();
     let (front, mut workers) = start_behind_front(server.address("grpc")).await;
     workers.hold(Workers::SOURCES, "reader", 6).await;
     workers.all_keep_their_locks(7, "a wait").await;
-    wait_for_children(&operator, "/busy", 1 + Workers::SOURCES, Instant::now()).await;
+    wait_for_children(&operator, "/busy", 1 + Workers::SOURCES).await;
     front.mode.send_replace(Mode::Silent);
     let began = Instant::now();
     for worker in &workers.beliefs.all {
-        wait_for_children(&operator, &worker.path, 0, began + Duration::from_secs(6 + 1) + tolerance()).await;
+        wait_for_children(&operator, &worker.path, 0).await;
     }
-    report::note(&format!("silent waiters with sessions of 6 s have lost their locks after {:.1?}", began.elapsed()));
+    strict::at_most(
+        "silent waiters with sessions of 6 s lose their locks",
+        began.elapsed(),
+        Duration::from_secs(6 + 1),
+    );
 }
 
 #[tokio::test]
@@ -126,7 +127,7 @@ async fn sessions_are_not_suspended_when_a_proxy_asks_for_a_new_connection() {
     let mut workers = Workers::start(&[proxy.address()], None).await;
     workers.hold(Workers::SOURCES, "worker", 10).await;
     workers.all_keep_their_locks(20, "GOAWAY").await;
-    workers.beliefs.wait("no alarm", Duration::ZERO, |it| !it.was_alarmed).await;
+    workers.beliefs.assert("no alarm", |it| !it.was_alarmed);
 }
 
 #[tokio::test]
@@ -150,6 +151,7 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
         Server::start_with(ServerOptions {
             arguments: arguments.collect(),
             wrapper: wan.wrapper(id),
+            is_impatient: true,
             ..Default::default()
         })
     });
@@ -168,7 +170,7 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
         workers.all_keep_their_locks(12, &format!("the start of server {id}")).await;
     }
     for worker in &workers.beliefs.all {
-        wait_for_children(&workers.rust, &worker.path, 1, Instant::now()).await;
+        wait_for_children(&workers.rust, &worker.path, 1).await;
     }
     servers[..2].iter_mut().for_each(Server::kill);
     sleep(Duration::from_secs(10)).await;
@@ -177,8 +179,8 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_stalls() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_stalls() {
     let Some((has_large_write, vanishes)) = enter_own_network(vec![(false, false), (true, false), (true, true)], 1)
     else {
         return;
@@ -186,7 +188,8 @@ async fn holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_st
     // The large write takes 70 ms.
     let link = Link::new(1, 100);
     let wan = Arc::new(Wan::new(3, link));
-    let ensemble = Ensemble::start_with(EnsembleOptions { wan: Some(Arc::clone(&wan)), ..Default::default() });
+    let ensemble =
+        Ensemble::start_with(EnsembleOptions { wan: Some(Arc::clone(&wan)), is_impatient: true, ..Default::default() });
     let mut workers = Workers::start(&[1, 2, 3].map(|id| ensemble.server(id).address("grpc")), None).await;
     workers.hold(18, "worker", 6).await;
     for stall in [700, 1_400, 1_500, 2_500].map(Duration::from_millis) {
@@ -209,8 +212,7 @@ async fn holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_st
     }
     let began = Instant::now();
     at_others.set("/value", "").await.unwrap();
-    let took = began.elapsed();
-    report::note(&format!("a silent leader after stalls, large write: {has_large_write}: a write after {took:.2?}"));
-    assert!(took < Duration::from_secs(2), "{took:?}");
+    let what = format!("a write with a silent leader after stalls, large write: {has_large_write}");
+    strict::at_most(&what, began.elapsed(), Duration::from_secs(2));
     workers.all_keep_their_locks(10, "the silence of the leader").await;
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_client::Consistency;
+use quorate_tests::harness::wait;
 use regex::bytes::Regex;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use super::CURRENT;
 use super::beliefs::Belief;
 use super::front::Mode;
 use super::stage::Stage;
@@ -42,7 +42,7 @@ impl Stage {
             self.consume(self.beliefs.all.len() - 1);
             self.wait_for_queue(&path, length).await;
         }
-        self.beliefs.wait("locks", CURRENT, |it| !it.is_lock() || is_waiter(it) || it.shows == "held").await;
+        self.beliefs.wait("locks", |it| !it.is_lock() || is_waiter(it) || it.shows == "held").await;
     }
 
     /// Each waiter gets its lock or has left the queue, and each holder notices when it loses its lock.
@@ -52,30 +52,28 @@ impl Stage {
             self.operator.delete(format!("{}/{BLOCKER}", waiter.path)).await.unwrap();
         }
         let what = format!("the handover of locks after {}", self.title);
-        self.beliefs.wait(&what, CURRENT, |it| !it.is_lock() || it.has_ended || it.shows == "held").await;
+        self.beliefs.wait(&what, |it| !it.is_lock() || it.has_ended || it.shows == "held").await;
         for lock in self.beliefs.all.iter().filter(|belief| belief.is_lock()) {
             if lock.has_ended {
                 self.wait_for_queue(&lock.path, 0).await;
             }
             self.operator.delete(&lock.path).recursive(10).await.unwrap();
         }
-        self.beliefs.wait(&what, CURRENT, |it| !it.is_lock() || it.has_ended).await;
+        self.beliefs.wait(&what, |it| !it.is_lock() || it.has_ended).await;
         self.beliefs.all.retain(|belief| !belief.is_lock());
     }
 
     async fn wait_for_queue(&self, path: &str, length: u32) {
-        let deadline = Instant::now() + CURRENT;
-        while self.operator.get(path).consistency(Consistency::Linearizable).await.unwrap().stat.num_children != length
-        {
-            assert!(Instant::now() < deadline, "{path} does not get {length} contenders after {}", self.title);
-            sleep(Duration::from_millis(20)).await;
-        }
+        let has_length = async || {
+            self.operator.get(path).consistency(Consistency::Linearizable).await.unwrap().stat.num_children == length
+        };
+        wait::until(&format!("{length} contenders for {path} after {}", self.title), has_length).await;
     }
 }
 
 #[tokio::test]
 async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() {
-    let mut stage = Stage::start(0, None).await;
+    let mut stage = Stage::start(0).await;
     stage.start_programs().await;
     stage.beliefs.all.clear();
     let server = stage.ensemble.server(Stage::SERVER).address("grpc").to_owned();
@@ -91,14 +89,12 @@ async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() 
         stage.set_front(Mode::PassUntil(server.clone(), Regex::new(&pattern).unwrap(), Arc::clone(&stalled)));
         stage.beliefs.all = stage.create_locks().await.into_iter().filter(|it| it.path.ends_with(role)).collect();
         stage.start_consumers();
-        let deadline = Instant::now() + 3 * CURRENT;
-        while stalled.lock().unwrap().len() < stage.beliefs.all.len() {
-            assert!(Instant::now() < deadline, "only {stalled:?} send {pattern}");
-            sleep(Duration::from_millis(20)).await;
-        }
+        let all_have_sent = async || stalled.lock().unwrap().len() >= stage.beliefs.all.len();
+        wait::until(&format!("{pattern} from all"), all_have_sent).await;
         stage.set_front(Mode::NoRoute(Arc::default()));
+        // The duration of the fault.
         sleep(Duration::from_secs(2)).await;
-        stage.beliefs.wait(&format!("no end after {}", stage.title), Duration::ZERO, |it| !it.has_ended).await;
+        stage.beliefs.assert(&format!("no end after {}", stage.title), |it| !it.has_ended);
         stage.pass_to("grpc");
         stage.hand_locks_over().await;
     }
@@ -109,8 +105,8 @@ async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() 
     stage.set_front(Mode::NoRouteForWatches(server));
     stage.beliefs.all = stage.create_locks().await.into_iter().filter(|it| !is_waiter(it)).collect();
     stage.start_consumers();
-    stage.beliefs.wait("locks", CURRENT, |it| it.shows == "held").await;
+    stage.beliefs.wait("locks", |it| it.shows == "held").await;
     sleep(Duration::from_millis(300)).await;
-    stage.beliefs.wait("no end without watches", Duration::ZERO, |it| !it.has_ended).await;
+    stage.beliefs.assert("no end without watches", |it| !it.has_ended);
     stage.hand_locks_over().await;
 }

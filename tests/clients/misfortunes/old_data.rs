@@ -5,11 +5,10 @@ use std::fs;
 use super::Misfortune::NoQuorum;
 use super::front::Mode;
 use super::stage::Stage;
-use super::{CURRENT, TOLD};
 
 #[tokio::test]
 async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_member() {
-    let (mut stage, outage) = (Stage::start(0, None).await, NoQuorum { seconds: 15 });
+    let (mut stage, outage) = (Stage::start(0).await, NoQuorum { seconds: 15 });
     let saving = format!("watch /app/cache --state-file {} --exec -- cat", stage.file("state").display());
     stage.has_start_options = true;
     stage.start_programs().await;
@@ -23,7 +22,7 @@ async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_membe
     outage.begin(&mut stage).await;
     stage.set_front(Mode::Down);
     stage.start_command(saving);
-    stage.beliefs.wait("the saved state", TOLD, |it| it.shows == "1" && !it.is_current).await;
+    stage.beliefs.wait("the saved state", |it| it.shows == "1" && !it.is_current).await;
 
     stage.pass_to("grpc");
     for copy in copies {
@@ -31,7 +30,7 @@ async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_membe
         stage.consume(stage.beliefs.all.len() - 1);
     }
     stage.start_command("watch /app/cache --consistency local --exec -- cat".to_owned());
-    stage.beliefs.wait("old data", TOLD, |it| it.shows == "1" && !it.is_current && it.has_reason(false)).await;
+    stage.beliefs.wait("old data", |it| it.shows == "1" && !it.is_current && it.has_reason(false)).await;
     stage.run(&["get", "/app/cache", "--consistency", "local"]);
     stage.run(&["tree", "/app", "--consistency", "local"]);
     let token = fs::read_to_string(stage.file("token")).unwrap();
@@ -45,7 +44,7 @@ async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_membe
     }
     assert_eq!(rest.get("/readyz/local").await.unwrap().status, 200);
     outage.end(&mut stage);
-    stage.beliefs.wait("the end of the outage", CURRENT, |it| it.is_current).await;
+    stage.beliefs.wait("the end of the outage", |it| it.is_current).await;
     stage.all_are_current().await;
 
     stage.operator.create("/secret", "1").await.unwrap();
@@ -55,7 +54,7 @@ async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_membe
         (stage.beliefs.all[index].path, stage.beliefs.all[index].has_worked) = ("/secret".to_owned(), false);
         stage.consume(index);
     }
-    stage.beliefs.wait("access to be required", TOLD, |it| it.has_ended && it.reason == "NO_AUTH").await;
+    stage.beliefs.wait("access to be required", |it| it.has_ended && it.reason == "NO_AUTH").await;
 
     (1..=3).for_each(|id| stage.ensemble.kill(id));
     stage.ensemble.server(2).wipe();

@@ -4,14 +4,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use quorate_client::{Client, Consistency, Stat, Tls};
-use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, quorate_command, remove_settings, server_binary};
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, Gateway, quorate_command, remove_settings, server_binary, wait,
+};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::time::{Instant, sleep};
 
 use super::beliefs::{Belief, Beliefs};
 use super::consumers::Reporter;
@@ -56,14 +55,18 @@ impl Stage {
     pub(super) const PROGRAMS: [&str; 5] = ["python", "asyncio", "go", "typescript", "java"];
     pub(super) const SCOPES: [&str; 2] = ["znode:read", "znode:write"];
 
-    pub(super) async fn start(instances: usize, program: Option<PathBuf>) -> Stage {
+    pub(super) async fn start(instances: usize) -> Stage {
+        Stage::start_with(instances, EnsembleOptions::default()).await
+    }
+
+    pub(super) async fn start_with(instances: usize, options: EnsembleOptions) -> Stage {
         let (issuer, signer) = (Issuer::new(&[]), Issuer::new(&[]));
         issuer.publish_key_of(&signer);
         fs::write(issuer.auth_file().with_file_name("root.pub"), issuer.public_key_pem()).unwrap();
         permit(&issuer, &Stage::SCOPES);
         let arguments = vec![format!("--auth={}", issuer.auth_file().display())];
-        let ensemble = Ensemble::start_with(EnsembleOptions { arguments, program, ..Default::default() });
-        ensemble.leader().await;
+        let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..options });
+        ensemble.wait_until_serving(&[1, 2, 3]).await;
         let operator = ensemble.client(&Stage::OTHERS).token(root_token(&issuer));
         let operator = operator.allow_token_without_tls().build();
         for name in ["", "/watch", "/cache", "/leader", "/leader/_c_a-lock-0000000000", "/discovery", "/instances"] {
@@ -100,7 +103,7 @@ impl Stage {
             let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(library).join("contender");
             let mut program = self.spawn(self.sources.len(), &program, &format!("{option} {address}"));
             program.send(&json!({"op": "ping"}));
-            assert_eq!(self.beliefs.lines.recv().await, Some((self.sources.len(), json!({}))));
+            assert_eq!(wait::on(owner, self.beliefs.lines.recv()).await, Some((self.sources.len(), json!({}))));
             self.add(owner, Source::Library(program), self.of_library(owner));
         }
         let ca = self.front.authority.ca();
@@ -175,12 +178,6 @@ impl Stage {
         }
     }
 
-    pub(super) async fn all_are_told(&mut self, limit: Duration) {
-        let start = Instant::now();
-        self.beliefs.wait(&format!("told of {}", self.title), limit, |belief| !belief.is_current).await;
-        report::note(&format!("misfortune {}: told after {:.1?}", self.title, start.elapsed()));
-    }
-
     pub(super) async fn all_are_current(&mut self) {
         self.change_truth().await;
         self.all_show_the_truth().await;
@@ -188,26 +185,24 @@ impl Stage {
 
     /// Starts the consumers again that may end, and have done so.
     pub(super) async fn all_show_the_truth(&mut self) {
-        let (start, limit) = (Instant::now(), super::CURRENT);
         let (what, truth) = (format!("{} after {}", self.truth, self.title), self.truth.to_string());
         let is_done = |it: &Belief| {
             it.is_lock() || it.has_ended || it.is_current && (it.kind == "registration" || it.shows == truth)
         };
         let registrations = self.beliefs.all.iter().filter(|belief| belief.kind == "registration").count();
-        loop {
-            self.beliefs.wait(&what, limit.saturating_sub(start.elapsed()), is_done).await;
+        wait::until(&what, async || {
+            self.beliefs.check(is_done)?;
             let ended: Vec<_> = (0..self.beliefs.all.len())
                 .filter(|at| self.beliefs.all[*at].has_ended && !self.beliefs.all[*at].is_lock())
                 .collect();
             if ended.is_empty() && self.instances().await.num_children as usize == registrations {
-                break;
+                return Ok(());
             }
-            assert!(start.elapsed() < limit, "{what}: instances are missing, or the consumers {ended:?} do not start");
-            ended.into_iter().for_each(|index| self.consume(index));
-            sleep(Duration::from_millis(200)).await;
-        }
+            ended.iter().for_each(|index| self.consume(*index));
+            Err(format!("instances are missing, or the consumers {ended:?} do not start"))
+        })
+        .await;
         self.beliefs.all.iter_mut().for_each(|belief| belief.was_alarmed = false);
-        report::note(&format!("misfortune {}: current after {:.1?}", self.title, start.elapsed()));
     }
 
     pub(super) async fn change_truth(&mut self) {

@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use quorate_client::{Client, Tls};
+use quorate_tests::harness::wait;
 use serde_json::json;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::CURRENT;
 use super::beliefs::{Belief, Beliefs};
 use super::consumers::Reporter;
 use super::stage::Stage;
@@ -34,7 +34,7 @@ impl Workers {
             command.args(options).arg(addresses.join(",")).envs(ca.map(|ca| ("CA_FILE", ca)));
             programs.push(Program::spawn(source, command, lines.clone()));
             programs[source].send(&json!({"op": "ping"}));
-            assert_eq!(incoming.recv().await, Some((source, json!({}))));
+            assert_eq!(wait::on(name, incoming.recv()).await, Some((source, json!({}))));
         }
         let rust = Client::builder().addresses(addresses.iter().copied());
         let rust = if let Some(ca) = ca { rust.tls(Tls::new().ca_file(ca)) } else { rust }.build();
@@ -63,11 +63,11 @@ impl Workers {
     }
 
     pub(super) async fn all_get_their_locks(&mut self) {
-        self.beliefs.wait("locks", CURRENT, |it| it.shows == "held").await;
+        self.beliefs.wait("locks", |it| it.shows == "held").await;
     }
 
     pub(super) async fn all_keep_their_locks(&mut self, seconds: u64, through: &str) {
         tokio::time::sleep(Duration::from_secs(seconds)).await;
-        self.beliefs.wait(&format!("no lock is lost through {through}"), Duration::ZERO, |it| !it.has_ended).await;
+        self.beliefs.assert(&format!("no lock is lost through {through}"), |it| !it.has_ended);
     }
 }

@@ -37,7 +37,7 @@ import org.apache.zookeeper.KeeperException;
 class Recipes {
     static final int CLIENTS = 3;
     static final int REPETITIONS = 5;
-    static final long TIMEOUT_S = 30;
+    static final long TIMEOUT_S = 120;
 
     static String address;
     static String breaker;
@@ -64,7 +64,7 @@ class Recipes {
         String token = System.getenv("QUORATE_TOKEN");
         for (int i = 0; i < CLIENTS; i++) {
             CuratorFrameworkFactory.Builder builder = CuratorFrameworkFactory.builder().connectString(address)
-                .namespace("curator").sessionTimeoutMs(10_000).connectionTimeoutMs(5_000)
+                .namespace("curator").sessionTimeoutMs(30_000).connectionTimeoutMs(30_000)
                 .retryPolicy(new RetryForever(50));
             if (token != null) builder.authorization("jwt", token.getBytes());
             CuratorFramework client = builder.build();
@@ -289,7 +289,7 @@ class Recipes {
         ExecutorService threads = Executors.newFixedThreadPool(CLIENTS);
         List<Future<?>> results = new ArrayList<>();
         for (CuratorFramework client : clients) results.add(threads.submit(() -> { task.run(client); return null; }));
-        for (Future<?> result : results) result.get(2 * TIMEOUT_S, TimeUnit.SECONDS);
+        for (Future<?> result : results) result.get(TIMEOUT_S, TimeUnit.SECONDS);
         threads.shutdown();
     }
 

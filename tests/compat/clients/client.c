@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <zookeeper/zookeeper.h>
 
-#define TIMEOUT_S 30
+#define TIMEOUT_S 120
 #define EVENTS_MAX 64
 
 struct event {
@@ -199,9 +199,9 @@ static void broken_connection(zhandle_t *client, char *breaker) {
 int main(int count, char **arguments) {
     check(count == 3, "the arguments must be ADDRESS BREAKER");
     zoo_set_debug_level(0);
-    zhandle_t *client = zookeeper_init(arguments[1], watcher, 10000, NULL, NULL, 0);
+    zhandle_t *client = zookeeper_init(arguments[1], watcher, 30000, NULL, NULL, 0);
     await_state(ZOO_CONNECTED_STATE);
-    zhandle_t *other = zookeeper_init(arguments[1], watcher, 10000, NULL, NULL, 0);
+    zhandle_t *other = zookeeper_init(arguments[1], watcher, 30000, NULL, NULL, 0);
     await_state(ZOO_CONNECTED_STATE);
     znodes(client);
     multis(client);

@@ -21,7 +21,7 @@ def connect(token):
 
 (lapsed, _), (renewed, states), (waiter, _) = connect(expiring), connect(expiring), connect(valid)
 assert lapsed.Lock("/lapsed").acquire() and renewed.Lock("/renewed").acquire()
-assert [states.get(timeout=45), states.get(timeout=10)] == ["SUSPENDED", "CONNECTED"]
+assert [states.get(), states.get()] == ["SUSPENDED", "CONNECTED"]
 renewed.add_auth("jwt", valid)
 assert waiter.Lock("/lapsed").acquire(timeout=15)
 assert renewed.get_children("/renewed") and states.empty()

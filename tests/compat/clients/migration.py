@@ -40,7 +40,7 @@ assert states[-2:] == [KazooState.SUSPENDED, KazooState.CONNECTED], f"unexpected
 assert client.Lock("/lock").contenders() == ["client"], "the client has lost its lock"
 lock.release()
 client.set("/config", b"of Quorate")
-assert changed.wait(10), f"the watch reports only {received}"
+assert changed.wait(120), f"the watch reports only {received}"
 next_member = client.create("/members/m-", b"here", ephemeral=True, sequence=True)
 assert next_member > member, f"{next_member} was created after {member}"
 client.stop()

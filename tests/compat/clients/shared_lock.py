@@ -6,7 +6,7 @@ import sys
 from kazoo.client import KazooClient
 
 address, lock_path, increments = sys.argv[1:]
-client = KazooClient(address)
+client = KazooClient(address, timeout=30)
 client.start()
 # The other libraries create znodes below LOCK whose names contain `-lock-`.
 lock = client.Lock(lock_path, extra_lock_patterns=["-lock-"])

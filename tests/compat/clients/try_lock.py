@@ -5,7 +5,7 @@ import sys
 
 from kazoo.client import KazooClient
 
-client = KazooClient(sys.argv[1])
+client = KazooClient(sys.argv[1], timeout=30)
 client.start()
 for line in sys.stdin:
     kind, path = line.split()

@@ -2,15 +2,15 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_jute::request::PING_XID;
 use quorate_jute::response::NOTIFICATION_XID;
 use quorate_jute::{ConnectRequest, Create, OpCode, Reader, ReplyHeader, Request, Text};
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
+use quorate_tests::harness::{WAIT_MAX, wait};
 use quorate_types::Zxid;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::observation::{Field, Normalizer, Observation, ObservationKind, Value};
 use super::step::{Action, BASE, LAST_SEEN, RawRequest, Step, TIMEOUT_MS};
@@ -25,12 +25,6 @@ const CLOSE: i32 = OpCode::CloseSession.number();
 
 /// Outcome of a connection attempt that resumes the client's session.
 pub(super) const RESUMED: &str = "the same session";
-
-/// Time limit for a message.
-const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time limit for the expiry of a session.
-const EXPIRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Session timeout below the minimum of every server. A server then grants its minimum.
 const TIMEOUT_MS_MIN: i32 = 1;
@@ -148,7 +142,7 @@ impl Run {
                 password: Some(&password),
                 ..Connection::new_session(timeout_ms)
             };
-            let response = timeout(TIMEOUT, Connection::connect(self.address, &request)).await;
+            let response = timeout(WAIT_MAX, Connection::connect(self.address, &request)).await;
             let is_new = session.is_none();
             let (outcome, response) = match response {
                 Err(_) => ("no response", None),
@@ -226,7 +220,7 @@ impl Run {
                 return;
             }
             let Some(connection) = &mut self.clients[client].connection else { return };
-            let message: Result<io::Result<Option<Bytes>>, _> = timeout(TIMEOUT, connection.message()).await;
+            let message: Result<io::Result<Option<Bytes>>, _> = timeout(WAIT_MAX, connection.message()).await;
             let Ok(Ok(Some(message))) = message else {
                 let kind = if message.is_err() { ObservationKind::Timeout } else { ObservationKind::End };
                 observations.push(Observation { client, kind, fields: Vec::new() });
@@ -272,20 +266,13 @@ impl Run {
         let request = Connection::new_session(TIMEOUT_MS);
         let (mut probe, _) =
             Connection::connect(self.address, &request).await.expect("the server accepts a connection");
-        let deadline = Instant::now() + EXPIRY_TIMEOUT;
-        loop {
+        wait::until(&format!("the expiry of {marker} at {}", self.address), async || {
             probe.push(1, &Request::Exists { path: Text::from(marker.as_str()), watch: false });
             probe.flush().await.expect("the connection is open");
             let reply = next_message(&mut probe).await;
-            if ReplyHeader::decode(&mut Reader::new(&reply)).expect("a reply has a header").error != 0 {
-                break;
-            }
-            if Instant::now() > deadline {
-                observations.push(Observation { client, kind: ObservationKind::Timeout, fields: Vec::new() });
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            ReplyHeader::decode(&mut Reader::new(&reply)).expect("a reply has a header").error != 0
+        })
+        .await;
         close_session(&mut probe).await;
     }
 
@@ -322,7 +309,7 @@ async fn next_message(connection: &mut Connection) -> Bytes {
 async fn close_session(connection: &mut Connection) {
     connection.push(i32::MAX, &Request::CloseSession);
     let _ = connection.flush().await;
-    let _ = timeout(TIMEOUT, async { while let Ok(Some(_)) = connection.message().await {} }).await;
+    let _ = timeout(WAIT_MAX, async { while let Ok(Some(_)) = connection.message().await {} }).await;
 }
 
 fn is_notification(message: &[u8]) -> bool {

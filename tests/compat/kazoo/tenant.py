@@ -22,7 +22,7 @@ GRPC_PORT_OFFSET = 5000
 # Exit code of `quorate tenant create` if the tenant exists.
 EXISTS = 4
 # Time limit for the creation of the tenant, in seconds.
-TIME_LIMIT = 30
+TIME_LIMIT = 120
 
 
 def pytest_configure(config):

@@ -3,12 +3,12 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_tests::harness::{CertificateAuthority, Server};
+use quorate_tests::harness::{CertificateAuthority, Server, wait};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::realm::{HOST, Realm, WAIT_MAX, assert_contains, at, source, tools, with_libraries};
+use super::realm::{HOST, Realm, assert_contains, at, source, tools, with_libraries};
 use crate::compat::clients::{self, run};
 
 async fn log_in_with_java(realm: &Realm, address: &str, properties: &[&str], sections: &[&str]) -> String {
@@ -39,7 +39,7 @@ impl Renewal {
     /// Returns the session and the user.
     pub(super) async fn ask(&mut self) -> String {
         self.process.stdin.as_mut().unwrap().write_all(b"\n").await.unwrap();
-        timeout(WAIT_MAX, self.lines.next_line()).await.unwrap().unwrap().unwrap()
+        wait::on("an answer of the client", self.lines.next_line()).await.unwrap().unwrap()
     }
 }
 

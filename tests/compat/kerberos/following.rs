@@ -1,15 +1,16 @@
 //! Quorate follows and takes over an ensemble in which servers and clients log in with Kerberos.
 
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_tests::harness::zookeeper::{ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command};
+use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command, wait};
 use tokio::process::Command;
 
 use super::clients::Renewal;
-use super::realm::{Realm, WAIT_MAX, assert_contains};
+use super::realm::{Realm, assert_contains};
 use crate::compat::clients::run;
+use crate::compat::takeover::PATIENCE;
 
 const PRINCIPALS: &str = "
 addprinc -randkey zkquorum/127.0.0.1
@@ -35,13 +36,11 @@ fn takeover(server: &Server) -> Command {
 }
 
 async fn wait_for_status(server: &Server, expected: &str) {
-    let began = Instant::now();
-    while let status = String::from_utf8(takeover(server).arg("status").output().await.unwrap().stdout).unwrap()
-        && !status.contains(expected)
-    {
-        assert!(began.elapsed() < WAIT_MAX, "expected {expected:?} in\n{status}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    wait::until(expected, async || {
+        let status = String::from_utf8(takeover(server).arg("status").output().await.unwrap().stdout).unwrap();
+        if status.contains(expected) { Ok(()) } else { Err(status) }
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -82,7 +81,7 @@ async fn zookeeper_with_kerberos_is_followed_and_taken_over() {
     let before = client.ask().await;
     assert_contains(&realm.zkcli(address, &[], "create /own x auth::cdrwa").await, &["Created"]);
     wait_for_status(&server, "of which 0 bypass Quorate").await;
-    assert_contains(&run(&mut takeover(&server), Stdio::null()).await, &["leading after"]);
+    assert_contains(&run(takeover(&server).arg(PATIENCE), Stdio::null()).await, &["leading after"]);
     drop(zookeeper);
     assert_eq!(client.ask().await, before);
     assert_contains(&before, &[" kafka/broker.example.com@EXAMPLE.COM"]);

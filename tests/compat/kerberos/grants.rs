@@ -2,10 +2,10 @@
 
 use std::process::Stdio;
 
-use quorate_tests::harness::{Server, quorate_command};
+use quorate_tests::harness::{Server, quorate_command, wait};
 use tokio::process::Command;
 
-use super::realm::{Realm, assert_contains, wait_for_line, wait_until};
+use super::realm::{Realm, assert_contains, wait_for_line};
 use crate::compat::clients::run;
 
 const AUTH_FILE: &str = r#"
@@ -57,8 +57,9 @@ async fn grants_decide_what_a_principal_may_do() {
         [r#""caller":"sasl:kafka""#, r#""path":"/outside""#, r#""result":"NO_AUTH""#],
         [r#""api":"zookeeper""#, r#""action":"authenticate""#, r#""reason":"invalid""#],
     ] {
-        let has_line = || realm.read("audit.log").lines().any(|line| parts.iter().all(|part| line.contains(part)));
-        wait_until(&format!("{parts:?} in the audit log"), has_line).await;
+        let has_line =
+            async || realm.read("audit.log").lines().any(|line| parts.iter().all(|part| line.contains(part)));
+        wait::until(&format!("{parts:?} in the audit log"), has_line).await;
     }
 }
 
@@ -88,10 +89,10 @@ async fn connection_ends_when_its_login_would_fail() {
         let mut shell = realm.zkcli_command(server.address("zookeeper"), &[&format!("sasl.clientconfig={section}")]);
         let output = std::fs::File::create(realm.path("output")).unwrap();
         let _shell = shell.stdin(Stdio::piped()).stdout(output).stderr(Stdio::null()).spawn().unwrap();
-        wait_until("a login", || realm.read("output").contains("SaslAuthenticated")).await;
+        wait::until("a login", async || realm.read("output").contains("SaslAuthenticated")).await;
         // Other changes leave it open.
         realm.write("auth.toml", &auth_file.replace("sasl:alice", "sasl:dave"));
-        wait_until("new rules", || realm.read("audit.log").matches("auth_file").count() == 2).await;
+        wait::until("new rules", async || realm.read("audit.log").matches("auth_file").count() == 2).await;
         assert!(!server.log().contains("connection closed"));
         realm.write(file, &realm.read(file).replace(from, to));
         wait_for_line(&server, &["connection closed", reason]).await;

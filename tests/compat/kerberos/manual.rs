@@ -3,10 +3,10 @@
 use std::net::TcpStream;
 use std::path::Path;
 
-use quorate_tests::harness::{remove_settings, server_binary};
+use quorate_tests::harness::{remove_settings, server_binary, wait};
 use tokio::process::Command;
 
-use super::realm::{Realm, assert_contains, tools, wait_until, with_libraries};
+use super::realm::{Realm, assert_contains, tools, with_libraries};
 
 const PAGE: &str = include_str!("../../../docs/operating/security.md");
 
@@ -40,7 +40,7 @@ async fn steps_of_the_manual_reach_a_login() {
     assert!(output.status.success(), "{output:?}");
     realm.write("jaas.conf", &jaas);
     let _server = shell(&realm, &format!("exec {}", serve.trim())).spawn().unwrap();
-    wait_until("the server listens", || TcpStream::connect("a.example:2181").is_ok()).await;
+    wait::until("the server to listen", async || TcpStream::connect("a.example:2181").is_ok()).await;
     let commands: Vec<&str> = login.lines().filter_map(|line| line.trim().strip_prefix("$ ")).collect();
     let output = shell(&realm, &format!("exec <<< secret\n{}", commands.join("\n"))).output().await.unwrap();
     let output = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();

@@ -4,11 +4,10 @@ use std::fs;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::{Duration, Instant};
 
 use quorate_tests::harness::zookeeper::{Installation, ZooKeeper, ZooKeeperOptions};
 use quorate_tests::harness::{
-    Server, ServerOptions, remove_settings, replace_file, server_binary, test_in_own_network,
+    Server, ServerOptions, remove_settings, replace_file, server_binary, test_in_own_network, wait,
 };
 use tokio::process::{Child, Command};
 
@@ -19,8 +18,6 @@ pub(super) const HOST: &str = "zk1.example.com";
 
 /// Has the directory of a test that runs in its network.
 const INSIDE: &str = "QUORATE_TEST_REALM";
-
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
 
 const HOSTS: &str = "127.0.0.1 zk1.example.com localhost alias.example.com\n";
 
@@ -91,7 +88,7 @@ impl Realm {
         }
         let kdc = realm.tool("sbin/krb5kdc -n -r EXAMPLE.COM -r CORP.COM").stderr(Stdio::null()).spawn().unwrap();
         realm.kdc = Some(kdc);
-        wait_until("the KDC listens", || TcpStream::connect("127.0.0.1:88").is_ok()).await;
+        wait::until("the KDC to listen", async || TcpStream::connect("127.0.0.1:88").is_ok()).await;
         Some(realm)
     }
 
@@ -230,18 +227,10 @@ pub(super) fn at(host: &str, address: &str) -> String {
     format!("{host}:{}", address.rsplit_once(':').unwrap().1)
 }
 
-pub(super) async fn wait_until(what: &str, condition: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !condition() {
-        assert!(began.elapsed() < WAIT_MAX, "expected: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 /// Waits for a line with all `parts` in the log.
 pub(super) async fn wait_for_line(server: &Server, parts: &[&str]) {
-    let has_line = || server.log().lines().any(|line| parts.iter().all(|part| line.contains(part)));
-    wait_until(&format!("{parts:?} in the log"), has_line).await;
+    let has_line = async || server.log().lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    wait::until(&format!("{parts:?} in the log"), has_line).await;
 }
 
 #[track_caller]

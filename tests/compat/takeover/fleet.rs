@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Output;
 
 use quorate_tests::harness::zookeeper::{Installation, ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, free_address, quorate_command};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, free_address, quorate_command, wait};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -117,7 +117,7 @@ impl Fleet {
             }
             None
         };
-        self.quorate.wait_for("a leader of ZooKeeper", find).await
+        wait::until("a leader of ZooKeeper", find).await
     }
 
     // ---- Commands ---------------------------------------------------------------------------------------------------
@@ -152,13 +152,9 @@ impl Fleet {
     pub(super) async fn wait_for_status(&self, what: &str, expected: impl Fn(&Value) -> bool) -> Value {
         let poll = async || {
             let output = self.command(&["--output", "json", "takeover", "status"]).output().await.unwrap();
-            let status = serde_json::from_slice(&output.stdout).ok().filter(&expected);
-            if status.is_none() {
-                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-            }
-            status
+            serde_json::from_slice::<Value>(&output.stdout).ok().filter(&expected).ok_or(output)
         };
-        self.quorate.wait_for(what, poll).await
+        wait::until(what, poll).await
     }
 
     /// Waits until all servers relay, and nothing stands in the way of a takeover.

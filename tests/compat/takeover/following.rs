@@ -6,13 +6,16 @@ use quorate_client::{Consistency, Reason, WatchEvent};
 use quorate_jute::{Acl, Request};
 use quorate_tests::harness::zookeeper::create_flags::{CONTAINER, EPHEMERAL, PERSISTENT, PERSISTENT_SEQUENTIAL, TTL};
 use quorate_tests::harness::zookeeper::{OPEN_ACL, ZooKeeperOptions};
-use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions, free_address, quorate_command, send_signal};
+use quorate_tests::harness::{
+    CertificateAuthority, Server, ServerOptions, free_address, quorate_command, send_signal, wait,
+};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
-use tokio::time::{Duration, Instant, sleep};
+use tokio::time::Duration;
 use tokio_stream::StreamExt as _;
 
+use super::PATIENCE;
 use super::fleet::{Fleet, FleetOptions, Unfollowed};
 use super::session::{Session, create, create_with, delete, set};
 use crate::compat::clients::source;
@@ -65,13 +68,11 @@ async fn run(server: &Server, arguments: &[&str]) -> String {
 
 /// Waits until `takeover status` at a single server prints what is expected.
 async fn wait_for_text(server: &Server, options: &[&str], is_expected: impl Fn(&str) -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while let status = run(server, &[options, &["takeover", "status"]].concat()).await
-        && !is_expected(&status)
-    {
-        assert!(Instant::now() < deadline, "unexpected status:\n{status}");
-        sleep(Duration::from_millis(100)).await;
-    }
+    wait::until("a status", async || {
+        let status = run(server, &[options, &["takeover", "status"]].concat()).await;
+        if is_expected(&status) { Ok(()) } else { Err(status) }
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -99,9 +100,13 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
         assert_eq!(fleet.output(&["get", top]).await.trim_end(), "green");
         assert_eq!(fleet.output(&["getAcl", &format!("{top}/guarded")]).await, "world:anyone:r\n");
     }
-    let refused = client.set("/loaded", "red").timeout(Duration::from_millis(500)).await.unwrap_err();
-    assert!(matches!(refused.reason(), Reason::Unavailable | Reason::Timeout), "{refused}");
-    assert!(refused.to_string().contains("follows ZooKeeper"), "{refused}");
+    // The client repeats a refused write until its timeout, which may come before the first refusal.
+    wait::until("the reason for refusing a write", async || {
+        let refused = client.set("/loaded", "red").timeout(Duration::from_millis(500)).await.unwrap_err();
+        assert!(matches!(refused.reason(), Reason::Unavailable | Reason::Timeout), "{refused}");
+        if refused.to_string().contains("follows ZooKeeper") { Ok(()) } else { Err(refused) }
+    })
+    .await;
 
     // A client that bypasses Quorate would stay with ZooKeeper.
     let refusal = fleet.refusal(&["takeover"]).await;
@@ -135,7 +140,7 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
     assert!(fleet.refusal(&["takeover", "--stopped", "3"]).await.contains("server 3 is not stopped"));
     fleet.quorate.kill(3);
     fleet.wait_for_status("the stopped server", |status| only_obstacle_names(status, "`--stopped 3`")).await;
-    assert!(fleet.output(&["takeover", "--stopped", "3"]).await.ends_with("Stop ZooKeeper now.\n"));
+    assert!(fleet.output(&["takeover", "--stopped", "3", PATIENCE]).await.ends_with("Stop ZooKeeper now.\n"));
     fleet.quorate.restart(3);
     // The restarted server last knew of open relays.
     relayed.resume_when_closed(fleet.relay_address(2)).await;
@@ -144,11 +149,11 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
 
     // ZooKeeper's own writes are reported.
     let mut late = Session::open(fleet.zookeeper[0].address()).await;
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while fleet.takeover(&["status"]).await["late_writes"] == 0 {
-        assert!(Instant::now() < deadline, "no late write is reported");
+    wait::until("the report of a late write", async || {
         late.call(set("/loaded", b"late")).await;
-    }
+        fleet.takeover(&["status"]).await["late_writes"] != 0
+    })
+    .await;
     assert!(
         fleet.output(&["takeover", "status"]).await.contains("in ZooKeeper since the takeover, which Quorate lacks")
     );
@@ -212,7 +217,7 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
     // The servers finish a rehearsal whose command is interrupted.
     let leader = fleet.zookeeper[fleet.zookeeper_leader().await].pid();
     send_signal(leader, "STOP");
-    let mut rehearsal = fleet.command(&["takeover", "--rehearse", "--abort-after", "30s"]);
+    let mut rehearsal = fleet.command(&["takeover", "--rehearse", PATIENCE]);
     let rehearsal = rehearsal.stderr(Stdio::piped()).spawn().unwrap();
     fleet.wait_for_status("the relays to close", |status| status["phase"] == "closing").await;
     send_signal(rehearsal.id().unwrap(), "INT");
@@ -244,7 +249,7 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
     fleet.start_zookeeper().await;
     fleet.wait_for_status("the addresses of ZooKeeper", |status| only_obstacle_names(status, "Curator")).await;
     assert_eq!(fleet.quorate.server(1).rest().get("/readyz").await.unwrap().status, 200);
-    assert_eq!(fleet.takeover(&["--force"]).await["phase"], "leading");
+    assert_eq!(fleet.takeover(&["--force", PATIENCE]).await["phase"], "leading");
 
     assert!(fleet.refusal(&["tenant", "create", "shop"]).await.contains("`quorate takeover --end` first"));
     assert!(fleet.refusal(&["takeover", "--end"]).await.contains("ZooKeeper still runs"));
@@ -295,7 +300,7 @@ async fn rules_that_differ_stand_in_the_way() {
                 && expected.iter().all(|text| status.contains(text))
         };
         wait_for_text(&server, &[], lists_exactly).await;
-        let outcome = run(&server, &["takeover", "--rehearse"]).await;
+        let outcome = run(&server, &["takeover", "--rehearse", PATIENCE]).await;
         assert!(outcome.contains(expected.first().unwrap_or(&"rehearsed in")), "{outcome}");
     }
     let mut direct = Session::open(alone.zookeeper[0].address()).await;
@@ -397,7 +402,7 @@ async fn follow_with_tls_and_sasl(version: Option<&'static str>) {
     let ready = BufReader::new(client.stdout.take().unwrap()).lines().next_line().await.unwrap();
     assert_eq!(ready.as_deref(), Some("ready"));
     wait_for(&server, "1, of which 0 bypass Quorate\nrelays     1 connection").await;
-    assert!(run(&server, &["--ca", &ca, "takeover"]).await.starts_with("leading after"));
+    assert!(run(&server, &["--ca", &ca, "takeover", PATIENCE]).await.starts_with("leading after"));
     drop((alone, client.stdin.take()));
     assert!(client.wait().await.unwrap().success());
 }

@@ -9,6 +9,7 @@ use quorate_tests::harness::zookeeper::Installation;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 
+use super::PATIENCE;
 use super::fleet::{Fleet, FleetOptions};
 use crate::compat::clients::{java, source};
 
@@ -61,7 +62,7 @@ async fn kafka_only_reconnects() {
     use_topic("relayed").await;
     fleet.wait_until_ready().await;
     let before = identity(&fleet).await;
-    fleet.takeover(&[]).await;
+    fleet.takeover(&[PATIENCE]).await;
     fleet.stop_zookeeper().await;
     use_topic("taken-over").await;
     assert_eq!(identity(&fleet).await, before);

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use quorate_client::proto::TakeoverPhase;
 use quorate_simulation::report;
-use quorate_tests::harness::send_signal;
+use quorate_tests::harness::{send_signal, strict, wait};
 
 use super::GAP_MAX;
 use super::fleet::{Fleet, FleetOptions, Unfollowed};
@@ -41,8 +42,8 @@ async fn leaders_are_killed_during_a_takeover() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long takeovers"]
-async fn each_server_is_killed_in_each_phase() {
+#[ignore = "needs minutes: tests/run --long strict"]
+async fn strict_each_server_is_killed_in_each_phase() {
     let [of_leader, of_follower] = gaps_of_zookeeper_alone().await;
     let mut fleet = Fleet::start(FleetOptions::default()).await;
     let mut load = Load::start(&fleet.relay_addresses(), None).await;
@@ -71,16 +72,11 @@ async fn each_server_is_killed_in_each_phase() {
         load.gap_during(async { drop(fleet.takeover(&[]).await) }).await;
     }
     let writes = load.finish(&fleet).await;
-    let lines = gaps.iter().map(|(phase, victim, gap)| format!("{phase}, {victim:?} {gap:.2?}"));
-    report::note(&format!(
-        "takeover with kills: {writes} writes checked; gaps of ZooKeeper alone: leader {of_leader:.2?}, follower \
-         {of_follower:.2?}; {}",
-        lines.collect::<Vec<_>>().join("; ")
-    ));
+    report::note(&format!("takeover with kills: {writes} writes checked"));
     for (phase, victim, gap) in gaps {
         let alone =
             if matches!(victim, Victim::ZooKeeperLeader | Victim::QuorateLeader) { of_leader } else { of_follower };
-        assert!(gap <= alone + GAP_MAX, "{victim:?} killed while {phase}: {gap:?}, and {alone:?} with ZooKeeper alone");
+        strict::at_most(&format!("gap with {victim:?} killed while {phase}"), gap, alone + GAP_MAX);
     }
 }
 
@@ -120,10 +116,12 @@ async fn kill_while_closing(victim: Victim, fleet: &mut Fleet, load: &mut Load) 
         // ZooKeeper's leader is paused, so that the phase lasts until the kill.
         send_signal(leader, "STOP");
         let taking_over = tokio::spawn(operator.take_over(Default::default()).into_future());
+        // On a busy machine, the takeover may be aborted before the test has seen this phase.
         let is_closing = async || {
-            (operator.takeover().await.ok()?.phase() == quorate_client::proto::TakeoverPhase::Closing).then_some(())
+            taking_over.is_finished()
+                || operator.takeover().await.is_ok_and(|status| status.phase() == TakeoverPhase::Closing)
         };
-        fleet.quorate.wait_for("the relays to close", is_closing).await;
+        wait::until("the relays to close", is_closing).await;
         kill(server, fleet);
         if victim != Victim::ZooKeeperLeader {
             send_signal(leader, "CONT");

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use quorate_client::Consistency;
 use quorate_simulation::linearizability::{self, Action, Answer, Operation, Outcome};
+use quorate_tests::harness::wait;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -30,9 +31,6 @@ use crate::compat::clients::{java, source};
 
 /// Number of writing sessions of each program.
 const CLIENTS: usize = 3;
-
-/// Time limit for a write of each client, and for the end of a program.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum steps of the search for an order of the writes of one register.
 const STEPS_MAX: u64 = 50_000_000;
@@ -110,29 +108,23 @@ impl Load {
 
     /// Waits until each client has got an answer to a write that it began after `since_ns`.
     async fn wait_for_writes(&mut self, since_ns: u64) {
-        let deadline = tokio::time::Instant::now() + TIMEOUT;
-        loop {
-            let writing: BTreeSet<usize> = {
-                let writes = self.writes.lock().unwrap();
-                let answered = writes.iter().filter(|write| write.is_answered && write.start_ns > since_ns);
-                answered.map(|write| write.client).collect()
-            };
-            if writing.len() == self.programs.len() * CLIENTS {
-                return;
-            }
+        wait::until("writes of all clients", async || {
             for (program, _) in &mut self.programs {
                 assert_eq!(program.try_wait().unwrap(), None, "a program has failed with ZooKeeper {:?}", self.version);
             }
-            assert!(tokio::time::Instant::now() < deadline, "only the clients {writing:?} write");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            let writes = self.writes.lock().unwrap();
+            let answered = writes.iter().filter(|write| write.is_answered && write.start_ns > since_ns);
+            let writing: BTreeSet<usize> = answered.map(|write| write.client).collect();
+            if writing.len() == self.programs.len() * CLIENTS { Ok(()) } else { Err(writing) }
+        })
+        .await;
     }
 
     /// Ends the programs, which then check their sessions, locks and watches.
     pub(super) async fn stop(&mut self) {
         self.programs.iter_mut().for_each(|(program, _)| drop(program.stdin.take()));
         for (mut program, reading) in self.programs.drain(..) {
-            let status = tokio::time::timeout(TIMEOUT, program.wait()).await.expect("the program ends").unwrap();
+            let status = wait::on("the end of a program", program.wait()).await.unwrap();
             assert!(status.success(), "a program has found an error: see its output");
             reading.await.unwrap();
         }

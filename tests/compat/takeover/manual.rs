@@ -9,17 +9,14 @@ use std::path::PathBuf;
 use quorate_jute::{Acl, Request};
 use quorate_tests::harness::zookeeper::create_flags::{CONTAINER, PERSISTENT};
 use quorate_tests::harness::zookeeper::{OPEN_ACL, ZooKeeper, ZooKeeperOptions};
-use quorate_tests::harness::{Server, ServerOptions, free_address, server_binary};
+use quorate_tests::harness::{Server, ServerOptions, free_address, server_binary, wait};
 use regex::Regex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::process::Command;
-use tokio::time::{Duration, Instant, sleep};
 
 use super::fleet::Unfollowed;
 use super::session::{Session, create, create_with, set};
-
-const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// What differs between runs.
 const VARYING: &str = r"0x[0-9a-f]+|snapshot\.[0-9a-f]+|127\.0\.0\.1:\d+|\d+ ms|\d+ znodes|znodes +\d+";
@@ -56,15 +53,16 @@ impl Section {
     /// Runs the next command on each host, and compares its output. Only a status may be asked for again.
     async fn run_next(&mut self, hosts: &[Host]) {
         let (command, printed) = self.steps.pop_front().unwrap();
-        let (varying, deadline) = (Regex::new(VARYING).unwrap(), Instant::now() + WAIT_MAX);
+        let varying = Regex::new(VARYING).unwrap();
         for host in hosts {
             let expected = host.translate(&printed);
-            while let output = host.run(command).await
-                && varying.replace_all(&output, "..") != varying.replace_all(&expected, "..")
-            {
-                assert!(command.ends_with(" status") && Instant::now() < deadline, "{command}:\n{output}\n{expected}");
-                sleep(Duration::from_millis(100)).await;
-            }
+            wait::until(&expected, async || {
+                let output = host.run(command).await;
+                let is_as_printed = varying.replace_all(&output, "..") == varying.replace_all(&expected, "..");
+                assert!(is_as_printed || command.ends_with(" status"), "{command}:\n{output}\n{expected}");
+                if is_as_printed { Ok(()) } else { Err(output) }
+            })
+            .await;
         }
     }
 }
@@ -126,13 +124,11 @@ impl Host {
     }
 
     async fn wait_for_status(&self, is_expected: impl Fn(&str) -> bool) {
-        let deadline = Instant::now() + WAIT_MAX;
-        while let status = self.run("quorate takeover status").await
-            && !is_expected(&status)
-        {
-            assert!(Instant::now() < deadline, "{status}");
-            sleep(Duration::from_millis(100)).await;
-        }
+        wait::until("a status", async || {
+            let status = self.run("quorate takeover status").await;
+            if is_expected(&status) { Ok(()) } else { Err(status) }
+        })
+        .await;
     }
 
     async fn wait_until_ready(&self) {
@@ -157,11 +153,8 @@ async fn check_rules(session: &mut Session, address: SocketAddr) {
 async fn stop_zookeeper(zookeeper: &mut [ZooKeeper], host: &Host) {
     zookeeper.iter_mut().for_each(ZooKeeper::kill);
     let is_absent = |status: &str| status.matches("does not listen").count() == 3;
-    let deadline = Instant::now() + WAIT_MAX;
-    while !is_absent(&host.run("quorate --output json takeover status").await) {
-        assert!(Instant::now() < deadline, "ZooKeeper still answers");
-        sleep(Duration::from_millis(100)).await;
-    }
+    wait::until("the end of ZooKeeper", async || is_absent(&host.run("quorate --output json takeover status").await))
+        .await;
 }
 
 #[tokio::test]

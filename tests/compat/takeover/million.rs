@@ -1,6 +1,6 @@
 //! A million znodes and 5,000 sessions: the lag, the memory and the pauses are reported, not limited.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use quorate_jute::Request;
@@ -41,9 +41,7 @@ async fn a_million_znodes_and_5000_sessions_are_taken_over() {
 
     let began = Instant::now();
     let mut fleet = alone.follow(vec!["--zookeeper-session-timeout-ms-max=300000".to_owned()]);
-    while fleet.wait_for_status("a status", |_| true).await["followed_zxid"].is_null() {
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    fleet.wait_for_status("the state", |status| !status["followed_zxid"].is_null()).await;
     let loaded = began.elapsed();
     fleet.wait_until_ready().await;
     let mut sessions = Vec::new();
@@ -68,8 +66,13 @@ async fn a_million_znodes_and_5000_sessions_are_taken_over() {
     lags.sort_unstable();
     let status = fleet.wait_until_ready().await;
     assert_eq!((&status["sessions"], &status["digest_equal"]), (&SESSIONS.into(), &true.into()), "{status}");
-    let memory =
-        |pid: u32| format!("{} MB (at most {})", ProcessStats::of(pid).resident_bytes / 1_000_000, peak_megabytes(pid));
+    let memory = |pid: u32| {
+        format!(
+            "{} MB (at most {})",
+            ProcessStats::of(pid).resident_bytes / 1_000_000,
+            ProcessStats::of(pid).peak_bytes / 1_000_000
+        )
+    };
     let [of_leader, of_follower] = [leader, leader % 3 + 1].map(|id| memory(fleet.quorate.server(id).pid()));
     let of_zookeeper = memory(fleet.zookeeper[fleet.zookeeper_leader().await].pid());
 
@@ -107,10 +110,4 @@ async fn fill(mut session: Session) {
             .await;
     }
     session.call(Request::CloseSession).await;
-}
-
-fn peak_megabytes(pid: u32) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let kibibytes = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB")).unwrap();
-    kibibytes.parse::<u64>().unwrap() * 1_024 / 1_000_000
 }

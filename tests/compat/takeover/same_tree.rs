@@ -5,6 +5,7 @@ use quorate_tests::harness::quorate_command;
 use quorate_tests::harness::zookeeper::ZooKeeperOptions;
 use quorate_tests::harness::zookeeper::create_flags::PERSISTENT;
 
+use super::PATIENCE;
 use super::fleet::Unfollowed;
 use super::session::{Session, create, set};
 
@@ -22,7 +23,7 @@ async fn paths_outside_of_ascii_and_the_configuration_are_kept() {
     let mut session = Session::open(fleet.relay_address(0)).await;
     assert_eq!(session.call_all(&[create("/zürich/東京", None, PERSISTENT), set("/zürich", b"x")]).await, [0, 0]);
     fleet.wait_until_ready().await;
-    assert_eq!(fleet.takeover(&[]).await["digest_equal"], true);
+    assert_eq!(fleet.takeover(&[PATIENCE]).await["digest_equal"], true);
     fleet.stop_zookeeper().await;
 
     let imported = tempfile::tempdir().unwrap();

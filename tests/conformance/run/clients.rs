@@ -3,10 +3,9 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
 
 use quorate_simulation::report;
-use quorate_tests::harness::{Proxy, Server};
+use quorate_tests::harness::{Proxy, Server, wait};
 use serde_json::{Map, Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -14,9 +13,6 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use super::{Target, run_steps, supervise};
 use crate::conformance::api::Failure;
 use crate::conformance::{messages, vector};
-
-/// Time limit for the start of a program, which may have to be compiled.
-const START_TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Kinds of [`Proxy`], and whether they pass a Channel on.
 const PROXY_KINDS: [(&str, bool); 4] =
@@ -77,8 +73,8 @@ async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) -> 
         match supervise(run_steps(&case, "unary", &mut program, number)).await {
             Ok(steps) => {
                 step_count += steps;
-                let ended = tokio::time::timeout(START_TIME_LIMIT, program.perform("end_case", &Map::new())).await;
-                ended.expect("the program replies").expect("the program can end a case");
+                let ended = wait::on("a reply of the program", program.perform("end_case", &Map::new())).await;
+                ended.expect("the program can end a case");
             }
             Err(difference) => {
                 failures.push(format!("{}: {difference}", case.name));
@@ -114,8 +110,8 @@ impl ClientProgram {
         let (input, output) = (process.stdin.take().unwrap(), process.stdout.take().unwrap());
         let output = BufReader::new(output).lines();
         let mut program = ClientProgram { input, output, next_id: 1, _process: process };
-        let replied = tokio::time::timeout(START_TIME_LIMIT, program.perform("end_case", &Map::new())).await;
-        replied.expect("the program replies in time").expect("the program can end a case");
+        let replied = wait::on("a reply of the program", program.perform("end_case", &Map::new())).await;
+        replied.expect("the program can end a case");
         program
     }
 

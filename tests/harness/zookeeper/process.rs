@@ -5,17 +5,14 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_jute::Request;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::{Connection, Installation};
-use crate::harness::free_address;
-
-/// Maximum time until a started server serves.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::harness::{free_address, wait};
 
 /// Timeout of a probe. ZooKeeper accepts connections before it serves, and never responds on some of these.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -129,15 +126,13 @@ impl ZooKeeper {
     /// # Panics
     /// If it does not in time.
     pub async fn wait_until_serving(&mut self) {
-        let deadline = Instant::now() + START_TIMEOUT;
-        while !matches!(tokio::time::timeout(PROBE_TIMEOUT, probe(self.address)).await, Ok(Ok(()))) {
+        wait::until("ZooKeeper to serve", async || {
             let exit_status = self.child.try_wait().expect("the server is our child");
-            if exit_status.is_some() || Instant::now() > deadline {
-                let log = fs::read_to_string(self.dir.join("log")).unwrap_or_default();
-                panic!("ZooKeeper does not start ({exit_status:?}): {log}");
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            let log = || fs::read_to_string(self.dir.join("log")).unwrap_or_default();
+            assert_eq!(exit_status, None, "ZooKeeper does not start: {}", log());
+            tokio::time::timeout(PROBE_TIMEOUT, probe(self.address)).await.ok().and_then(Result::ok).ok_or_else(log)
+        })
+        .await;
     }
 
     /// The address for clients.

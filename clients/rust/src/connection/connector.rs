@@ -102,10 +102,12 @@ mod tests {
 
     use super::*;
 
-    /// Returns an address of this host that refuses connections.
-    async fn closed_address() -> String {
+    /// Returns an address that refuses connections, and a connection that keeps its port from other tests.
+    async fn closed_address() -> (String, impl Sized) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        listener.local_addr().expect("an address").to_string()
+        let address = listener.local_addr().expect("an address");
+        let ends = tokio::try_join!(tokio::net::TcpStream::connect(address), listener.accept()).expect("connected");
+        (address.to_string(), ends)
     }
 
     fn proxy(url: &str, server: &str) -> Option<Proxy> {
@@ -126,7 +128,7 @@ mod tests {
             let byte = stream.read_u8().await.expect("a byte for the server");
             (String::from_utf8(request).expect("text"), byte)
         });
-        let server = closed_address().await;
+        let (server, _port) = closed_address().await;
         let proxy = proxy(&format!("http://user:secret@{proxy_address}"), &server);
         let mut stream = connect_with(proxy, &server, 0).await.expect("connected through the proxy");
         stream.write_all(b"x").await.expect("open");
@@ -138,7 +140,8 @@ mod tests {
 
     #[tokio::test]
     async fn error_names_an_unreachable_proxy() {
-        let (server, proxy_address) = (closed_address().await, closed_address().await);
+        let (server, _port) = closed_address().await;
+        let (proxy_address, _proxy_port) = closed_address().await;
         let proxy = proxy(&format!("http://{proxy_address}"), &server);
         let error = connect_with(proxy, &server, 0).await.expect_err("nothing listens").to_string();
         assert!(error.starts_with("Connection refused"), "{error}");

@@ -242,7 +242,7 @@ mod tests {
     use super::*;
     use crate::fake::FakeEnsemble;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn wait_beyond_the_deadline_prevents_a_retry() {
         let client = FakeEnsemble::default().client();
         let deadline = Instant::now() + Duration::from_secs(10);

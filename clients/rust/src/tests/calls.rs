@@ -40,7 +40,7 @@ async fn for_each_access(check: impl AsyncFn(FakeEnsemble, Client)) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn calls_return_replies() {
     for_each_access(async |_, client| {
         assert_eq!(client.last_header(), None);
@@ -63,7 +63,7 @@ async fn calls_return_replies() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn queued_calls_share_messages() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -77,7 +77,7 @@ async fn queued_calls_share_messages() {
     assert_eq!(state.connections, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn calls_above_the_limit_wait() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().outstanding_max(4).build();
@@ -88,7 +88,7 @@ async fn calls_above_the_limit_wait() {
     assert_eq!(state.history.len(), 50);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn write_with_lost_reply_is_repeated_and_takes_effect_once() {
     for_each_access(async |fake, client| {
         client.set("/a", "0").await.expect("connected");
@@ -104,7 +104,7 @@ async fn write_with_lost_reply_is_repeated_and_takes_effect_once() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn writes_in_flight_fit_into_the_result_window() {
     for_each_access(async |fake, client| {
         client.set("/a", "0").await.expect("connected");
@@ -131,7 +131,7 @@ async fn unpolled_writes_do_not_fill_the_result_window() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn write_without_request_id_is_not_repeated() {
     for access in [Access::Channel, Access::Unary] {
         for (fault, applied) in [(Fault::CutBefore, 1), (Fault::CutAfter, 2)] {
@@ -167,7 +167,7 @@ async fn write_with_lost_reply_may_be_applied() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn request_id_of_the_caller_is_used() {
     for_each_access(async |fake, client| {
         let id = RequestId { client_id: vec![9; 16].into(), sequence: 5, acknowledged_through: 4 };
@@ -179,7 +179,7 @@ async fn request_id_of_the_caller_is_used() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn calls_survive_many_broken_connections() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().request_timeout(Duration::from_secs(60)).build();
@@ -203,7 +203,7 @@ async fn calls_survive_many_broken_connections() {
     assert_eq!(fake.state.lock().history.len(), 256);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn busy_server_is_retried() {
     for_each_access(async |fake, client| {
         let reasons = [v1::ErrorReason::Throttled, v1::ErrorReason::Unavailable];
@@ -218,7 +218,7 @@ async fn busy_server_is_retried() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reads_on_another_stream_require_the_observed_state() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -381,7 +381,7 @@ async fn idle_connection_sends_nothing() {
     assert_eq!(sent.load(Ordering::Relaxed), before);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn cancelled_call_does_not_count_as_in_flight() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().outstanding_max(1).build();
@@ -392,7 +392,7 @@ async fn cancelled_call_does_not_count_as_in_flight() {
     client.set("/a", "2").await.expect("no other call is in flight");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_connects_on_first_use() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -521,7 +521,7 @@ async fn unsent_change_of_the_ensemble_is_not_in_doubt() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn clients_shuffle_addresses_unless_in_order() {
     let fake = FakeEnsemble::default();
     let client = |in_order| {
@@ -581,7 +581,7 @@ fn client_outlives_its_first_runtime() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn call_accepts_the_maximum_timeout() {
     for_each_access(async |_, client| {
         client.set("/a", "").timeout(Duration::MAX).await.expect("set");
@@ -589,7 +589,7 @@ async fn call_accepts_the_maximum_timeout() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_with_own_connections_reads_the_writes_of_the_other() {
     let fake = FakeEnsemble::default();
     let client = fake.client();

@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use crate::fake::FakeEnsemble;
 use crate::{Access, CreateMode, EventKind, Reason, WatchEvent, WatchKind};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn calls_use_paths_relative_to_the_chroot() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -25,7 +25,7 @@ async fn calls_use_paths_relative_to_the_chroot() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn sessions_and_watches_use_the_chroot() {
     let fake = FakeEnsemble::default();
     fake.state.lock().set_all(&["/app"], "");

@@ -89,7 +89,7 @@ async fn session_is_alive_after_a_slow_open() {
     assert_eq!(states.next().await, Some(ConnectionState::Connected));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dropped_session_is_closed() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -102,7 +102,7 @@ async fn dropped_session_is_closed() {
     assert_eq!(as_client.get("/a").await.expect_err("the session has ended").reason(), Reason::Closed);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn session_keeps_its_order_across_connections() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -156,7 +156,7 @@ async fn disconnected_session_is_suspended_until_reconnect() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn caller_keeps_a_raw_session_alive() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -172,7 +172,7 @@ async fn caller_keeps_a_raw_session_alive() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn close_succeeds_when_its_reply_is_lost() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -188,7 +188,7 @@ async fn close_succeeds_when_its_reply_is_lost() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn session_write_is_not_repeated_after_later_writes() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -268,7 +268,7 @@ async fn timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive() {
     assert!(late < TIMEOUT / 30, "{late:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_of_a_closed_session_can_use_other_sessions() {
     let fake = FakeEnsemble::default();
     let session = fake.client().open_session(TIMEOUT).await.expect("opened");
@@ -283,7 +283,7 @@ async fn client_of_a_closed_session_can_use_other_sessions() {
     assert!(fake.state.lock().sessions.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn many_sessions_use_several_connections() {
     let fake = FakeEnsemble::default();
     let client = fake.client();

@@ -19,7 +19,7 @@ async fn use_client(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_call_names_the_chosen_tenant() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -32,7 +32,7 @@ async fn every_call_names_the_chosen_tenant() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn callers_of_a_gateway_choose_their_tenants() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -50,7 +50,7 @@ async fn callers_of_a_gateway_choose_their_tenants() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn invalid_name_is_not_sent() {
     let fake = FakeEnsemble::default();
     for name in ["", "two words", "a\nb", "é"] {
@@ -62,7 +62,7 @@ async fn invalid_name_is_not_sent() {
     assert!(fake.state.lock().znodes.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn servers_that_ignore_tenants_are_not_used() {
     let fake = FakeEnsemble::default();
     // Servers of the first release ignore both tokens and tenants.
@@ -76,7 +76,7 @@ async fn servers_that_ignore_tenants_are_not_used() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn operators_manage_tenants() {
     let client = FakeEnsemble::default().client();
     let limits = TenantLimits { znodes: Some(10), ..TenantLimits::default() };
@@ -103,7 +103,7 @@ async fn operators_manage_tenants() {
     assert_eq!(client.tenant("shop").await.expect_err("deleted").reason(), Reason::NoNode);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn tokens_are_revoked_by_tenant_and_subject() {
     let fake = FakeEnsemble::default();
     fake.client().revoke_tokens().tenant("shop").subject("corp/alice").await.expect("revoked");

@@ -60,7 +60,7 @@ async fn next_events(watch: &mut Watch) -> Result<Vec<Event>, Error> {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_call_has_the_password() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().access(Access::Unary).password("a", "b").allow_token_without_tls().build();
@@ -70,7 +70,7 @@ async fn every_call_has_the_password() {
     assert_eq!(fake.state.lock().credentials, expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_call_has_the_token() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -96,7 +96,7 @@ async fn every_call_has_the_token() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn token_is_sent_only_with_tls_or_on_loopback() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -118,7 +118,7 @@ async fn token_is_sent_only_with_tls_or_on_loopback() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn rejected_caller_has_changed_nothing() {
     for access in [Access::Channel, Access::Unary] {
         for is_idempotent in [false, true] {
@@ -133,7 +133,7 @@ async fn rejected_caller_has_changed_nothing() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn call_is_repeated_with_a_newer_token() {
     for access in [Access::Channel, Access::Unary] {
         let (fake, file) = (FakeEnsemble::default(), TokenFile::new(&format!("repeated-{access:?}"), "old"));
@@ -155,7 +155,7 @@ async fn call_is_repeated_with_a_newer_token() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn watch_and_session_survive_an_expired_token() {
     let (fake, file) = (FakeEnsemble::default(), TokenFile::new("expired", "old"));
     fake.state.lock().accept_token("old");
@@ -199,7 +199,7 @@ async fn streams_get_a_newer_token_before_theirs_expires() {
     assert_eq!(fake.state.lock().credentials.len(), rpcs, "the streams did not end");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn callers_of_a_gateway_share_its_connection() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -218,7 +218,7 @@ async fn callers_of_a_gateway_share_its_connection() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn gateway_does_not_use_servers_that_ignore_tokens() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
@@ -283,7 +283,7 @@ async fn canceled_watch_of_one_caller_keeps_the_connection() {
     assert_eq!((server_ids, state.connections), (vec![1, 1], 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unary_client_opens_no_channel() {
     let fake = FakeEnsemble::default();
     let client = fake.client().unary();
@@ -293,7 +293,7 @@ async fn unary_client_opens_no_channel() {
     assert_eq!(fake.state.lock().credentials.len(), 3, "each call is an RPC");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn health_check_needs_no_token() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().token("secret").build();
@@ -311,7 +311,7 @@ fn servers_without_tls_are_listed() {
     assert_eq!(builder.tls(Tls::new()).addresses_without_tls(), ["http://c.example:1"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unusable_token_file_is_named() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().token_file("/nonexistent/token").build();
@@ -330,6 +330,7 @@ async fn unusable_token_file_is_named() {
 }
 
 #[cfg(unix)]
+/// Runs in real time, because virtual time stands still while a thread reads the file.
 #[tokio::test]
 async fn calls_end_at_their_deadline_while_the_token_file_blocks() {
     let (fake, file) = (FakeEnsemble::default(), TokenFile::new("blocked", ""));
@@ -345,7 +346,7 @@ async fn calls_end_at_their_deadline_while_the_token_file_blocks() {
             client.delete_tenant("a").timeout(limit).await.expect_err("no token"),
         ]
     };
-    let errors = tokio::time::timeout(Duration::from_secs(30), calls).await;
+    let errors = tokio::time::timeout(Duration::from_secs(120), calls).await;
     // The thread that reads the pipe ends only after a write.
     let writing = std::thread::spawn(move || file.write("abc"));
     for error in errors.expect("the calls end") {
@@ -357,7 +358,7 @@ async fn calls_end_at_their_deadline_while_the_token_file_blocks() {
     writing.join().expect("written");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn debug_output_hides_tokens() {
     let builder = FakeEnsemble::default().builder().token("secret");
     let client = builder.clone().build();

@@ -36,7 +36,7 @@ impl Random {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn watch_returns_the_changes_of_a_txn_together() {
     let fake = FakeEnsemble::default();
     let client = fake.client();
@@ -203,7 +203,7 @@ async fn unreachable_servers_end_a_watch_only_with_fail_fast() {
     assert!(matches!(next(&mut waiting).await, Ok(WatchEvent::Created { .. })));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unread_watch_blocks_no_other_stream() {
     let fake = FakeEnsemble::default();
     let client = fake.client();

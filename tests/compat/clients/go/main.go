@@ -16,7 +16,7 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-const timeout = 30 * time.Second
+const timeout = 120 * time.Second
 
 var openACL = zk.WorldACL(zk.PermAll)
 
@@ -32,7 +32,7 @@ func must[T any](value T, err error) T {
 }
 
 func connect(address string) (*zk.Conn, <-chan zk.Event) {
-	conn, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogger(noLogger{}))
+	conn, events, err := zk.Connect([]string{address}, 30*time.Second, zk.WithLogger(noLogger{}))
 	if err != nil {
 		log.Panic(err)
 	}

@@ -10,7 +10,7 @@ use zookeeper_client::{
     Acl, Acls, AddWatchMode, AuthId, Client, CreateMode, LockPrefix, Permission, SessionState, StateWatcher,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
