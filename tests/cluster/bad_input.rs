@@ -129,7 +129,7 @@ async fn rejected_grpc_requests_get_reasons() {
     check_status(&znodes.get(in_session("77", &[7; 3])).await.unwrap_err(), Code::InvalidArgument, "BAD_ARGUMENTS");
 
     // A session with a wrong secret, and with the right secret.
-    let opened = SessionServiceClient::new(channel.clone()).open(v1::OpenRequest { timeout_ms: 5_000 }).await;
+    let opened = SessionServiceClient::new(channel.clone()).open(v1::OpenRequest { timeout_ms: 300_000 }).await;
     let opened = opened.unwrap().into_inner();
     let forged = in_session(&format!("{:x}", opened.session_id), &[0; 16]);
     check_status(&znodes.get(forged).await.unwrap_err(), Code::Unauthenticated, "AUTH_FAILED");

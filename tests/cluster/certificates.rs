@@ -4,9 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command};
+use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command, wait};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
@@ -14,8 +13,6 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// A directory with the manual's CA, and its certificates for the servers and for a client.
 struct Files(TempDir);
@@ -73,14 +70,10 @@ fn ca_is_replaced_as_printed() {
     });
     let address = servers[0].address("grpc").to_owned();
     let wait_for_write = |ca, cert, is_accepted| {
-        let began = Instant::now();
-        loop {
+        wait::until_blocking(&format!("a write with {ca} and {cert}"), || {
             let output = files.write(&address, ca, cert);
-            if output.status.success() == is_accepted {
-                return;
-            }
-            assert!(began.elapsed() < WAIT_MAX, "{ca} {cert}: {output:?}");
-        }
+            if output.status.success() == is_accepted { Ok(()) } else { Err(output) }
+        });
     };
     wait_for_write("ca.pem", "old.pem", true);
     files.follow("tls.md", "**1. Trust", "**2.");

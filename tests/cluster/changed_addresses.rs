@@ -6,17 +6,11 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use quorate_client::{Client, MemberAddress, MemberSpec, Membership, Reason};
-use quorate_tests::harness::{Server, ServerOptions, free_address};
+use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, free_address, wait};
 
 use super::WRITE_PAUSE;
-
-/// Maximum time to wait for a condition.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The addresses of a server.
 #[derive(Clone, Debug)]
@@ -64,11 +58,8 @@ impl FixedPortEnsemble {
     }
 
     async fn wait_until_serving(&self, index: usize) {
-        let (client, began) = (self.client(index), Instant::now());
-        while !client.status().await.is_ok_and(|status| status.serving) {
-            assert!(began.elapsed() < WAIT_MAX, "server {} does not serve: {}", index + 1, self.servers[index].log());
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        let client = self.client(index);
+        wait::until("a server to serve", async || client.status().await.is_ok_and(|status| status.serving)).await;
     }
 
     /// Kills the leader, waits until another server accepts a write, and restarts the killed server with its original
@@ -77,13 +68,7 @@ impl FixedPortEnsemble {
         let leader = self.client(0).members().await.unwrap().leader_id as usize - 1;
         self.servers[leader].kill();
         let other = self.client((leader + 1) % 3);
-        let began = Instant::now();
-        // An attempt whose outcome is unknown may have created the znode.
-        while other.create("/after", "").await.is_err_and(|error| error.reason() != Reason::NodeExists) {
-            assert!(began.elapsed() < WAIT_MAX, "no leader: {}", self.servers[(leader + 1) % 3].log());
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        other.delete("/after").await.unwrap();
+        wait::until("a new leader", async || other.set("/after", "").upsert().await).await;
         self.servers[leader].restart();
         self.wait_until_serving(leader).await;
     }
@@ -150,12 +135,9 @@ async fn ensemble_survives_failover_and_restart_after_port_changes_under_load() 
     for (index, addresses) in second.iter().enumerate() {
         let old_connection = connect(&first[index].zookeeper).unwrap();
         ensemble.client((index + 1) % 3).reconfigure().add(member_spec(index + 1, addresses)).await.unwrap();
-        let began = Instant::now();
-        while connect(&first[index].zookeeper).is_ok() {
-            assert!(began.elapsed() < WAIT_MAX, "the old client port is still open");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        for stream in [old_connection, connect(&addresses.zookeeper).unwrap()] {
+        wait::until("the old client port to close", async || connect(&first[index].zookeeper).is_err()).await;
+        let new_connection = wait::until("the new client port", async || connect(&addresses.zookeeper)).await;
+        for stream in [old_connection, new_connection] {
             assert!(send_srvr(stream).unwrap().contains("Mode: "));
         }
     }
@@ -212,15 +194,11 @@ async fn removed_server_still_serves_and_votes_after_it_is_added_again() {
     ensemble.servers[2].restart();
     ensemble.wait_until_serving(2).await;
 
-    let began = Instant::now();
-    while let Err(error) = ensemble.client(0).reconfigure().add(member_spec(3, &free_addresses[2])).await {
-        assert!(error.reason() == Reason::ServersNotReady && began.elapsed() < WAIT_MAX, "{error}");
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    wait::until("server 3 to be added", async || {
+        let added = ensemble.client(0).reconfigure().add(member_spec(3, &free_addresses[2])).await;
+        added.inspect_err(|error| assert_eq!(error.reason(), Reason::ServersNotReady, "{error}"))
+    })
+    .await;
     ensemble.servers[0].kill();
-    let began = Instant::now();
-    while ensemble.client(2).set("/written", "by two of three").await.is_err() {
-        assert!(began.elapsed() < WAIT_MAX, "server 3 does not vote: {}", ensemble.servers[2].log());
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    wait::until("the vote of server 3", async || ensemble.client(2).set("/written", "by two of three").await).await;
 }

@@ -7,30 +7,15 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use quorate_tests::harness::RestClient;
+use quorate_tests::harness::{RestClient, wait};
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
-use tokio::time::{Instant, sleep, timeout};
-
-/// Maximum time to wait for a response or a condition. It is less than `wait=1m`, so that no test passes because such a
-/// wait has run out.
-const WAIT_MAX: Duration = Duration::from_secs(45);
-
-async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_MAX;
-    while !has_happened().await {
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        sleep(Duration::from_millis(50)).await;
-    }
-}
 
 /// Sends `METHOD TARGET`, checks the status, and returns the JSON of the response, if any.
 pub(super) async fn expect(rest: &RestClient, request: &str, headers: &[(&str, &str)], status: u16) -> Value {
     let (method, target) = request.split_once(' ').unwrap();
-    let response = timeout(WAIT_MAX, rest.send(method.parse().unwrap(), target, headers, "")).await;
-    let response = response.expect(request).unwrap();
+    let response = rest.send(method.parse().unwrap(), target, headers, "").await.expect(request);
     assert_eq!(response.status, status, "{request}: {response:?}");
     if response.body.is_empty() { Value::Null } else { response.json() }
 }
@@ -46,18 +31,17 @@ async fn children(rest: &RestClient, path: &str) -> usize {
 
 /// Returns the state of a lock once it has these numbers of contenders.
 async fn queue_becomes(rest: &RestClient, path: &str, holders: usize, waiting: usize) -> Value {
-    let mut state = Value::Null;
-    let has_them = async || {
-        state = expect(rest, &format!("GET /v1/locks{path}"), &[], 200).await;
-        state["holders"].as_array().unwrap().len() == holders && state["waiting"] == waiting
-    };
-    eventually(&format!("{holders} holders and {waiting} waiters"), has_them).await;
-    state
+    wait::until(&format!("{holders} holders and {waiting} waiters"), async || {
+        let state = expect(rest, &format!("GET /v1/locks{path}"), &[], 200).await;
+        let has_them = state["holders"].as_array().unwrap().len() == holders && state["waiting"] == waiting;
+        if has_them { Ok(state) } else { Err(state) }
+    })
+    .await
 }
 
 async fn sessions_become(rest: &RestClient, count: usize) {
     let listed = async || expect(rest, "GET /v1/sessions", &[], 200).await["sessions"].as_array().unwrap().len();
-    eventually(&format!("{count} sessions"), async || listed().await == count).await;
+    wait::until(&format!("{count} sessions"), async || listed().await == count).await;
 }
 
 /// Runs scripts in a directory of their own, with the URL of an HTTP API in `Q`.
@@ -113,8 +97,7 @@ impl Script {
 
     /// Waits for its end.
     async fn succeeds(&mut self) -> bool {
-        eventually("the end of a script", async || self.child.try_wait().unwrap().is_some()).await;
-        self.child.wait().unwrap().success()
+        wait::until("the end of a script", async || self.child.try_wait().unwrap()).await.success()
     }
 }
 

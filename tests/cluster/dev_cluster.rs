@@ -2,13 +2,10 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
 use quorate_client::{Client, Consistency, Role};
-use quorate_tests::harness::{is_running, quorate_command, send_signal};
+use quorate_tests::harness::{WAIT_MAX, is_running, quorate_command, send_signal, wait, wait_for_exit};
 use serde_json::Value;
-
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The running command. When dropped, the command and its servers end.
 struct DevCluster {
@@ -29,7 +26,7 @@ impl DevCluster {
 
     fn client(&self, servers: impl IntoIterator<Item = usize>) -> Client {
         let address = |index: usize| self.servers[index]["grpc"].as_str().unwrap().to_owned();
-        Client::builder().addresses(servers.into_iter().map(address)).build()
+        Client::builder().addresses(servers.into_iter().map(address)).request_timeout(WAIT_MAX).build()
     }
 
     fn pid(&self, index: usize) -> u32 {
@@ -39,7 +36,7 @@ impl DevCluster {
     /// Stops the command, and waits for its end.
     fn stop(mut self) {
         send_signal(self.child.id(), "INT");
-        assert!(self.child.wait().unwrap().success());
+        assert!(wait_for_exit(&mut self.child).success());
     }
 }
 
@@ -54,14 +51,6 @@ fn dev_cluster(data_dir: &std::path::Path) -> Command {
     let mut command = quorate_command();
     command.args(["dev-cluster", "--data-dir"]).arg(data_dir);
     command
-}
-
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < WAIT_MAX, "timed out waiting until {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }
 
 #[tokio::test]
@@ -83,9 +72,9 @@ async fn cluster_survives_a_killed_leader_and_a_restart() {
     send_signal(cluster.pid(leader), "KILL");
     let others = || (0..3).filter(|index| *index != leader);
     cluster.client(others()).set("/greeting", "hello again").await.unwrap();
-    wait_until("the killed server has ended", || !is_running(cluster.pid(leader)));
+    wait::until_blocking("the end of the killed server", || !is_running(cluster.pid(leader)));
     send_signal(cluster.child.id(), "USR1");
-    let read = cluster.client([leader]).get("/greeting").consistency(Consistency::Linearizable).timeout(WAIT_MAX);
+    let read = cluster.client([leader]).get("/greeting").consistency(Consistency::Linearizable);
     assert_eq!(read.await.unwrap().data.as_deref(), Some(&b"hello again"[..]));
 
     let pids = [0, 1, 2, 3].map(|index| cluster.pid(index));
@@ -106,7 +95,7 @@ fn servers_end_when_the_command_is_killed() {
     assert!(is_running(pid));
     cluster.child.kill().unwrap();
     cluster.child.wait().unwrap();
-    wait_until("the server has ended", || !is_running(pid));
+    wait::until_blocking("the end of the server", || !is_running(pid));
 }
 
 #[test]

@@ -20,7 +20,7 @@ async fn ephemerals_beyond_the_limit_are_refused() {
     let began = Instant::now();
     let mut server = Server::start();
     let mut client = GrpcClient::connect(&server).await;
-    let session = client.open_session(60_000).await;
+    let session = client.open_session(300_000).await;
     client.create("/leases", CreateMode::Persistent).await;
     let mut remaining = EPHEMERALS_PER_SESSION_MAX as usize;
     while remaining > 0 {
@@ -39,7 +39,7 @@ async fn ephemerals_beyond_the_limit_are_refused() {
     // After the delete, one more ephemeral is allowed.
     let response = client.znodes.create(ephemeral(&session)).await.unwrap().into_inner();
     assert_eq!(response.stat.unwrap().ephemeral_owner, session.session_id);
-    let other = client.open_session(60_000).await;
+    let other = client.open_session(300_000).await;
     client.znodes.create(ephemeral(&other)).await.expect("the limit is per session");
     check_serving(&server).await;
 

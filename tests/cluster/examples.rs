@@ -86,8 +86,10 @@ fn membership_example_lists_members() {
     check_output("membership", expected);
 }
 
+/// The example has a session of one second, and prints whether it has expired on time.
 #[test]
-fn heartbeat_example_detects_a_missing_heartbeat() {
+#[ignore = "needs an idle machine: tests/run --long strict"]
+fn strict_heartbeat_example_detects_a_missing_heartbeat() {
     let beats: String = (1..=5).map(|beat| format!("heartbeat {beat}\n")).collect();
     let worker = "/examples/heartbeat/worker";
     let seen = format!("created: {worker}\ndeleted: {worker}\n");

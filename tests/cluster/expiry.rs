@@ -3,24 +3,24 @@
 use std::time::{Duration, Instant};
 
 use quorate_proto::v1::{CreateMode, EventType};
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, strict};
 
 use super::grpc_client::{GrpcClient, Watcher};
 
 const SHORT_TTL: Duration = Duration::from_millis(400);
 
-/// Long enough to create a child before the znode expires.
-const MIDDLE_TTL: Duration = Duration::from_secs(3);
+/// Long enough to create a child before the znode expires. It has passed when the container expires.
+const MIDDLE_TTL: Duration = CONTAINER_GRACE;
 const LONG_TTL: Duration = Duration::from_secs(3_600);
 
 /// Time for which an empty container stays after its last child was deleted.
 const CONTAINER_GRACE: Duration = Duration::from_secs(10);
 
-/// Maximum delay of a delete. The server checks once a second; the machine may be busy.
-const LATE_MAX: Duration = Duration::from_secs(5);
+/// The server checks once a second. A delete that is later than this has been missed by a check.
+const LATE_MAX: Duration = Duration::from_secs(2);
 
 #[tokio::test]
-async fn containers_and_ttl_znodes_expire_across_restarts() {
+async fn strict_containers_and_ttl_znodes_expire_across_restarts() {
     let mut server = Server::start();
     let mut client = GrpcClient::connect(&server).await;
     client.create("/reap", CreateMode::Persistent).await;
@@ -37,12 +37,13 @@ async fn containers_and_ttl_znodes_expire_across_restarts() {
     // Znodes that must expire.
     client.create("/reap/container", CreateMode::Container).await;
     client.create("/reap/container/child", CreateMode::Persistent).await;
-    let (emptied, created) = (Instant::now(), Instant::now());
+    let began = Instant::now();
     client.delete("/reap/container/child").await;
     client.create_ttl("/reap/before", SHORT_TTL).await;
     while watcher.events().await != [(EventType::Created, "/reap/before".to_owned())] {}
     assert_eq!(watcher.events().await, [(EventType::Deleted, "/reap/before".to_owned())]);
-    check_expiry("a TTL znode", created, SHORT_TTL);
+    assert!(began.elapsed() >= SHORT_TTL, "a TTL znode expired after {:?}", began.elapsed());
+    strict::at_most("life of a TTL znode", began.elapsed(), SHORT_TTL + LATE_MAX);
 
     // The server is killed before this znode expires, so the znode expires after the restart.
     client.create_ttl("/reap/after", SHORT_TTL).await;
@@ -56,13 +57,8 @@ async fn containers_and_ttl_znodes_expire_across_restarts() {
     assert_eq!(watcher.events().await, [(EventType::Deleted, "/reap/container".to_owned())]);
     // The server saves the ages of txns every 30 seconds. It was killed before it saved the age of the last child's
     // delete, so the container's grace period starts again with the restart.
-    let is_on_time = emptied.elapsed() >= CONTAINER_GRACE && restarted.elapsed() <= CONTAINER_GRACE + LATE_MAX;
-    assert!(
-        is_on_time,
-        "a container expired after {:?}, {:?} after the restart",
-        emptied.elapsed(),
-        restarted.elapsed()
-    );
+    strict::at_most("life of a container after a restart", restarted.elapsed(), CONTAINER_GRACE + LATE_MAX);
+    assert!(began.elapsed() >= CONTAINER_GRACE, "a container expired after {:?}", began.elapsed());
 
     server.kill();
     server.restart();
@@ -75,9 +71,4 @@ async fn containers_and_ttl_znodes_expire_across_restarts() {
     client.delete("/reap/parent/child").await;
     assert_eq!(watcher.events().await, [(EventType::Deleted, "/reap/parent/child".to_owned())]);
     assert_eq!(watcher.events().await, [(EventType::Deleted, "/reap/parent".to_owned())]);
-}
-
-fn check_expiry(what: &str, created: Instant, ttl: Duration) {
-    let after = created.elapsed();
-    assert!(after >= ttl && after <= ttl + LATE_MAX, "{what} expired after {after:?} instead of {ttl:?}");
 }

@@ -1,16 +1,12 @@
 //! ZooKeeper's operator interfaces: four-letter words, and the commands of the AdminServer.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use http::{Method, StatusCode};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, wait};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 const WORDS: &str = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs";
 
@@ -81,20 +77,16 @@ async fn exchange(server: &Server, word: &str, close: Close) -> String {
         stream.read_to_string(&mut response).await?;
         std::io::Result::Ok(response)
     };
-    timeout(WAIT_MAX, exchange).await.expect("a response arrives in time").unwrap()
+    wait::on(word, exchange).await.unwrap()
 }
 
 /// Sends a word again and again until the response is as wanted.
 async fn wait_for_response(server: &Server, word: &str, is_wanted: impl Fn(&str) -> bool) -> String {
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    wait::until(&format!("another response to {word}"), async || {
         let response = send_word(server, word).await;
-        if is_wanted(&response) {
-            return response;
-        }
-        assert!(Instant::now() < deadline, "unexpected response to {word}: {response:?}");
-        sleep(Duration::from_millis(20)).await;
-    }
+        if is_wanted(&response) { Ok(response) } else { Err(response) }
+    })
+    .await
 }
 
 fn mode(srvr: &str) -> Option<&str> {
@@ -102,7 +94,7 @@ fn mode(srvr: &str) -> Option<&str> {
 }
 
 fn start_ensemble(voters: u8, observers: u8) -> Ensemble {
-    let arguments = ["--zookeeper-words", "*"].map(str::to_owned).into();
+    let arguments = ["--zookeeper-words", "*", "--sync-limit-ms", "10000"].map(str::to_owned).into();
     Ensemble::start_with(EnsembleOptions { voters, observers, arguments, ..EnsembleOptions::default() })
 }
 
@@ -117,7 +109,7 @@ async fn every_server_responds_to_every_word() {
         let text = String::from_utf8(found.data?.to_vec()).unwrap();
         text.ends_with(&format!("\nversion={:x}", found.stat.mzxid)).then_some(text)
     };
-    let config = ensemble.wait_for("the configuration", read_config).await;
+    let config = wait::until("the configuration", read_config).await;
     assert_eq!(config.matches("server.").count(), 4, "{config}");
     ensemble.wait_until_converged().await;
     let mut modes = Vec::new();
@@ -139,7 +131,7 @@ async fn every_server_responds_to_every_word() {
         }
         let conf = send_word(server, "conf").await;
         assert!(
-            conf.contains(&format!("\nserverId={id}\ninitLimit=5\nsyncLimit=1\nelectionAlg=3\nelectionPort=")),
+            conf.contains(&format!("\nserverId={id}\ninitLimit=5\nsyncLimit=5\nelectionAlg=3\nelectionPort=")),
             "{conf}"
         );
         assert!(conf.ends_with(&format!("\n{config}")), "{conf}");

@@ -8,13 +8,10 @@ use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::watch_item::Item;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 use tonic_types::StatusExt;
-
-/// Maximum time to wait for a response.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Maximum size of a response.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -104,8 +101,8 @@ impl Watcher {
 
     async fn peek(&mut self) -> &Item {
         while self.items.is_empty() {
-            let message = tokio::time::timeout(WAIT_MAX, self.stream.message()).await;
-            let message = message.expect("no message in time").unwrap().expect("the stream is open");
+            let message = wait::on("a message of the watch", self.stream.message()).await;
+            let message = message.unwrap().expect("the stream is open");
             self.items.extend(message.items.into_iter().filter_map(|item| item.item));
         }
         &self.items[0]
@@ -113,14 +110,17 @@ impl Watcher {
 
     /// Returns the next item other than progress.
     async fn next(&mut self) -> Item {
-        loop {
-            self.peek().await;
-            match self.items.pop_front() {
-                Some(Item::Progress(progress)) => self.zxid = progress.zxid,
-                Some(item) => return item,
-                None => unreachable!("`peek` returns only if there is an item"),
+        let next = async {
+            loop {
+                self.peek().await;
+                match self.items.pop_front() {
+                    Some(Item::Progress(progress)) => self.zxid = progress.zxid,
+                    Some(item) => return item,
+                    None => unreachable!("`peek` returns only if there is an item"),
+                }
             }
-        }
+        };
+        wait::on("an item of the watch", next).await
     }
 
     /// Returns the events of the next txn: types and paths.

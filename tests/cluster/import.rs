@@ -19,24 +19,24 @@ use quorate_proto::v1;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_simulation::report;
-use quorate_tests::harness::{RestClient, Server, SseEvent, cargo, escape};
+use quorate_tests::harness::{RestClient, Server, SseEvent, cargo, escape, wait};
 use quorate_types::{Path, limits};
+use tonic::transport::Channel;
 
-use super::current_addresses::{AddressPublisher, CurrentAddresses, RETRY_DELAY};
 use super::random::Random;
 
 const FILES: usize = 2_000;
 const WORKERS: usize = 8;
 const KILLS: usize = 3;
 
+/// Delay between attempts to reach a stopped server.
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+
 /// The parent of all znodes.
 const TOP: &str = "/import";
 
 /// The last znode that is created. Once a watch has reported this znode, it has reported all changes.
 const LAST: &str = "/import/~last";
-
-/// Maximum time until both watches have reported [`LAST`].
-const LAST_EVENT_MAX: Duration = Duration::from_secs(60);
 
 /// An event of a watch.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,35 +62,33 @@ async fn watches_report_every_change_once_despite_kills() {
     let mut random = Random::new("import");
     let began = Instant::now();
     let mut server = Server::start();
-    let (publisher, addresses) = AddressPublisher::new(&server);
     let root = server.rest().put(&format!("/v1/znodes{TOP}"), "").await.unwrap();
     let start_zxid = zxid_in(root.header("quorate-zxid"));
-    let sse_events = tokio::spawn(watch_sse(addresses.clone(), start_zxid));
-    let grpc_events = tokio::spawn(watch_grpc(addresses.clone(), start_zxid));
+    let sse_events = tokio::spawn(watch_sse(server.rest(), start_zxid));
+    let grpc_events = tokio::spawn(watch_grpc(server.grpc().await, start_zxid));
 
     let (plan, expected, changes) = plan_changes(&mut random);
     let completed = Arc::new(AtomicUsize::new(0));
     let workers: Vec<_> = plan
         .into_iter()
         .enumerate()
-        .map(|(number, work)| tokio::spawn(run_worker(number, work, addresses.clone(), Arc::clone(&completed))))
+        .map(|(number, work)| tokio::spawn(run_worker(number, work, server.rest(), Arc::clone(&completed))))
         .collect();
     for kill in 1..=KILLS {
-        while completed.load(Ordering::SeqCst) < changes * kill / (KILLS + 1) {
-            assert!(!workers.iter().all(tokio::task::JoinHandle::is_finished), "the workers have failed");
-            tokio::time::sleep(Duration::from_millis(5)).await;
+        while let before = completed.load(Ordering::SeqCst)
+            && before < changes * kill / (KILLS + 1)
+        {
+            wait::until("the next change", async || completed.load(Ordering::SeqCst) > before).await;
         }
         server.kill();
         server.restart();
-        publisher.update(&server);
     }
     for worker in workers {
         worker.await.unwrap();
     }
     server.rest().put(&format!("/v1/znodes{LAST}"), "").await.unwrap();
     let watching = async { (sse_events.await.unwrap(), grpc_events.await.unwrap()) };
-    let watched = tokio::time::timeout(LAST_EVENT_MAX, watching).await;
-    let (sse_events, grpc_events) = watched.expect("both watches report the last znode in time");
+    let (sse_events, grpc_events) = wait::on("the last znode in both watches", watching).await;
 
     compare_tree(&server, &expected).await;
     check_history("server-sent events", &sse_events, &expected, changes);
@@ -193,8 +191,8 @@ fn find_files(count: usize) -> Vec<(String, PathBuf)> {
 
 /// Makes the changes of one worker, in order. A request without a response is sent again with the same idempotency key,
 /// so the server applies it once.
-async fn run_worker(number: usize, work: Work, addresses: CurrentAddresses, completed: Arc<AtomicUsize>) {
-    let mut client = RetryingClient { address: addresses.http(), rest: RestClient::new(&addresses.http()), addresses };
+async fn run_worker(number: usize, work: Work, rest: RestClient, completed: Arc<AtomicUsize>) {
+    let client = RetryingClient(rest);
     for (path, changes) in work {
         for (step, change) in changes.into_iter().enumerate() {
             let key = format!("{number}-{step}-{path}");
@@ -210,28 +208,20 @@ async fn run_worker(number: usize, work: Work, addresses: CurrentAddresses, comp
 }
 
 /// An HTTP client that retries until the request succeeds.
-struct RetryingClient {
-    address: String,
-    rest: RestClient,
-    addresses: CurrentAddresses,
-}
+struct RetryingClient(RestClient);
 
 impl RetryingClient {
-    async fn send(&mut self, method: Method, target: &str, key: &str, body: Bytes) {
+    async fn send(&self, method: Method, target: &str, key: &str, body: Bytes) {
         // Idempotency keys have at most 255 bytes, paths can be longer.
         let key = if key.len() > 200 { format!("{}{:x}", &key[..8], fnv_hash(key)) } else { escape(key) };
         loop {
             let headers = [("idempotency-key", key.as_str())];
-            match self.rest.send(method.clone(), target, &headers, body.clone()).await {
+            match self.0.send(method.clone(), target, &headers, body.clone()).await {
                 Ok(response) if response.status.is_success() => return,
                 Ok(response) => assert_eq!(response.status, 503, "{method} {target}: {:?}", response.body),
                 Err(_) => {}
             }
             tokio::time::sleep(RETRY_DELAY).await;
-            if self.addresses.http() != self.address {
-                self.address = self.addresses.http();
-                self.rest = RestClient::new(&self.address);
-            }
         }
     }
 }
@@ -241,11 +231,10 @@ fn fnv_hash(text: &str) -> u64 {
 }
 
 /// Watches through server-sent events until the event of `LAST`. After an interruption, reconnects as a browser does.
-async fn watch_sse(addresses: CurrentAddresses, start_zxid: u64) -> Vec<WatchedEvent> {
+async fn watch_sse(rest: RestClient, start_zxid: u64) -> Vec<WatchedEvent> {
     let mut history = Vec::new();
     let mut id = String::new();
     loop {
-        let rest = RestClient::new(&addresses.http());
         let target = format!("/v1/watch?path={}&recursive=true&data=true&from={start_zxid:#x}", escape(TOP));
         let Ok(mut events) = rest.events(&target, Some(&id)).await else {
             tokio::time::sleep(RETRY_DELAY).await;
@@ -265,11 +254,11 @@ async fn watch_sse(addresses: CurrentAddresses, start_zxid: u64) -> Vec<WatchedE
 }
 
 /// Watches through gRPC until the event of `LAST`. After an interruption, resumes after the last received event.
-async fn watch_grpc(addresses: CurrentAddresses, start_zxid: u64) -> Vec<WatchedEvent> {
+async fn watch_grpc(channel: Channel, start_zxid: u64) -> Vec<WatchedEvent> {
     let mut history: Vec<WatchedEvent> = Vec::new();
     let mut position = (start_zxid, None);
     loop {
-        let mut watches = WatchServiceClient::new(addresses.grpc().await).max_decoding_message_size(64 << 20);
+        let mut watches = WatchServiceClient::new(channel.clone()).max_decoding_message_size(64 << 20);
         let watch = v1::WatchCreate {
             watch_id: 1,
             path: TOP.to_owned(),

@@ -1,12 +1,9 @@
 //! With a raised `zookeeper_message_bytes` (`jute.maxbuffer`), the gRPC and HTTP APIs also accept longer data.
 
-use std::time::Duration;
-
 use quorate_client::Client;
 use quorate_jute::{Reader, ReplyHeader, Request};
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Gateway, Server, ServerOptions};
-use tokio::time::{sleep, timeout};
+use quorate_tests::harness::{Gateway, Server, ServerOptions, WAIT_MAX};
 
 /// More than the body limit of a gateway whose servers have the usual limits.
 const DATA_BYTES: usize = 3_000_000;
@@ -16,7 +13,7 @@ async fn grpc_and_http_accept_longer_data() {
     let arguments = ["--zookeeper-message-bytes", "4MiB"].map(str::to_owned).to_vec();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let gateway = Gateway::start(&[server.address("grpc")], &[]);
-    let client = Client::builder().addresses([server.address("grpc")]).build();
+    let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
     let data = |letter: u8| vec![letter; DATA_BYTES];
 
     client.set("/client", data(b'a')).upsert().await.unwrap();
@@ -46,11 +43,5 @@ async fn log_names_the_limit_that_a_request_exceeds() {
     connection.flush().await.unwrap();
     let reply = connection.message().await.unwrap().unwrap();
     assert_eq!(ReplyHeader::decode(&mut Reader::new(&reply)).unwrap().error, -8);
-    // A thread of its own writes the log.
-    let is_logged = async {
-        while !server.log().contains("request exceeds a limit") {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(Duration::from_secs(20), is_logged).await.unwrap();
+    server.wait_for_log("request exceeds a limit").await;
 }

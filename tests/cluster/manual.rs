@@ -9,12 +9,11 @@ use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{enter_own_network, is_in_own_network, remove_settings, replace_file, server_binary};
+use quorate_tests::harness::{
+    enter_own_network, is_in_own_network, remove_settings, replace_file, server_binary, wait, wait_for_exit,
+};
 use regex::{Captures, Regex};
-
-const WAIT_MAX: Duration = Duration::from_secs(90);
 
 /// Commands that stay in their terminal.
 const KEEP_RUNNING: [&str; 5] = ["quorate serve", "quorate dev-cluster", "curl -sN", "greeter.py", "reporter.py"];
@@ -68,7 +67,9 @@ impl Reader {
                 ("text", drawing) if !drawing.is_ascii() => {}
                 ("text", printed) => {
                     let expected = pattern(printed);
-                    wait_for(printed, || self.running.iter().any(|terminal| expected.is_match(&terminal.text())));
+                    wait::until_blocking(printed, || {
+                        self.running.iter().any(|terminal| expected.is_match(&terminal.text()))
+                    });
                 }
                 ("console", steps) => {
                     for step in format!("\n{steps}").split("\n$ ").skip(1) {
@@ -89,7 +90,7 @@ impl Reader {
             self.setup += &format!("{command}\n");
         } else if is_one_of(&KEEP_RUNNING) {
             let (terminal, expected) = (self.open(&command), pattern(printed));
-            wait_for(&command, || expected.is_match(&terminal.text()));
+            wait::until_blocking(&command, || expected.is_match(&terminal.text()));
             let text = terminal.text();
             let real = expected.captures(&text).unwrap();
             let pids = pid.find_iter(printed).zip(real.iter().skip(1).flatten());
@@ -97,10 +98,9 @@ impl Reader {
             self.running.push(terminal);
         } else {
             let whole = Regex::new(&format!(r"\A{}\s*\z", pattern(printed))).unwrap();
-            wait_for(&command, || {
+            wait::until_blocking(&command, || {
                 let mut terminal = self.open(&command);
-                wait_for(&command, || terminal.shell.try_wait().unwrap().is_some());
-                let is_as_printed = terminal.shell.wait().unwrap().success() && whole.is_match(&terminal.text());
+                let is_as_printed = wait_for_exit(&mut terminal.shell).success() && whole.is_match(&terminal.text());
                 assert!(is_as_printed || is_one_of(&LOOK), "{command}:\n{}", terminal.text());
                 is_as_printed
             });
@@ -110,8 +110,7 @@ impl Reader {
     /// Runs commands that have to succeed, with any output.
     fn run_once(&self, commands: &str) {
         let mut terminal = self.open(commands);
-        wait_for(commands, || terminal.shell.try_wait().unwrap().is_some());
-        assert!(terminal.shell.wait().unwrap().success(), "{}", terminal.text());
+        assert!(wait_for_exit(&mut terminal.shell).success(), "{}", terminal.text());
     }
 
     fn open(&self, command: &str) -> Terminal {
@@ -131,14 +130,6 @@ fn pattern(printed: &str) -> Regex {
     let dots = Regex::new(r"\s*\.\.\.\s*").unwrap();
     let parts: Vec<String> = dots.split(printed.trim_end()).map(regex::escape).collect();
     Regex::new(&Regex::new(PID).unwrap().replace_all(&parts.join("(?s:.*?)"), r"(\d+)")).unwrap()
-}
-
-fn wait_for(what: &str, mut has_happened: impl FnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_MAX;
-    while !has_happened() {
-        assert!(Instant::now() < deadline, "this is not as printed: {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
 }
 
 #[test]

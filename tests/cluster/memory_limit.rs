@@ -1,17 +1,12 @@
 //! The memory limit: writes that need more memory are refused before the system kills the process.
 
-use std::time::{Duration, Instant};
-
 use http::Method;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, RestClient, Server, ServerOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, RestClient, Server, ServerOptions, wait};
 
 const DATA_BYTES: usize = 100_000;
 
 /// A limit with enough memory for some dozens of znodes.
 const LIMIT: [&str; 2] = ["--memory-limit", "8MiB"];
-
-/// Time limit for the server's next measurement of its memory. Servers measure it several times per second.
-const MEASURED_MAX: Duration = Duration::from_secs(10);
 
 /// Creates znodes until the server refuses one. Returns the number of created znodes, and the error message.
 async fn fill(rest: &RestClient) -> (usize, String) {
@@ -50,11 +45,8 @@ async fn memory_limit_refuses_writes_until_znodes_are_deleted() {
         assert!(deleted.status.is_success(), "{deleted:?}");
     }
     // The server refuses new znodes until its next measurement.
-    let deadline = Instant::now() + MEASURED_MAX;
-    while !rest.put("/v1/znodes/0", vec![b'x'; DATA_BYTES]).await.unwrap().status.is_success() {
-        assert!(Instant::now() < deadline, "after the deletes, new znodes are still refused");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let is_accepted = async || rest.put("/v1/znodes/0", vec![b'x'; DATA_BYTES]).await.unwrap().status.is_success();
+    wait::until("room for a new znode", is_accepted).await;
     let (created_again, _) = fill(&rest).await;
     assert!(created_again > created / 4, "{created} znodes fit at first, only {created_again} after the deletes");
 }

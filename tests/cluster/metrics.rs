@@ -3,15 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use http::Method;
 use quorate_client::Client;
-use quorate_tests::harness::{Ensemble, Gateway, RestClient};
+use quorate_tests::harness::{Ensemble, Gateway, RestClient, WAIT_MAX, wait};
 
 use super::auth_files::AuthFiles;
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// This metric exists only with TLS. The tests in `tls` check it.
 const CERTIFICATE_EXPIRY: &str = "quorate_certificate_expiry_timestamp_seconds";
@@ -57,18 +54,15 @@ async fn metrics_with_tenant() -> Metrics {
     let files = AuthFiles::create();
     let server = files.start_server();
     let token = files.mint("--subject operator --scope cluster:read,cluster:admin");
-    let client = Client::builder().addresses([server.address("grpc")]).token(token.as_str()).build();
+    let client =
+        Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).token(token.as_str()).build();
     client.create_tenant("shop").await.unwrap();
     let (rest, authorization) = (server.rest(), format!("Bearer {token}"));
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    wait::until("metrics of the tenant", async || {
         let metrics = exposed_metrics(&rest, &[("authorization", &authorization)]).await;
-        if metrics.contains_key("quorate_tenant_znodes") {
-            return metrics;
-        }
-        assert!(Instant::now() < deadline, "the server has no metrics of its tenant");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        metrics.contains_key("quorate_tenant_znodes").then_some(metrics)
+    })
+    .await
 }
 
 #[tokio::test]

@@ -5,17 +5,16 @@ use std::net::SocketAddr;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
 
 use http::{Method, StatusCode};
 use quorate_client::Client;
-use quorate_tests::harness::{CertificateAuthority, RestClient, Server, ServerOptions, free_address, send_signal};
+use quorate_tests::harness::{
+    CertificateAuthority, RestClient, Server, ServerOptions, WAIT_MAX, free_address, send_signal, wait,
+};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::process::Command;
-
-const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Number of idle connections of one client: more than the health listener accepts from all clients.
 const IDLE_CONNECTIONS: usize = 30;
@@ -107,14 +106,10 @@ impl ServiceManager {
 
     /// Receives reports until one contains this text.
     fn wait_for(&self, text: &str) {
-        let (began, mut buffer) = (Instant::now(), [0; 4_096]);
-        loop {
-            let length = self.socket.recv(&mut buffer).unwrap_or_else(|error| panic!("no report {text:?}: {error}"));
-            if String::from_utf8_lossy(&buffer[..length]).contains(text) {
-                return;
-            }
-            assert!(began.elapsed() < WAIT_MAX, "no report {text:?}");
-        }
+        let mut buffer = [0; 4_096];
+        wait::until_blocking(&format!("the report {text:?}"), || {
+            self.socket.recv(&mut buffer).is_ok_and(|length| String::from_utf8_lossy(&buffer[..length]).contains(text))
+        });
     }
 }
 
@@ -139,11 +134,7 @@ fn service_manager_knows_the_state_of_the_server() {
 /// Sends SIGHUP to a server, which must continue to serve requests.
 async fn check_hangup(mut server: Server) {
     send_signal(server.pid(), "HUP");
-    let began = Instant::now();
-    while !server.log().contains("SIGHUP ignored") {
-        assert!(server.is_alive() && began.elapsed() < WAIT_MAX, "{}", server.log());
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    server.wait_for_log("SIGHUP ignored").await;
     assert_eq!(server.rest().get("/livez").await.unwrap().status, StatusCode::OK);
     server.stop();
 }

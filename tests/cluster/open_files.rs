@@ -4,17 +4,13 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{RestClient, Server, ServerOptions};
+use quorate_tests::harness::{RestClient, Server, ServerOptions, strict, wait};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
 /// Size of a write: ten fill a log segment. A busy log opens the next segment after four batches, so it notices a lack of
 /// descriptors before it needs one. A write that was accepted before that would wait, and time out.
 const DATA_BYTES: usize = 100_000;
-
-/// Maximum time until the server accepts writes and connections after descriptors were freed. The log checks for free
-/// descriptors five times a second.
-const ACCEPTED_AFTER_MAX: Duration = Duration::from_secs(5);
 
 /// Starts a server with these limits of open files, `soft:hard`.
 fn start_server(limits: &str) -> Server {
@@ -47,24 +43,22 @@ async fn idle_connections_leave_descriptors_for_the_log() {
         idle.push(TcpStream::connect(server.address(api)).await.unwrap());
     }
     let mut refused = TcpStream::connect(server.address("grpc")).await.unwrap();
-    let end = tokio::time::timeout(Duration::from_secs(10), refused.read(&mut [0; 64])).await;
-    assert!(matches!(end, Ok(Ok(0) | Err(_))), "a connection above the limit is not closed: {end:?}");
+    let end = wait::on("the end of a connection", refused.read(&mut [0; 64])).await;
+    assert!(matches!(end, Ok(0) | Err(_)), "a connection above the limit is not closed: {end:?}");
     for number in 0..100 {
         assert_eq!(write(&rest, number).await, Ok(()), "{}", server.log());
     }
     assert!(server.is_alive() && !server.log().contains("accept failed"), "{}", server.log());
-    let logged = server.log().matches("connection refused: too many open files: raise the limit").count();
+    let refusal = "connection refused: too many open files: raise the limit";
+    server.wait_for_log(refusal).await;
+    let logged = server.log().matches(refusal).count();
     assert!((1..=6).contains(&logged), "about one line for each API: {}", server.log());
     drop(idle);
-    let began = Instant::now();
-    while server.rest().get("/livez").await.is_err() {
-        assert!(began.elapsed() < ACCEPTED_AFTER_MAX, "the server refuses new connections although others were closed");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until("room for a connection", async || server.rest().get("/livez").await).await;
 }
 
 #[tokio::test]
-async fn log_without_a_free_descriptor_refuses_writes_until_there_is_one() {
+async fn strict_log_without_a_free_descriptor_refuses_writes_until_there_is_one() {
     let mut server = start_server("256:256");
     let rest = server.rest();
     write(&rest, 0).await.unwrap();
@@ -87,10 +81,9 @@ async fn log_without_a_free_descriptor_refuses_writes_until_there_is_one() {
     assert!(rest.get("/v1/znodes/0").await.unwrap().status.is_success(), "reads fail while writes are refused");
     set_limit("256");
     let began = Instant::now();
-    while write(&rest, accepted).await.is_err() {
-        assert!(began.elapsed() < ACCEPTED_AFTER_MAX, "{}", server.log());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until("an accepted write", async || write(&rest, accepted).await).await;
+    // The log checks for free descriptors five times a second.
+    strict::at_most("refusals with free descriptors", began.elapsed(), Duration::from_secs(1));
     server.kill();
     server.restart();
     assert!(server.rest().get("/v1/znodes/0").await.unwrap().status.is_success());

@@ -3,19 +3,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use quorate_client::{Client, Member, MemberAddress, MemberSpec, MemberState, Membership, Reason};
 use quorate_jute::{Acl, Reader, ReplyHeader, Request};
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Server, ServerOptions, free_address};
+use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, free_address, wait};
 
 use super::WRITE_PAUSE;
-
-/// Maximum time to wait for a condition.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Number of founding members of the ensemble.
 const FOUNDERS: usize = 3;
@@ -34,12 +28,8 @@ impl GrowingEnsemble {
         for _ in 0..FOUNDERS {
             ensemble.start_next(&["--initialize"]);
         }
-        let began = Instant::now();
         for index in 0..FOUNDERS {
-            while !ensemble.client(index).status().await.unwrap().serving {
-                assert!(began.elapsed() < WAIT_MAX, "no leader");
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
+            wait::until("a leader", async || ensemble.client(index).status().await.unwrap().serving).await;
         }
         ensemble
     }
@@ -81,16 +71,13 @@ impl GrowingEnsemble {
         is_wanted: impl Fn(&Member) -> bool,
     ) -> quorate_client::Members {
         let client = self.client(index);
-        let began = Instant::now();
-        loop {
+        wait::until("the state of the members", async || {
             let members = client.members().await.unwrap();
             let found = |id: &u32| members.members.iter().find(|member| member.server_id == *id);
-            if members.leader_id != 0 && ids.iter().all(|id| found(id).is_some_and(&is_wanted)) {
-                return members;
-            }
-            assert!(began.elapsed() < WAIT_MAX, "{members:#?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+            let are_wanted = ids.iter().all(|id| found(id).is_some_and(&is_wanted));
+            if members.leader_id != 0 && are_wanted { Ok(members) } else { Err(members) }
+        })
+        .await
     }
 
     /// Waits until `/zookeeper/config` on a server lists exactly these voters. The version in its data is the mzxid of
@@ -99,16 +86,13 @@ impl GrowingEnsemble {
         let server = |id: &usize| format!("server.{id}={}:0:participant\n", self.peers[id - 1]);
         let expected: String = ids.iter().map(server).collect();
         let client = self.client(index);
-        let began = Instant::now();
-        loop {
+        let stat = wait::until(&expected, async || {
             let found = client.get("/zookeeper/config").await.unwrap();
             let text = String::from_utf8(found.data.unwrap_or_default().to_vec()).unwrap();
-            if text == format!("{expected}version={:x}", found.stat.mzxid) {
-                return assert_eq!((found.stat.version, found.stat.aversion), (-1, -1));
-            }
-            assert!(began.elapsed() < WAIT_MAX, "{text} instead of {expected}");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+            if text == format!("{expected}version={:x}", found.stat.mzxid) { Ok(found.stat) } else { Err(text) }
+        })
+        .await;
+        assert_eq!((stat.version, stat.aversion), (-1, -1));
     }
 }
 
@@ -187,19 +171,16 @@ async fn ensemble_grows_and_shrinks_without_failed_writes() {
         client.sync().await.unwrap();
         assert_eq!(client.count_descendants("/written").await.unwrap().count, count);
     }
-    let began = Instant::now();
-    loop {
+    let found = wait::until("the same zxid at all servers", async || {
         let mut found = Vec::new();
         for client in &clients {
             let digest = client.digest().await.unwrap();
             found.push((digest.zxid, digest.digest));
         }
-        if found.iter().all(|(zxid, _)| *zxid == found[0].0) {
-            assert!(found.iter().all(|(_, digest)| *digest == found[0].1), "{found:?}");
-            break;
-        }
-        assert!(began.elapsed() < WAIT_MAX, "the servers have different zxids: {found:?}");
-    }
+        if found.iter().all(|(zxid, _)| *zxid == found[0].0) { Ok(found) } else { Err(found) }
+    })
+    .await;
+    assert!(found.iter().all(|(_, digest)| *digest == found[0].1), "{found:?}");
 }
 
 #[tokio::test]
@@ -208,17 +189,13 @@ async fn unreachable_servers_are_reported_without_a_leader() {
     ensemble.servers[0].kill();
     ensemble.servers[1].kill();
     let client = ensemble.client(2);
-    let began = Instant::now();
-    let members = loop {
+    let expected = [MemberState::Unreachable, MemberState::Unreachable, MemberState::Looking];
+    let members = wait::until("the loss of both servers", async || {
         let members = client.members().await.unwrap();
-        if members.leader_id == 0 {
-            break members;
-        }
-        assert!(began.elapsed() < WAIT_MAX, "{members:?}");
-        tokio::time::sleep(POLL_INTERVAL).await;
-    };
-    let states: Vec<MemberState> = members.members.iter().map(|member| member.state).collect();
-    assert_eq!(states, [MemberState::Unreachable, MemberState::Unreachable, MemberState::Looking]);
+        let is_alone = members.leader_id == 0 && members.members.iter().map(|member| member.state).eq(expected);
+        if is_alone { Ok(members) } else { Err(members) }
+    })
+    .await;
     assert_eq!(members.told_by_id, 3);
     let document = ensemble.servers[2].rest().get("/v1/cluster").await.unwrap().json();
     assert_eq!(
@@ -239,7 +216,7 @@ async fn zookeeper_client_needs_only_the_right_to_write() {
     let arguments = arguments.into_iter().map(str::to_owned).collect();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let address = server.address("zookeeper").parse().unwrap();
-    let connect = async || Connection::connect(address, &Connection::new_session(10_000)).await.unwrap().0;
+    let connect = async || Connection::connect(address, &Connection::new_session(40_000)).await.unwrap().0;
     // Returns the error and the body of the reply.
     let call = async |client: &mut Connection, request: Request<'_>| {
         client.push(1, &request);

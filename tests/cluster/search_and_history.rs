@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::TryStreamExt as _;
 use quorate_client::{Client, EventKind, Reason};
 use quorate_storage::sim::Rng;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, WAIT_MAX};
 
 fn client(server: &Server) -> Client {
-    Client::builder().addresses([server.address("grpc")]).build()
+    Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build()
 }
 
 #[tokio::test]

@@ -1,20 +1,20 @@
 //! Server starts that could lose data or fail: a standalone server becomes a member of an ensemble, a server id is
 //! wrong, founders are missing, an address is in use, the data directory was renamed, or a signal arrives.
 
+use std::io::{BufRead as _, BufReader, read_to_string};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use quorate_tests::harness::{
-    Faults, FileKinds, RestClient, Server, ServerOptions, free_address, is_running, quorate_command, send_signal,
+    Faults, FileKinds, RestClient, Server, ServerOptions, free_address, quorate_command, send_signal, wait,
+    wait_for_exit,
 };
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::http_session::HttpSession;
-
-const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// The configuration of three servers of one ensemble, each with its own data directory.
 pub(super) struct Configuration {
@@ -57,16 +57,12 @@ pub(super) async fn wait_for_response(
     target: &str,
     is_expected: impl Fn(u16, &str) -> bool,
 ) -> String {
-    let began = Instant::now();
-    loop {
+    wait::until(target, async || {
         let response = rest.get(target).await.unwrap();
         let body = String::from_utf8_lossy(&response.body).into_owned();
-        if is_expected(response.status.as_u16(), &body) {
-            return body;
-        }
-        assert!(began.elapsed() < WAIT_MAX, "{target}: {} {body}", response.status);
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        if is_expected(response.status.as_u16(), &body) { Ok(body) } else { Err(response) }
+    })
+    .await
 }
 
 pub(super) async fn put(server: &Server, path: &str, data: &'static str) {
@@ -80,21 +76,36 @@ pub(super) fn count_voters(body: &str) -> usize {
     document["members"].as_array().map_or(0, |members| members.iter().filter(is_voter).count())
 }
 
+/// A server whose start is the subject of a test. Killed when dropped.
+struct StartingServer(Child);
+
+impl StartingServer {
+    fn spawn(command: &mut Command) -> StartingServer {
+        StartingServer(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
+    }
+
+    fn output(mut self) -> Output {
+        let status = wait_for_exit(&mut self.0);
+        let stdout = read_to_string(self.0.stdout.take().unwrap()).unwrap().into_bytes();
+        let stderr = read_to_string(self.0.stderr.take().unwrap()).unwrap().into_bytes();
+        Output { status, stdout, stderr }
+    }
+}
+
+impl Drop for StartingServer {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 /// Runs a server that must fail to start.
 pub(super) fn run_failing_server(data_dir: &Path, arguments: &[&str]) -> Output {
     let mut command = quorate_command();
     command.arg("serve").arg("--data-dir").arg(data_dir);
     let ports = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--zookeeper", "127.0.0.1:0"];
-    command.args(ports).args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let (mut server, began) = (command.spawn().unwrap(), Instant::now());
-    while is_running(server.id()) && began.elapsed() < WAIT_MAX {
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    let has_ended = !is_running(server.id());
-    // Has no effect on a process that has ended.
-    server.kill().unwrap();
-    let output = server.wait_with_output().unwrap();
-    assert!(has_ended && !output.status.success(), "{output:?}");
+    let output = StartingServer::spawn(command.args(ports).args(arguments)).output();
+    assert!(!output.status.success(), "{output:?}");
     output
 }
 
@@ -109,8 +120,9 @@ async fn standalone_server_becomes_member_of_an_ensemble() {
 
     // The new servers start first, and must not found an empty ensemble.
     let (first, third) = (configuration.start_member(1, "new-1", &[]), configuration.start_member(3, "new-3", &[]));
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(first.rest().get("/readyz").await.unwrap().status, 503);
+    let lacks_only_second =
+        |status: u16, body: &str| status == 503 && body.contains("server 2 (") && !body.contains("server 3");
+    wait_for_response(&first.rest(), "/readyz", lacks_only_second).await;
     let mut second = configuration.start_member(2, "old", &[]);
     let has_three_voters = |_: u16, body: &str| count_voters(body) == 3;
     wait_for_response(&second.rest(), "/v1/cluster/members", has_three_voters).await;
@@ -178,9 +190,12 @@ async fn missing_founder_is_reported_and_initialize_starts_without_it() {
     let body = String::from_utf8_lossy(&refused.body);
     assert!(refused.status == 503 && body.contains(&missing), "{body}");
     let grpc = first.address("grpc");
-    let output = quorate_command().args(["--server", grpc, "--timeout", "2s", "set", "/a", "1"]).output();
-    let error = String::from_utf8(output.unwrap().stderr).unwrap();
-    assert!(error.contains(&missing) && error.contains("--initialize"), "{error}");
+    // A command whose timeout passes before the first refusal cannot know the reason.
+    wait::until_blocking("the reason in the error of a command", || {
+        let output = quorate_command().args(["--server", grpc, "--timeout", "2s", "set", "/a", "1"]).output();
+        let error = String::from_utf8(output.unwrap().stderr).unwrap();
+        if error.contains(&missing) && error.contains("--initialize") { Ok(()) } else { Err(error) }
+    });
 
     first.stop();
     second.stop();
@@ -192,18 +207,19 @@ async fn missing_founder_is_reported_and_initialize_starts_without_it() {
     wait_for_response(&third.rest(), "/v1/znodes/a", |status, body| status == 200 && body == "1").await;
 }
 
-#[tokio::test]
-async fn unavailable_addresses_are_retried() {
-    let in_use = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = in_use.local_addr().unwrap().to_string();
-    let freeing = std::thread::spawn(move || {
-        std::thread::sleep(Duration::from_millis(1_500));
-        drop(in_use);
-    });
-    let arguments = ["--zookeeper", &address].map(str::to_owned).to_vec();
-    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
-    assert_eq!(server.address("zookeeper"), address);
-    freeing.join().unwrap();
+#[test]
+fn unavailable_addresses_are_retried() {
+    let (address, home) = (free_address().to_string(), tempfile::tempdir().unwrap());
+    let in_use = TcpListener::bind(&address).unwrap();
+    let mut command = quorate_command();
+    command.args(["serve", "--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--zookeeper", &address]);
+    command.args(["--bind-retries", "120", "--print-addresses", "json", "--data-dir"]).arg(home.path().join("data"));
+    let mut server = StartingServer::spawn(&mut command);
+    let mut log = BufReader::new(server.0.stderr.take().unwrap()).lines();
+    assert!(log.any(|line| line.unwrap().contains("trying again")));
+    drop(in_use);
+    let addresses = BufReader::new(server.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    assert!(addresses.contains(&format!("\"{address}\"")), "{addresses}");
 
     let home = tempfile::tempdir().unwrap();
     let began = Instant::now();
@@ -250,18 +266,9 @@ fn signal_stops_a_server_during_the_recovery() {
     let mut command = quorate_command();
     command.args(["serve", "--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--zookeeper", "127.0.0.1:0"]);
     command.arg("--data-dir").arg(home.path().join("data")).envs(faults.environment());
-    let mut server = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let wait_until = |condition: &dyn Fn() -> bool| {
-        let began = Instant::now();
-        while !condition() && began.elapsed() < WAIT_MAX {
-            std::thread::sleep(Duration::from_millis(5));
-        }
-    };
-    wait_until(&|| faults.counts().hung > 0);
-    send_signal(server.id(), "TERM");
-    wait_until(&|| !is_running(server.id()));
-    // Has no effect on a process that has ended.
-    server.kill().unwrap();
-    let output = server.wait_with_output().unwrap();
-    assert!(output.status.success() && faults.counts().hung > 0, "{output:?}");
+    let server = StartingServer::spawn(&mut command);
+    wait::until_blocking("the recovery to hang", || faults.counts().hung > 0);
+    send_signal(server.0.id(), "TERM");
+    let output = server.output();
+    assert!(output.status.success(), "{output:?}");
 }

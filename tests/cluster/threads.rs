@@ -1,13 +1,11 @@
 //! API threads: connections are spread over them, and clients on different threads see one order.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use quorate_client::{Access, Client, Reason, TenantLimits};
 use quorate_jute::response::NOTIFICATION_XID;
 use quorate_jute::{Reader, ReplyHeader, Request};
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, quorate_command};
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, WAIT_MAX, quorate_command};
 
 use super::auth_files::AuthFiles;
 
@@ -22,7 +20,7 @@ fn start(files: Option<&AuthFiles>) -> Server {
 }
 
 fn builder(server: &Server) -> quorate_client::Builder {
-    Client::builder().addresses([server.address("grpc")])
+    Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX)
 }
 
 async fn connect(server: &Server) -> Connection {
@@ -153,7 +151,7 @@ async fn stopping_server_tells_the_clients_of_all_threads_the_truth() {
             if (number, count) == (0, 50) {
                 server.terminate();
             }
-            if let Err(error) = client.create(format!("/{number}-{count}"), "").timeout(Duration::from_secs(60)).await {
+            if let Err(error) = client.create(format!("/{number}-{count}"), "").await {
                 return (count, error);
             }
         }

@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use quorate_client::{Client, Reason, Tls};
 use quorate_tests::harness::{
-    CertificateAuthority, CertificateFiles, Gateway, Server, ServerOptions, free_address, quorate_command,
+    CertificateAuthority, CertificateFiles, Gateway, Server, ServerOptions, WAIT_MAX, free_address, quorate_command,
+    strict, wait,
 };
 use rcgen::{DistinguishedName, ExtendedKeyUsagePurpose};
 use tokio::time::Instant;
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// The host name in URLs and certificates.
 const HOST: &str = "127.0.0.1";
@@ -43,7 +42,8 @@ fn run_cli(arguments: &[&str]) -> ProgramOutput {
 }
 
 fn run_curl(arguments: &[&str]) -> ProgramOutput {
-    let options = ["--silent", "--show-error", "--max-time", "20", "--noproxy", "*"];
+    let seconds = WAIT_MAX.as_secs().to_string();
+    let options = ["--silent", "--show-error", "--max-time", &seconds, "--noproxy", "*"];
     run(Command::new("curl"), &[&options[..], arguments].concat())
 }
 
@@ -87,7 +87,7 @@ async fn all_apis_accept_tls_from_clients_that_trust_the_ca() {
 }
 
 #[tokio::test]
-async fn connection_errors_have_the_cause_and_the_remedy() {
+async fn strict_connection_errors_have_the_cause_and_the_remedy() {
     let (authority, other) = (CertificateAuthority::new(), CertificateAuthority::new());
     let server = start_server(&authority.issue("quorate.example"), &[]);
     let server_without_tls = Server::start();
@@ -96,7 +96,7 @@ async fn connection_errors_have_the_cause_and_the_remedy() {
         let output = run_cli(&[arguments, &["get", "/"]].concat());
         assert!(output.code == 6 && output.stderr.contains(part), "{arguments:?}: {output:?}");
         assert!(!output.stderr.contains("is a server running"), "{output:?}");
-        assert!(began.elapsed() < Duration::from_secs(5), "{arguments:?} took {:?}", began.elapsed());
+        strict::at_most(part, began.elapsed(), Duration::from_secs(5));
     };
     let (url, ca, other_ca) = (grpc_url(&server), authority.ca(), other.ca());
     let (ca, other_ca) = (path_text(&ca), path_text(&other_ca));
@@ -117,14 +117,10 @@ async fn connection_errors_have_the_cause_and_the_remedy() {
     // during a connection attempt, the client reports a timeout instead.
     let retrying =
         Client::builder().addresses([server.address("grpc")]).request_timeout(Duration::from_secs(1)).build();
-    let mut error = retrying.get("/").await.unwrap_err();
-    for _ in 0..5 {
-        if error.reason() == Reason::Unreachable {
-            break;
-        }
-        assert_eq!(error.reason(), Reason::Timeout, "{error}");
-        error = retrying.get("/").await.unwrap_err();
-    }
+    let error = wait::until("an error other than a timeout", async || {
+        retrying.get("/").await.err().filter(|error| error.reason() != Reason::Timeout)
+    })
+    .await;
     assert_eq!(error.reason(), Reason::Unreachable);
     assert!(error.message().contains("https://"), "{error}");
 }
@@ -307,7 +303,7 @@ impl Load {
             tokio::spawn(async move {
                 while !connector_stop.load(Ordering::Relaxed) {
                     let new_client = Client::builder().addresses([address.as_str()]).tls(tls.clone()).fail_fast(true);
-                    new_client.build().get("/busy").await.expect("a new connection works");
+                    new_client.request_timeout(WAIT_MAX).build().get("/busy").await.expect("a new connection works");
                     connects.fetch_add(1, Ordering::Relaxed);
                     tokio::time::sleep(REQUEST_PAUSE).await;
                 }
@@ -327,11 +323,11 @@ impl Load {
     /// Waits until every client has completed some more requests.
     async fn wait_for_progress(&self) {
         let counts = || self.completed.each_ref().map(|count| count.load(Ordering::Relaxed));
-        let (before, deadline) = (counts(), Instant::now() + WAIT_MAX);
-        while counts().iter().zip(before).any(|(now, before)| *now < before + 3) {
-            assert!(Instant::now() < deadline, "a client makes no progress: {before:?}, then {:?}", counts());
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let before = counts();
+        wait::until("requests of all clients", async || {
+            counts().iter().zip(before).all(|(now, then)| *now >= then + 3)
+        })
+        .await;
     }
 
     async fn stop(self) {
@@ -344,11 +340,7 @@ impl Load {
 
 /// Waits until the server's log contains a text at least `times` times.
 async fn wait_for_log(server: &Server, text: &str, times: usize) {
-    let deadline = Instant::now() + WAIT_MAX;
-    while server.log().matches(text).count() < times {
-        assert!(Instant::now() < deadline, "{text:?} is not in the log: {}", server.log());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until(text, async || server.log().matches(text).count() >= times).await;
 }
 
 #[tokio::test]

@@ -1,14 +1,9 @@
 //! Traces: the spans of gateway, client and server belong to the trace in the `traceparent` of an HTTP request. The
 //! spans do not contain the request's token.
 
-use std::time::Duration;
-
-use quorate_tests::harness::{CertificateAuthority, Collector, Gateway, Server, ServerOptions, Span};
-use tokio::time::Instant;
+use quorate_tests::harness::{CertificateAuthority, Collector, Gateway, Server, ServerOptions, Span, wait};
 
 use super::auth_files::AuthFiles;
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// The trace id and the parent span id in the `traceparent` of all requests.
 const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -35,15 +30,7 @@ async fn start(files: &AuthFiles) -> (Collector, Server, Gateway) {
 
 /// Waits until the collector has `count` spans.
 async fn wait_for_spans(collector: &Collector, count: usize) -> Vec<Span> {
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
-        let spans = collector.spans();
-        if spans.len() >= count {
-            return spans;
-        }
-        assert!(Instant::now() < deadline, "expected {count} spans, got {spans:?}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait::until(&format!("{count} spans"), async || Some(collector.spans()).filter(|spans| spans.len() >= count)).await
 }
 
 /// Writes a znode, with these trace flags: `01` if the trace is sampled, or `00`.

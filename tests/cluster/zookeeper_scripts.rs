@@ -8,12 +8,9 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{free_address, quorate_command, remove_settings, send_signal, server_binary};
+use quorate_tests::harness::{free_address, quorate_command, remove_settings, send_signal, server_binary, wait};
 use tempfile::TempDir;
-
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A script in `bin/` that runs the program under test.
 fn script(name: &str) -> Command {
@@ -107,9 +104,8 @@ fn port_in_use_is_replaced_with_a_warning() {
     server.configure("admin.serverPort", &format!("admin.serverPort={}", taken_address.port()));
     assert!(server.run("start").ends_with("STARTED\n"));
     let log = fs::read_dir(server.home.path().join("logs")).unwrap().next().unwrap().unwrap();
-    let log = fs::read_to_string(log.path()).unwrap();
-    let warning = log.lines().find(|line| line.contains("WARN") && line.contains(&format!("in_use={taken_address}")));
-    assert!(warning.is_some(), "{log}");
+    let is_warning = |line: &str| line.contains("WARN") && line.contains(&format!("in_use={taken_address}"));
+    wait::until_blocking("the warning", || fs::read_to_string(log.path()).unwrap().lines().any(is_warning));
 }
 
 #[test]
@@ -291,16 +287,12 @@ impl Drop for JavaServer {
 
 /// Repeats a client command until it succeeds. Returns its result.
 fn retry(port: u16, arguments: &[&str]) -> String {
-    let began = Instant::now();
-    loop {
+    wait::until_blocking(&format!("the success of {arguments:?}"), || {
         let output = zk_cli(port, "", arguments);
         // An earlier attempt without a reply may have created the znode.
-        if output.status.success() || output.stderr.starts_with(b"Node already exists") {
-            return printed_result(&output).to_owned();
-        }
-        assert!(began.elapsed() < WAIT_MAX, "{output:?}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        let is_done = output.status.success() || output.stderr.starts_with(b"Node already exists");
+        if is_done { Ok(printed_result(&output).to_owned()) } else { Err(output) }
+    })
 }
 
 /// Servers with one `zoo.cfg` each, started through the replacement for the `java` command.
@@ -362,18 +354,14 @@ impl ZooEnsemble {
 
     /// Waits until `zkServer.sh status` shows one of these modes.
     fn wait_for_mode(&self, index: usize, modes: &[&str]) {
-        let began = Instant::now();
         let mut command = script("zkServer.sh");
         command.arg("status").arg(self.dir(index).join("zoo.cfg"));
-        loop {
+        wait::until_blocking(&format!("server {} to be one of {modes:?}", index + 1), || {
             let output = command.output().unwrap();
             let text = String::from_utf8_lossy(&output.stdout).into_owned();
-            if output.status.success() && modes.iter().any(|mode| text.trim_end().ends_with(mode)) {
-                return;
-            }
-            assert!(began.elapsed() < WAIT_MAX, "server {}: {output:?}", index + 1);
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            let has_mode = output.status.success() && modes.iter().any(|mode| text.trim_end().ends_with(mode));
+            if has_mode { Ok(()) } else { Err(output) }
+        });
     }
 }
 
@@ -384,6 +372,7 @@ fn servers_started_with_java_commands_form_an_ensemble() {
     retry(ports[0][0], &["create", "/greeting", "hello"]);
     assert_eq!(retry(ports[1][0], &["sync", "/greeting"]), "Sync is OK\n");
     assert_eq!(retry(ports[1][0], &["get", "/greeting"]), "hello\n");
+    ensemble.wait_for_mode(2, &["leader", "follower"]);
     let mut modes = [0, 1, 2].map(|index| ensemble.mode(index));
     modes.sort();
     assert_eq!(modes, ["follower", "follower", "leader"]);
@@ -408,11 +397,8 @@ fn shorter_server_list_in_most_configurations_shrinks_the_ensemble() {
 
 /// Waits until the ensemble's configuration has this number of voters.
 fn wait_for_voters(port: u16, count: usize) {
-    let began = Instant::now();
-    while retry(port, &["get", "/zookeeper/config"]).matches("server.").count() != count {
-        assert!(began.elapsed() < WAIT_MAX, "the configuration does not have {count} voters");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    let voters = || retry(port, &["get", "/zookeeper/config"]).matches("server.").count();
+    wait::until_blocking(&format!("{count} voters"), || voters() == count);
 }
 
 /// No client writes until all servers have restarted. So the last record in their logs is the configuration with the

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use http::{Request, Response};
@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 
-const WAIT_MAX: Duration = Duration::from_secs(240);
+use super::wait;
 
 /// Only this much of each line is looked at.
 const LINE_BYTES_MAX: usize = 200;
@@ -103,18 +103,21 @@ impl Crowd {
         }
     }
 
+    /// Waits for a condition. Each new subscriber or event begins a new wait, so a large crowd may take minutes.
+    ///
     /// # Panics
-    /// If the condition does not hold in time.
+    /// If the subscribers make no progress.
     pub async fn until(&self, holds: impl Fn(Tally) -> bool) -> Tally {
-        let began = Instant::now();
-        loop {
-            let tally = *self.tally.lock();
-            if holds(tally) {
-                return tally;
-            }
-            assert!(began.elapsed() < WAIT_MAX, "{} subscribers have {tally:?}", self.tasks.len());
-            sleep(Duration::from_millis(5)).await;
+        let mut tally = *self.tally.lock();
+        while !holds(tally) {
+            let progress = tally.started + tally.events;
+            tally = wait::until("the subscribers", async || {
+                let now = *self.tally.lock();
+                if holds(now) || now.started + now.events > progress { Ok(now) } else { Err(now) }
+            })
+            .await;
         }
+        tally
     }
 
     pub async fn until_started(&self) -> Tally {

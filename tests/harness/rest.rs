@@ -4,8 +4,8 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode};
 use serde_json::Value;
 
-use super::SseReader;
 use super::server::find_secret;
+use super::{SseReader, wait};
 
 /// A client of the HTTP API of one server or gateway.
 #[derive(Clone, Debug)]
@@ -63,9 +63,9 @@ impl RestClient {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let response = request.send().await?;
+        let response = wait::on(target, request.send()).await?;
         let (status, headers) = (response.status(), response.headers().clone());
-        let body = response.bytes().await?;
+        let body = wait::on(target, response.bytes()).await?;
         if !status.is_success() || target == "/metrics" {
             assert_eq!(find_secret(&body), None, "the response to {target} has a secret");
         }
@@ -111,7 +111,7 @@ impl RestClient {
         if let Some(id) = last_event_id {
             request = request.header("last-event-id", id);
         }
-        let response = request.send().await?.error_for_status()?;
+        let response = wait::on(target, request.send()).await?.error_for_status()?;
         let content_type = response.headers().get("content-type").and_then(|value| value.to_str().ok());
         let is_event_stream = content_type.is_some_and(|value| value.starts_with("text/event-stream"));
         assert!(is_event_stream, "{target}: status {}, content type {content_type:?}", response.status());

@@ -3,6 +3,8 @@
 use bytes::{Buf, BytesMut};
 use serde_json::Value;
 
+use super::wait;
+
 pub struct SseReader {
     response: reqwest::Response,
     buffer: BytesMut,
@@ -39,7 +41,7 @@ impl SseReader {
                     line => event.add_field(line),
                 }
             }
-            match self.response.chunk().await? {
+            match wait::on("a server-sent event", self.response.chunk()).await? {
                 Some(chunk) => self.buffer.extend_from_slice(&chunk),
                 None => return Ok(None),
             }

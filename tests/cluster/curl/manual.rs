@@ -1,9 +1,9 @@
 //! Runs the scripts of `docs/using/curl.md` as they are printed.
 
-use quorate_tests::harness::{Server, ServerOptions, free_address, is_running, send_signal};
+use quorate_tests::harness::{Server, is_running, send_signal, wait};
 use serde_json::{Value, json};
 
-use super::{Shell, children, eventually, expect, queue_becomes, sessions_become};
+use super::{Shell, children, expect, queue_becomes, sessions_become};
 
 const PAGE: &str = include_str!("../../../docs/using/curl.md");
 
@@ -12,12 +12,6 @@ fn scripts<const N: usize>(heading: &str) -> [&'static str; N] {
     let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let scripts = section.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
     scripts.collect::<Vec<_>>().try_into().unwrap()
-}
-
-/// Starts a server that keeps its HTTP port.
-fn restartable_server() -> Server {
-    let arguments = vec!["--http".to_owned(), free_address().to_string()];
-    Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
 }
 
 #[tokio::test]
@@ -49,17 +43,17 @@ async fn lock_takes_three_lines() {
 async fn leaders_are_elected_and_observed_in_one_line() {
     let ([elect], [observe, ask]) = (scripts("Elect a leader"), scripts("Observe the leader"));
     assert_eq!([observe, ask].map(|script| script.lines().count()), [1, 1]);
-    let mut server = restartable_server();
+    let mut server = Server::start();
     let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
     shell.define("my-scheduler", "echo $$ >$ADDRESS; exec sleep 600");
     let observer = shell.start(observe, &[]);
     let observed = async |leader: Value| {
         let last = || serde_json::from_str::<Value>(observer.output().lines().last()?).ok();
-        eventually("the observer's line", async || last().is_some_and(|it| it["holders"][0]["data"] == leader)).await;
+        wait::until("the observer's line", async || last().is_some_and(|it| it["holders"][0]["data"] == leader)).await;
     };
     let program_of = async |address: &str| {
         observed(json!(address)).await;
-        eventually("the leader's program", async || shell.read(address).ends_with('\n')).await;
+        wait::until("the leader's program", async || shell.read(address).ends_with('\n')).await;
         shell.read(address).trim().parse::<u32>().unwrap()
     };
     observed(Value::Null).await;
@@ -79,7 +73,7 @@ async fn leaders_are_elected_and_observed_in_one_line() {
 
     // An operator takes the lock away.
     expect(&rest, "DELETE /v1/znodes/leaders/cron?recursive=true", &[], 204).await;
-    eventually("the end of the program", async || !is_running(next_program)).await;
+    wait::until("the end of the program", async || !is_running(next_program)).await;
     second.succeeds().await;
     observed(Value::Null).await;
     assert_eq!(shell.run(ask).await, "");
@@ -96,7 +90,7 @@ async fn service_is_registered_in_three_lines() {
     shell.define("my-health-check", "[ $ADDRESS = a:1 ] || { [ ! -e sick ] && touch sick; }");
     let _instances = ["a:1", "b:2"].map(|address| shell.start(register, &[("ADDRESS", address)]));
     for expected in ["a:1\nb:2\n", "a:1\n"] {
-        eventually(expected, async || children(&rest, "/services/web").await == expected.lines().count()).await;
+        wait::until(expected, async || children(&rest, "/services/web").await == expected.lines().count()).await;
         assert_eq!(shell.run(discover).await, expected);
     }
 }
@@ -104,7 +98,7 @@ async fn service_is_registered_in_three_lines() {
 #[tokio::test]
 async fn configuration_is_followed_across_an_outage() {
     let [follow] = scripts("Follow configuration");
-    let mut server = restartable_server();
+    let mut server = Server::start();
     let shell = Shell::new(server.address("http"));
     shell.define("my-reload", "cp config loaded");
     let _follower = shell.start(follow, &[]);
@@ -114,7 +108,7 @@ async fn configuration_is_followed_across_an_outage() {
             server.restart();
         }
         assert!(server.rest().put("/v1/znodes/app/config?parents=true", text).await.unwrap().status.is_success());
-        eventually(text, async || shell.read("loaded") == text).await;
+        wait::until(text, async || shell.read("loaded") == text).await;
     }
 }
 
@@ -134,7 +128,7 @@ async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
         assert!(shell.start(add, &[("TASK", task)]).succeeds().await);
     }
     let _workers = [(); 2].map(|()| shell.start(work, &[]));
-    eventually("an empty queue", async || children(&rest, "/jobs").await == 0).await;
+    wait::until("an empty queue", async || children(&rest, "/jobs").await == 0).await;
     assert_eq!(shell.run("LC_ALL=C sort started").await, "@a b\nc\nfails\nfails\nloses\nloses\n");
     sessions_become(&rest, 0).await;
 }

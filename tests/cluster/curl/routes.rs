@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use http::Method;
-use quorate_tests::harness::{Gateway, RestClient, Server, send_signal};
+use quorate_tests::harness::{Gateway, RestClient, Server, send_signal, strict, wait};
 use serde_json::{Value, json};
 
-use super::{Shell, children, eventually, expect, hold_of, queue_becomes, sessions_become};
+use super::{Shell, children, expect, hold_of, queue_becomes, sessions_become};
 
 async fn send_json(rest: &RestClient, method: Method, target: &str, body: Value) -> u16 {
     rest.send(method, target, &[("content-type", "application/json")], body.to_string()).await.unwrap().status.as_u16()
@@ -79,8 +79,8 @@ pub(crate) async fn check_refusals(rest: &RestClient) {
     let acl = json!({"acl": [{"scheme": "world", "id": "anyone", "perms": "cr"}]});
     assert_eq!(send_json(rest, Method::PUT, "/v1/acls/closed", acl).await, 200);
     for (request, header, status, words) in [
-        ("POST /v1/locks/value", None, 400, "has a value"),
-        ("POST /v1/locks/closed?wait=1s", None, 403, "does not grant you DELETE"),
+        ("POST /v1/locks/value?timeout_ms=300000", None, 400, "has a value"),
+        ("POST /v1/locks/closed?wait=1s&timeout_ms=300000", None, 403, "does not grant you DELETE"),
         ("POST /v1/locks/new?wait=61s", None, 400, "wait must be at most 60 s"),
         ("POST /v1/locks/new?timeout_ms=600000", None, 400, "timeout_ms: must be at most 300000"),
         ("POST /v1/locks/new?keep_place=true", None, 400, "keep_place: needs a session"),
@@ -105,14 +105,20 @@ pub(crate) async fn check_refusals(rest: &RestClient) {
 pub(crate) async fn check_vanishing_waiter(rest: &RestClient, address: &str, header: &str) {
     let held = expect(rest, "POST /v1/locks/busy?timeout_ms=300000", &[], 201).await;
     let shell = Shell::new(address);
-    for version in ["--http1.1", "--http2-prior-knowledge"] {
-        let script = format!(r#"curl -sS {version} -H "$H" -X POST "$Q/v1/locks/busy?wait=1m&timeout_ms=300000""#);
-        let waiter = shell.start(&script, &[("H", header)]);
+    // The wait of this contender would run out before those of the killed ones.
+    let earlier = expect(rest, "POST /v1/locks/busy?wait=1m&timeout_ms=300000", &[], 201);
+    let (next, ()) = tokio::join!(earlier, async {
         queue_becomes(rest, "/busy", 1, 1).await;
-        drop(waiter);
-        queue_becomes(rest, "/busy", 1, 0).await;
-    }
-    expect(rest, "DELETE /v1/locks/busy", &hold_of(&held), 204).await;
+        for version in ["--http1.1", "--http2-prior-knowledge"] {
+            let script = format!(r#"curl -sS {version} -H "$H" -X POST "$Q/v1/locks/busy?wait=1m&timeout_ms=300000""#);
+            let waiter = shell.start(&script, &[("H", header)]);
+            queue_becomes(rest, "/busy", 1, 2).await;
+            drop(waiter);
+            queue_becomes(rest, "/busy", 1, 1).await;
+        }
+        expect(rest, "DELETE /v1/locks/busy", &hold_of(&held), 204).await;
+    });
+    expect(rest, "DELETE /v1/locks/busy", &hold_of(&next), 204).await;
     sessions_become(rest, 0).await;
 }
 
@@ -124,7 +130,7 @@ async fn failed_attempts_leave_nothing_behind() {
 }
 
 #[tokio::test]
-async fn long_poll_answers_when_the_holders_differ() {
+async fn strict_long_poll_answers_when_the_holders_differ() {
     let server = Server::start();
     let rest = server.rest();
     let poll = async |previous: &Value, wait: &str| {
@@ -137,6 +143,7 @@ async fn long_poll_answers_when_the_holders_differ() {
         assert_eq!(poll(previous, "300ms").await["next"], previous["next"]);
         assert!(started.elapsed() >= Duration::from_millis(300));
     };
+    let began = Instant::now();
     let missing = expect(&rest, "GET /v1/locks/a", &[], 200).await;
     waits_in_vain(&missing).await;
     let (taken, held) = tokio::join!(poll(&missing, "1m"), async {
@@ -150,6 +157,7 @@ async fn long_poll_answers_when_the_holders_differ() {
     assert_eq!(poll(&taken, "1m").await["holders"], json!([]));
     let held = expect(&rest, "POST /v1/locks/a", &[], 201).await;
     assert_eq!(poll(&taken, "1m").await["holders"][0]["token"], held["token"]);
+    strict::at_most("polls that may wait for a minute", began.elapsed(), Duration::from_secs(5));
 }
 
 #[tokio::test]
@@ -171,7 +179,7 @@ async fn waits_outlast_the_time_limit_and_end_at_shutdown() {
         expect(&rest, "POST /v1/locks/a?wait=1m&timeout_ms=300000", &[], 503),
         expect(&rest, "GET /v1/locks/a?wait=1m", &[], 503),
         async {
-            eventually("a heartbeat, after 10 s", async || stream.output().contains("\n\n: keep-alive\n\n")).await;
+            wait::until("a heartbeat, after 10 s", async || stream.output().contains("\n\n: keep-alive\n\n")).await;
             queue_becomes(&rest, "/a", 1, 1).await;
             send_signal(gateway.pid(), "TERM");
         },

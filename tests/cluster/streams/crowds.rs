@@ -11,10 +11,11 @@ use quorate_client::{Client, WatchKind};
 use quorate_proto::v1;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_tests::harness::{
-    Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server, ServerOptions, fill_and_replace,
+    Crowd, Ensemble, EnsembleOptions, EventStreams, RestClient, Server, ServerOptions, WAIT_MAX, fill_and_replace,
+    strict, wait,
 };
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::cluster::auth_files::AuthFiles;
 
@@ -29,7 +30,7 @@ fn start(arguments: &str) -> Server {
 }
 
 fn client(server: &Server) -> Client {
-    Client::builder().addresses([server.address("grpc")]).build()
+    Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build()
 }
 
 fn streams(server: &Server) -> EventStreams {
@@ -38,20 +39,24 @@ fn streams(server: &Server) -> EventStreams {
 
 /// Takes a lock over HTTP, and waits for it with the library's recipe.
 async fn assert_locks_work(rest: &RestClient, client: &Client) {
-    let held = rest.send(Method::POST, "/v1/locks/job?wait=1s", &[], "").await.unwrap();
+    let held = rest.send(Method::POST, "/v1/locks/job?wait=1s&timeout_ms=300000", &[], "").await.unwrap();
     assert_eq!(held.status, 201, "{held:?}");
-    let session = client.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     let lock = Lock::new(&session, "/job");
     let mut waiting = Box::pin(lock.acquire());
-    assert!(timeout(Duration::from_millis(500), &mut waiting).await.is_err());
+    let is_queued = async || rest.get("/v1/locks/job").await.unwrap().json()["waiting"] == 1;
+    tokio::select! {
+        _ = &mut waiting => panic!("the wait for a held lock has ended"),
+        () = wait::until("a waiter", is_queued) => {}
+    }
     assert_eq!(client.lock_holders("/job").await.unwrap().holders.len(), 1);
     let hold = held.json()["hold"].as_str().unwrap().to_owned();
     rest.send(Method::DELETE, "/v1/locks/job", &[("quorate-hold", &hold)], "").await.unwrap();
-    let _guard = timeout(Duration::from_secs(10), waiting).await.unwrap().unwrap();
+    let _guard = wait::on("the lock", waiting).await.unwrap();
 }
 
 #[tokio::test]
-async fn large_event_for_many_stays_within_the_memory() {
+async fn strict_large_event_for_many_stays_within_the_memory() {
     let server = start("--process-memory-limit 192MiB");
     let (client, mut crowd) = (client(&server), Crowd::default());
     let mut unread = Vec::new();
@@ -62,18 +67,19 @@ async fn large_event_for_many_stays_within_the_memory() {
     crowd.until_started().await;
     client.create("/app", vec![b'x'; 1_000_000]).await.unwrap();
     assert_eq!(crowd.until_events(1).await.resets, 0);
-    assert!(server.stats().peak_bytes < 192 << 20, "{:?}", server.stats());
-    let figures = &server.rest().get("/v1/cluster/servers").await.unwrap().json()["servers"][0]["figures"];
-    assert!(figures["memory_uses"]["subscribers"].as_u64() > Some(1 << 20), "{figures}");
+    strict::at_most("peak of memory", server.stats().peak_bytes, 192 << 20);
+    wait::until("the unread events in the figures", async || {
+        let servers = server.rest().get("/v1/cluster/servers").await.unwrap().json();
+        servers["servers"][0]["figures"]["memory_uses"]["subscribers"].as_u64() > Some(1 << 20)
+    })
+    .await;
 }
 
 #[tokio::test]
-async fn large_writes_of_many_stay_within_the_memory_of_a_full_server() {
+async fn strict_large_writes_of_many_stay_within_the_memory_of_a_full_server() {
     let server = start("--process-memory-limit 256MiB");
     assert!(fill_and_replace(&server).await > 200);
-    // The code of an unoptimized program takes several times as much as that of a release.
-    let stats = server.stats();
-    assert!(stats.peak_bytes - stats.file_bytes < 256 << 20, "{stats:?}");
+    strict::at_most("peak of memory", server.stats().peak_bytes, 256 << 20);
 }
 
 #[tokio::test]
@@ -153,9 +159,9 @@ async fn aged_subscribers_spread_and_lose_nothing() {
     let reached_third = async || {
         client.create(format!("/app/{changes}"), "").parents().await.unwrap();
         changes += 1;
-        (ensemble.server(3).rest().metric("quorate_watches").await > 0).then_some(())
+        ensemble.server(3).rest().metric("quorate_watches").await > 0
     };
-    ensemble.wait_for("watches at the third server", reached_third).await;
+    wait::until("watches at the third server", reached_third).await;
     let tally = crowd.until(|tally| tally.ended >= 20 && tally.events >= 30 * changes).await;
     assert_eq!((tally.events, tally.resets), (30 * changes, 0));
 }
@@ -171,11 +177,14 @@ async fn aged_watch_ends_after_a_bookmark_unless_a_lock_needs_its_connection() {
     };
     let (for_lock, subscription) = (watch("/job/lock-0000000001").await, watch("/app").await);
     let messages = tokio::spawn(subscription.collect::<Vec<_>>());
+    // Longer than the maximum age.
     sleep(Duration::from_millis(1_500)).await;
     assert!(!messages.is_finished());
     let zxid = client(&server).create("/other", "").await.unwrap().zxid;
     drop(for_lock);
-    let [.., Ok(last), Err(end)] = &messages.await.unwrap()[..] else { panic!("the stream ends with a status") };
+    let [.., Ok(last), Err(end)] = &wait::on("the end of the watch", messages).await.unwrap()[..] else {
+        panic!("the stream ends with a status")
+    };
     assert_eq!(last.items.last().unwrap().item, Some(v1::watch_item::Item::Progress(v1::WatchProgress { zxid })));
     assert_eq!(end.code(), tonic::Code::Unavailable);
 }

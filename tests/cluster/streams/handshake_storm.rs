@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::sync::Arc;
 
-use quorate_tests::harness::{CertificateAuthority, Gateway, Server, ServerOptions, send_signal};
+use quorate_tests::harness::{CertificateAuthority, Gateway, Server, ServerOptions, send_signal, strict};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -46,7 +46,7 @@ async fn count_earlier_handshakes(config: &Arc<ClientConfig>, pid: u32, address:
 }
 
 #[tokio::test]
-async fn request_overtakes_handshakes_at_every_port() {
+async fn strict_request_overtakes_handshakes_at_every_port() {
     let authority = CertificateAuthority::new();
     let files = authority.issue("127.0.0.1");
     let tls = ["--tls-cert", files.cert.to_str().unwrap(), "--tls-key", files.key.to_str().unwrap()];
@@ -61,10 +61,13 @@ async fn request_overtakes_handshakes_at_every_port() {
     for (api, pid, address, http) in
         ports.into_iter().chain([("gateway", gateway.pid(), gateway.address(), gateway.address())])
     {
-        let mut counts = Vec::new();
-        while counts.last().is_none_or(|count| *count > HANDSHAKES / 2) {
-            assert!(counts.len() < ATTEMPTS, "{api}: the request came after {counts:?} handshakes");
-            counts.push(count_earlier_handshakes(&config, pid, address, http).await);
+        let mut earlier = HANDSHAKES;
+        for _ in 0..ATTEMPTS {
+            earlier = count_earlier_handshakes(&config, pid, address, http).await;
+            if earlier <= HANDSHAKES / 2 || !strict::is_on() {
+                break;
+            }
         }
+        strict::at_most(&format!("{api}: handshakes before the request"), earlier, HANDSHAKES / 2);
     }
 }

@@ -18,7 +18,7 @@ async fn late_heartbeat_creates_a_znode_that_expires_again() {
         let created = rest.put("/v1/znodes/web/a?mode=ttl&ttl_ms=100&parents=true", "up").await.unwrap();
         assert_eq!(created.status, StatusCode::CREATED, "{created:?}");
         let from = created.json()["stat"]["czxid"].as_str().unwrap().to_owned();
-        let poll = get(&rest, &format!("/v1/watch?path=/web/a&wait=20s&from={from}")).await;
+        let poll = get(&rest, &format!("/v1/watch?path=/web/a&wait=60s&from={from}")).await;
         assert_eq!(poll["events"][0]["type"], "deleted", "{poll}");
     }
 }
@@ -49,14 +49,15 @@ async fn heartbeats_refresh_a_znode_and_can_be_repeated() {
 async fn long_poll_keeps_its_session_alive_only_on_request() {
     let server = Server::start();
     let rest = server.rest();
-    let opened = rest.send(Method::POST, "/v1/sessions", &[], r#"{"timeout_ms":3000}"#).await.unwrap().json();
+    let opened = rest.send(Method::POST, "/v1/sessions", &[], r#"{"timeout_ms":4000}"#).await.unwrap().json();
     let field = |name: &str| opened[name].as_str().unwrap();
     let session = [("quorate-session", field("session_id")), ("quorate-session-secret", field("secret"))];
-    rest.send(Method::POST, "/v1/znodes/a?mode=ephemeral", &session, "").await.unwrap();
+    let created = rest.send(Method::POST, "/v1/znodes/a?mode=ephemeral", &session, "").await.unwrap();
+    assert_eq!(created.status, StatusCode::CREATED, "{created:?}");
     let poll =
         async |query: &str| rest.send(Method::GET, &format!("/v1/watch?path=/a&{query}"), &session, "").await.unwrap();
     assert_eq!(poll("wait=6s&keep_session=true").await.json()["events"], json!([]));
-    assert_eq!(poll("wait=20s").await.json()["events"][0]["type"], "deleted");
+    assert_eq!(poll("wait=60s").await.json()["events"][0]["type"], "deleted");
     assert_eq!(poll("wait=6s&keep_session=true").await.reason(), "SESSION_EXPIRED");
 
     assert_eq!(poll("keep_session=true").await.status, StatusCode::BAD_REQUEST, "a stream has no end");

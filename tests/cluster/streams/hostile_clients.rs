@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use futures_util::future::join_all;
 use quorate_jute::{Create, OpCode, Request, frame};
-use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Server, ServerOptions};
+use quorate_tests::harness::{Server, ServerOptions, strict, wait};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -18,9 +17,6 @@ const READ_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Maximum response time of a normal client. The test runs on the same processors as the server.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(2);
-
-/// Maximum time until the server closes a hostile connection.
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Number of clients that never read.
 const NEVER_READING_CLIENTS: usize = 20;
@@ -48,10 +44,11 @@ struct TestServer {
 }
 
 impl TestServer {
-    async fn start() -> TestServer {
+    /// Sessions last for 2 to 20 ticks.
+    async fn start(tick_ms: &str) -> TestServer {
         let read_timeout = READ_TIMEOUT.as_millis().to_string();
         let arguments = ["--read-timeout-ms", &read_timeout, "--zookeeper-connections-per-address", "0"];
-        let arguments = arguments.map(str::to_owned).to_vec();
+        let arguments = arguments.into_iter().chain(["--zookeeper-tick-ms", tick_ms]).map(str::to_owned).collect();
         let process = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
         let address = process.address("zookeeper").parse().unwrap();
         let mut client = connect(address).await;
@@ -64,10 +61,11 @@ impl TestServer {
         TestServer { process, address }
     }
 
-    /// Sends requests as a normal client until `end` completes. Returns the longest response time, and the peak of the
+    /// Sends requests as a normal client until `end` completes. Checks its response times, and the growth of the
     /// server's memory.
-    async fn run_normal_client(&self, end: impl Future<Output = ()>) -> (Duration, u64) {
+    async fn run_normal_client(&self, end: impl Future<Output = ()>) {
         let mut client = connect(self.address).await;
+        let before = self.process.stats().resident_bytes;
         let (mut slowest, mut peak_bytes) = (Duration::ZERO, 0);
         let requests = async {
             loop {
@@ -84,12 +82,13 @@ impl TestServer {
             () = requests => {}
             () = end => {}
         }
-        (slowest, peak_bytes)
+        strict::at_most("response time of a normal client", slowest, RESPONSE_TIME_MAX);
+        strict::at_most("growth of memory", peak_bytes.saturating_sub(before), GROWTH_BYTES_MAX);
     }
 }
 
 async fn connect(address: SocketAddr) -> Connection {
-    let (connection, response) = Connection::connect(address, &Connection::new_session(30_000)).await.unwrap();
+    let (connection, response) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     assert!(response.is_some_and(|response| response.session_id != 0), "a session is refused");
     connection
 }
@@ -98,15 +97,14 @@ async fn connect(address: SocketAddr) -> Connection {
 async fn wait_for_close(mut stream: TcpStream) {
     let mut bytes = vec![0; 64 * 1024];
     let reading = async { while matches!(stream.read(&mut bytes).await, Ok(1..)) {} };
-    tokio::time::timeout(WAIT_MAX, reading).await.expect("the server does not close the connection");
+    wait::on("the end of a connection", reading).await;
 }
 
 #[tokio::test]
-async fn clients_that_never_read_are_disconnected_without_affecting_others() {
-    let server = TestServer::start().await;
-    let before = server.process.stats();
+async fn strict_clients_that_never_read_are_disconnected_without_affecting_others() {
+    let server = TestServer::start("15000").await;
     let mut requests = BytesMut::new();
-    frame::put(&mut requests, |out| Connection::new_session(30_000).encode(out));
+    frame::put(&mut requests, |out| Connection::new_session(300_000).encode(out));
     for xid in 0..REQUESTS_PER_CLIENT {
         frame::put(&mut requests, |out| {
             let request = Request::GetData { path: "/large".into(), watch: false };
@@ -117,27 +115,20 @@ async fn clients_that_never_read_are_disconnected_without_affecting_others() {
     let never_reading = join_all((0..NEVER_READING_CLIENTS).map(async |_| {
         let mut stream = TcpStream::connect(server.address).await.unwrap();
         stream.write_all(&requests).await.unwrap();
+        wait::on("the first response", stream.readable()).await.unwrap();
         stream
     }));
-    let never_reading = never_reading.await;
-    let (slowest, peak_bytes) = server.run_normal_client(tokio::time::sleep(2 * READ_TIMEOUT)).await;
-    let grown = peak_bytes.saturating_sub(before.resident_bytes);
-    assert!(slowest < RESPONSE_TIME_MAX, "other clients wait for {slowest:?}");
-    assert!(grown < GROWTH_BYTES_MAX, "{grown} bytes more for clients that do not read");
-    join_all(never_reading.into_iter().map(wait_for_close)).await;
-    report::note(&format!(
-        "ZooKeeper API: {NEVER_READING_CLIENTS} clients requested {} MB each and read nothing: the server used {} MiB \
-         more, others waited for {} ms at most",
-        REQUESTS_PER_CLIENT as usize * DATA_BYTES / 1_000_000,
-        grown >> 20,
-        slowest.as_millis()
-    ));
+    let clients = async {
+        let (streams, rest) = (never_reading.await, server.process.rest());
+        wait::until("only the normal client", async || rest.metric("quorate_connections").await == 1).await;
+        join_all(streams.into_iter().map(wait_for_close)).await;
+    };
+    server.run_normal_client(clients).await;
 }
 
 #[tokio::test]
-async fn incomplete_messages_and_silent_clients_do_not_affect_others() {
-    let server = TestServer::start().await;
-    let before = server.process.stats();
+async fn strict_incomplete_messages_and_silent_clients_do_not_affect_others() {
+    let server = TestServer::start("2000").await;
     let mut connect_request = BytesMut::new();
     frame::put(&mut connect_request, |out| Connection::new_session(4_000).encode(out));
     let incomplete = [&connect_request[..], &1_000_000_u32.to_be_bytes(), &[0; STOPPED_AFTER_BYTES]].concat();
@@ -154,16 +145,7 @@ async fn incomplete_messages_and_silent_clients_do_not_affect_others() {
         // The sessions expire, and connections without a session time out.
         join_all(clients.into_iter().map(wait_for_close)).await;
     };
-    let (slowest, peak_bytes) = server.run_normal_client(clients).await;
-    let grown = peak_bytes.saturating_sub(before.resident_bytes);
-    assert!(slowest < RESPONSE_TIME_MAX, "other clients wait for {slowest:?}");
-    assert!(grown < GROWTH_BYTES_MAX, "{grown} bytes more for messages that never end");
+    server.run_normal_client(clients).await;
     let log = server.process.log();
     assert!(!log.contains("panicked"), "{log}");
-    report::note(&format!(
-        "ZooKeeper API: {STOPPING_CLIENTS} clients stopped within a message and {SILENT_CLIENTS} sent nothing: the \
-         server used {} MiB more, others waited for {} ms at most",
-        grown >> 20,
-        slowest.as_millis()
-    ));
 }

@@ -1,13 +1,13 @@
 //! Thousands of idle streams use little memory, and end with their connections.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use quorate_proto::v1;
 use quorate_proto::v1::watch_item::Item;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_simulation::report;
-use quorate_tests::harness::{ProcessStats, Server};
+use quorate_tests::harness::{Server, strict, wait};
 
 use crate::cluster::bad_input::check_serving;
 
@@ -18,11 +18,11 @@ const STREAMS_PER_CONNECTION: usize = 100;
 const STREAM_BYTES_MAX: u64 = 32 * 1024;
 
 fn connection_count() -> usize {
-    if report::scale() > 1 { 100 } else { 30 }
+    if strict::is_on() { 100 } else { 30 }
 }
 
 #[tokio::test]
-async fn idle_streams_use_little_memory_and_get_events_at_once() {
+async fn strict_idle_streams_use_little_memory_and_get_events_at_once() {
     let server = Server::start();
     check_serving(&server).await;
     let before = server.stats();
@@ -34,17 +34,19 @@ async fn idle_streams_use_little_memory_and_get_events_at_once() {
     }
     let (during, stream_count) = (server.stats(), streams.len());
     let stream_bytes = during.resident_bytes.saturating_sub(before.resident_bytes) / stream_count as u64;
-    assert!(stream_bytes <= STREAM_BYTES_MAX, "{stream_bytes} bytes for each idle stream");
+    strict::at_most("bytes of an idle stream", stream_bytes, STREAM_BYTES_MAX);
 
     // All streams get an event.
     let changed = Instant::now();
     server.rest().put("/v1/znodes/idle", "now").await.unwrap();
-    let paths = join_all(streams.iter_mut().map(next_event)).await;
+    let paths = wait::on("the events", join_all(streams.iter_mut().map(next_event))).await;
     let took = changed.elapsed();
     assert!(paths.iter().all(|path| path == "/idle"));
     let cpu = (server.stats().cpu_micros - during.cpu_micros) / stream_count as u64;
     drop(streams);
-    let after = wait_until_closed(&server, before).await;
+    // A few other connections and files may be open.
+    wait::until("the end of the connections", async || server.stats().descriptors <= before.descriptors + 4).await;
+    let after = server.stats();
     check_serving(&server).await;
     report::note(&format!(
         "idle: {stream_count} watch streams on {} connections at {stream_bytes} bytes each, all notified within {} ms \
@@ -73,24 +75,5 @@ async fn next_event(stream: &mut Stream) -> String {
                 return events.events[0].path.clone();
             }
         }
-    }
-}
-
-/// Waits until the server has closed the connections. Returns its resource usage.
-async fn wait_until_closed(server: &Server, before: ProcessStats) -> ProcessStats {
-    let deadline = Instant::now() + Duration::from_secs(10);
-    loop {
-        let now = server.stats();
-        // A few other connections and files may be open.
-        if now.descriptors <= before.descriptors + 4 {
-            return now;
-        }
-        assert!(
-            Instant::now() < deadline,
-            "{} descriptors are open, {} before the test",
-            now.descriptors,
-            before.descriptors
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

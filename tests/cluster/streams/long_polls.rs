@@ -1,16 +1,12 @@
 //! Watches through HTTP without server-sent events: long polls miss no event between two requests, and
 //! newline-delimited JSON has the same events.
 
-use std::time::Duration;
-
 use http::{Method, StatusCode};
-use quorate_tests::harness::{RestClient, Server, ServerOptions};
+use quorate_tests::harness::{RestClient, Server, ServerOptions, wait};
 use serde_json::{Value, json};
 
 /// Number of changes during the polls.
 const CHANGES: usize = 300;
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 async fn put(rest: &RestClient, path: &str, data: usize) {
     let response = rest.put(&format!("/v1/znodes{path}"), data.to_string()).await.unwrap();
@@ -19,7 +15,7 @@ async fn put(rest: &RestClient, path: &str, data: usize) {
 
 /// Polls once. Returns the data of each event, and the position from which the next poll continues.
 async fn poll(rest: &RestClient, from: &str) -> (Vec<String>, String) {
-    let response = rest.get(&format!("/v1/watch?path=/a&path=/b&data=true&wait=10s&from={from}")).await.unwrap();
+    let response = rest.get(&format!("/v1/watch?path=/a&path=/b&data=true&wait=60s&from={from}")).await.unwrap();
     assert_eq!(
         (response.status, response.header("content-type")),
         (StatusCode::OK, "application/json"),
@@ -37,7 +33,7 @@ async fn long_polls_get_every_event_once() {
     let rest = server.rest();
     put(&rest, "/a", 0).await;
     put(&rest, "/b", 0).await;
-    let first = rest.get("/v1/watch?path=/a&path=/b&initial=true&wait=10s").await.unwrap().json();
+    let first = rest.get("/v1/watch?path=/a&path=/b&initial=true&wait=60s").await.unwrap().json();
     assert_eq!(first["events"].as_array().map(Vec::len), Some(2), "{first}");
     let mut next = first["next"].as_str().unwrap().to_owned();
     let writer = rest.clone();
@@ -55,7 +51,7 @@ async fn long_polls_get_every_event_once() {
             poll_count += 1;
         }
     };
-    tokio::time::timeout(WAIT_MAX, polling).await.expect("all events arrive in time");
+    wait::on("all events", polling).await;
     writing.await.unwrap();
     let numbers = |wanted: fn(usize) -> bool| -> Vec<String> {
         (1..=CHANGES).filter(|change| wanted(*change)).map(|change| change.to_string()).collect()
@@ -111,7 +107,7 @@ async fn poll_can_be_resumed_if_others_fill_the_history_while_it_waits() {
     assert_eq!(resume(&before).await.status, StatusCode::GONE);
 
     let headers = [("last-event-id", before["next"].as_str().unwrap())];
-    let reset = rest.send(Method::GET, "/v1/watch?path=/quiet&wait=10s", &headers, "").await.unwrap().json();
+    let reset = rest.send(Method::GET, "/v1/watch?path=/quiet&wait=60s", &headers, "").await.unwrap().json();
     assert_eq!((&reset["events"][0]["type"], &reset["events"][1]["path"]), (&json!("reset"), &json!("/quiet")));
 }
 
@@ -120,23 +116,15 @@ async fn ndjson_stream_has_the_initial_state_and_then_changes() {
     let server = Server::start();
     let rest = server.rest();
     put(&rest, "/a", 0).await;
-    let headers = [("accept", "application/x-ndjson")];
-    let reading = tokio::spawn({
-        let rest = rest.clone();
-        async move { rest.send(Method::GET, "/v1/watch?path=/a&initial=true&data=true", &headers, "").await.unwrap() }
-    });
-    let opening = async {
-        while !String::from_utf8_lossy(&rest.get("/metrics").await.unwrap().body).contains("event_streams 1\n") {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(WAIT_MAX, opening).await.expect("the stream begins");
+    let url = format!("http://{}/v1/watch?path=/a&initial=true&data=true", server.address("http"));
+    let request = reqwest::Client::builder().no_proxy().build().unwrap().get(url);
+    // The header of the response arrives when the watch has started.
+    let response = request.header("accept", "application/x-ndjson").send().await.unwrap();
     put(&rest, "/a", 1).await;
     // When a server stops, its streams end with a complete line.
     server.terminate();
-    let response = tokio::time::timeout(WAIT_MAX, reading).await.expect("the stream ends").unwrap();
-    assert_eq!(response.header("content-type"), "application/x-ndjson");
-    let text = String::from_utf8(response.body.to_vec()).unwrap();
+    assert_eq!(response.headers()["content-type"], "application/x-ndjson");
+    let text = wait::on("the end of the stream", response.text()).await.unwrap();
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let received: Vec<Value> =
         lines.iter().filter(|line| line["path"] == "/a").map(|line| line["data"].clone()).collect();

@@ -10,12 +10,15 @@ use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::channel_reply::Result as Reply;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::{CreateMode, EventType, SessionState};
-use quorate_tests::harness::{Ensemble, Server};
+use quorate_tests::harness::{Ensemble, Server, wait};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
-use crate::cluster::grpc_client::{GrpcClient, WAIT_MAX, Watcher, reason, with_session};
+use crate::cluster::grpc_client::{GrpcClient, Watcher, reason, with_session};
+
+/// The timeout of the sessions that expire.
+const SHORT_TIMEOUT_MS: u32 = 5_000;
 
 /// A Channel to which the client attaches a session.
 struct AttachedChannel {
@@ -46,8 +49,8 @@ impl AttachedChannel {
     /// Returns the next item; `None` at the end of the Channel.
     async fn item(&mut self) -> Result<Option<Item>, Status> {
         while self.items.is_empty() {
-            let message = tokio::time::timeout(WAIT_MAX, self.responses.message()).await;
-            let Some(message) = message.expect("no message in time")? else { return Ok(None) };
+            let message = wait::on("a message of the Channel", self.responses.message()).await;
+            let Some(message) = message? else { return Ok(None) };
             self.items.extend(message.items.into_iter().filter_map(|item| item.item));
         }
         Ok(self.items.pop_front())
@@ -96,7 +99,7 @@ impl AttachedChannel {
 #[tokio::test]
 async fn second_channel_takes_over_the_session_and_its_ephemerals() {
     let mut server = Server::start();
-    let session = GrpcClient::connect(&server).await.open_session(30_000).await;
+    let session = GrpcClient::connect(&server).await.open_session(300_000).await;
     let mut first = AttachedChannel::attach(&server, &session).await;
     first.create_ephemeral("/first").await;
     let mut second = AttachedChannel::attach(&server, &session).await;
@@ -123,7 +126,7 @@ async fn second_channel_takes_over_the_session_and_its_ephemerals() {
 async fn wrong_secret_is_refused() {
     let server = Server::start();
     let mut client = GrpcClient::connect(&server).await;
-    let session = client.open_session(30_000).await;
+    let session = client.open_session(300_000).await;
     let mut owner = AttachedChannel::attach(&server, &session).await;
     let mut secret = session.secret.to_vec();
     secret[15] ^= 1;
@@ -154,8 +157,8 @@ async fn wrong_secret_is_refused() {
 async fn session_without_keepalives_expires() {
     let server = Server::start();
     let mut client = GrpcClient::connect(&server).await;
-    let session = client.open_session(1_000).await;
     let mut watcher = Watcher::recursive(&server, "/", None).await;
+    let session = client.open_session(SHORT_TIMEOUT_MS).await;
     let mut channel = AttachedChannel::attach(&server, &session).await;
     let began = Instant::now();
     channel.create_ephemeral("/lease").await;
@@ -163,7 +166,7 @@ async fn session_without_keepalives_expires() {
     // An idle Channel does not keep the session alive.
     channel.check_end(SessionState::Expired).await;
     let elapsed = began.elapsed();
-    assert!(elapsed >= Duration::from_millis(1_000), "expired after {elapsed:?}");
+    assert!(elapsed >= Duration::from_millis(SHORT_TIMEOUT_MS.into()), "expired after {elapsed:?}");
     assert_eq!(watcher.events().await, [(EventType::Deleted, "/lease".to_owned())]);
 
     let expired = "SESSION_EXPIRED";
@@ -185,10 +188,9 @@ async fn every_server_reports_why_a_session_has_ended() {
     for id in ensemble.ids() {
         let server = ensemble.server(id);
         let mut client = GrpcClient::connect(server).await;
-        let closed = client.open_session(30_000).await;
+        let closed = client.open_session(300_000).await;
         let closed_channel = AttachedChannel::attach(server, &closed).await;
-        // This session is attached at once, because it expires after a second.
-        let expired = client.open_session(1_000).await;
+        let expired = client.open_session(SHORT_TIMEOUT_MS).await;
         channels.push((AttachedChannel::attach(server, &expired).await, SessionState::Expired));
         client.sessions.close(v1::CloseRequest { session: Some(closed) }).await.unwrap();
         channels.push((closed_channel, SessionState::Closed));

@@ -69,7 +69,7 @@ async fn check_channel(server: &Server) {
         timeout_ms: 0,
         operation: Some(operation(step)),
     });
-    let attach = Some(GrpcClient::connect(server).await.open_session(30_000).await);
+    let attach = Some(GrpcClient::connect(server).await.open_session(300_000).await);
     let requests = stream::iter([v1::ChannelRequest { attach, operations: operations.collect(), token: None }]);
     let mut sessions = SessionServiceClient::new(server.grpc().await).max_decoding_message_size(usize::MAX);
     let responses = sessions.channel(requests.chain(stream::pending())).await.unwrap().into_inner();

@@ -50,7 +50,7 @@ impl Sender {
 async fn request_id_window_survives_a_kill() {
     let mut server = Server::start();
     let mut grpc = GrpcClient::connect(&server).await;
-    let session = grpc.open_session(60_000).await;
+    let session = grpc.open_session(300_000).await;
     let in_session = v1::RequestOptions { session: Some(session), ..v1::RequestOptions::default() };
     let senders = [
         Sender { options: in_session, client_id: vec![], parent: "/session" },

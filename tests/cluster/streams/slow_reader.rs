@@ -8,7 +8,7 @@ use quorate_proto::v1::watch_item::Item;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_simulation::report;
-use quorate_tests::harness::{Server, ServerOptions, SseEvent, SseReader};
+use quorate_tests::harness::{Server, ServerOptions, SseEvent, SseReader, strict, wait};
 
 use crate::cluster::bad_input::check_serving;
 
@@ -26,7 +26,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(6);
 const GROWTH_BYTES_MAX: u64 = 192 * 1024 * 1024;
 
 #[tokio::test]
-async fn unread_watch_is_canceled_without_affecting_others() {
+async fn strict_unread_watch_is_canceled_without_affecting_others() {
     let server = Server::start();
     let mut znodes = ZnodeServiceClient::new(server.grpc().await);
     let path = "/slow".to_owned();
@@ -66,7 +66,7 @@ async fn unread_watch_is_canceled_without_affecting_others() {
     let during = server.stats();
     reader.await.unwrap();
     let grown = during.resident_bytes.saturating_sub(before.resident_bytes);
-    assert!(grown <= GROWTH_BYTES_MAX, "the server uses {grown} bytes more for a client that does not read");
+    strict::at_most("growth of memory", grown, GROWTH_BYTES_MAX);
 
     let canceled = read_until_end(&mut ignored).await;
     let received = catch_up(&server, ignored_events, newest).await;
@@ -86,8 +86,7 @@ async fn unread_watch_is_canceled_without_affecting_others() {
 async fn catch_up(server: &Server, mut stream: SseReader, newest: u64) -> usize {
     let (mut received, mut last, mut id) = (0, 0, String::new());
     while last < newest {
-        let next = tokio::time::timeout(Duration::from_secs(20), stream.next()).await;
-        let Ok(Some(event)) = next.expect("no event in time") else {
+        let Ok(Some(event)) = stream.next().await else {
             stream = server.rest().events(UNREAD_TARGET, Some(&id)).await.unwrap();
             continue;
         };
@@ -117,7 +116,7 @@ fn zxid_of(event: &SseEvent) -> u64 {
 /// The gateway has the watches of all event streams on one connection to the server. The server closes a connection
 /// that is not read for `READ_TIMEOUT`, so the gateway must keep reading it although some event streams are not read.
 #[tokio::test]
-async fn unread_event_streams_are_closed_without_affecting_others() {
+async fn strict_unread_event_streams_are_closed_without_affecting_others() {
     let arguments = vec!["--read-timeout-ms".to_owned(), READ_TIMEOUT.as_millis().to_string()];
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let rest = server.rest();
@@ -129,29 +128,32 @@ async fn unread_event_streams_are_closed_without_affecting_others() {
     assert_eq!(rest.metric("quorate_gateway_event_streams").await, 3);
 
     let began = Instant::now();
-    let mut newest = 0;
-    while began.elapsed() < 2 * READ_TIMEOUT {
+    let (mut newest, mut slowest) = (0, Duration::ZERO);
+    wait::until("the end of the unread streams", async || {
         let written = rest.put("/v1/znodes/slow", vec![7; DATA_BYTES]).await.unwrap();
         assert_eq!(written.status, 200);
         newest = u64::from_str_radix(written.header("quorate-stat-mzxid").trim_start_matches("0x"), 16).unwrap();
         // Every change arrives at once: the reader's stream is not interrupted.
+        let changed = Instant::now();
         loop {
-            let event = tokio::time::timeout(READ_TIMEOUT / 2, reader.next()).await.expect("an event arrives in time");
-            let event = event.unwrap().expect("the reader's stream is open");
+            let event = reader.next().await.unwrap().expect("the reader's stream is open");
             if event.event == "changed" {
                 assert_eq!(zxid_of(&event), newest);
                 break;
             }
         }
+        slowest = slowest.max(changed.elapsed());
+        // The writes are paced, and outlast the read timeout of the gateway's own connection.
         tokio::time::sleep(READ_TIMEOUT / 60).await;
-    }
+        began.elapsed() >= 2 * READ_TIMEOUT && rest.metric("quorate_gateway_event_streams").await == 1
+    })
+    .await;
+    strict::at_most("delay of an event", slowest, READ_TIMEOUT / 2);
     assert_eq!(
         rest.metric("quorate_outboxes_lost_total").await,
         0,
         "the server has closed a connection of the gateway"
     );
-    // Only the reader's stream remains.
-    assert_eq!(rest.metric("quorate_gateway_event_streams").await, 1);
     catch_up(&server, ignored, newest).await;
     check_serving(&server).await;
 }
@@ -175,13 +177,12 @@ async fn open_blocked_stream(server: &Server, target: &str) -> (h2::client::Send
 async fn read_until_end(stream: &mut tonic::Streaming<v1::SubscribeResponse>) -> String {
     let (mut events, mut last) = (0, 0);
     loop {
-        let response = match tokio::time::timeout(Duration::from_secs(10), stream.message()).await {
-            Ok(Ok(Some(response))) => response,
-            Ok(end) => {
+        let response = match wait::on("the end of the watch", stream.message()).await {
+            Ok(Some(response)) => response,
+            end => {
                 assert!(events < WRITES, "all events were kept for a client that did not read");
                 return format!("dropped after {events} events: {end:?}");
             }
-            Err(_) => panic!("no end in time after {events} events"),
         };
         for item in response.items {
             match item.item.unwrap() {

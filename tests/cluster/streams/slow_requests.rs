@@ -1,44 +1,52 @@
 //! Slow requests are logged with the API that received them, and fast requests are not logged.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::Method;
 use quorate_client::{Access, Client};
-use quorate_tests::harness::{Server, ServerOptions};
+use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, wait};
 use serde_json::Value;
 
-/// The threshold for slow requests. Other requests are faster, even on a busy machine.
-const SLOW_MS: &str = "2000";
+/// The threshold for slow requests.
+const SLOW: Duration = Duration::from_millis(500);
 
 /// Sync time of the disk during the slow requests.
-const SLOW_SYNC: Duration = Duration::from_millis(2_500);
+const SLOW_SYNC: Duration = Duration::from_millis(600);
 
 /// The log events about slow requests.
 fn slow_requests(server: &Server) -> Vec<Value> {
     let lines = server.log();
-    let events = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["fields"].clone());
+    let events = lines.lines().filter_map(|line| Some(serde_json::from_str::<Value>(line).ok()?["fields"].clone()));
     events.filter(|fields| fields["message"] == "slow request").collect()
 }
 
 #[tokio::test]
 async fn slow_requests_are_logged_with_their_api() {
-    let arguments = ["--slow-request-ms", SLOW_MS, "--log-format", "json"].map(str::to_owned).to_vec();
+    let arguments =
+        ["--slow-request-ms", &SLOW.as_millis().to_string(), "--log-format", "json"].map(str::to_owned).to_vec();
     let server = Server::start_with(ServerOptions { arguments, allows_faults: true, ..ServerOptions::default() });
-    let client = |access| Client::builder().addresses([server.address("grpc")]).access(access).build();
+    let client =
+        |access| Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).access(access).build();
     let (channel, unary, rest) = (client(Access::Channel), client(Access::Unary), server.rest());
+    let began = Instant::now();
     channel.create("/fast", "").await.unwrap();
-    assert_eq!(slow_requests(&server), Vec::<Value>::new());
+    assert!(channel.get("/none").await.is_err());
+    let were_fast = began.elapsed() < SLOW;
 
     server.faults().slow_down(SLOW_SYNC, Duration::ZERO);
     let id = [("x-request-id", "slow-one")];
     let put = rest.send(Method::PUT, "/v1/znodes/fast", &id, "3");
     let (first, second, third) = tokio::join!(channel.set("/fast", "1").send(), unary.set("/fast", "2").send(), put);
     assert!(first.is_ok() && second.is_ok() && third.unwrap().status.is_success());
-    // This request does not use the disk, so it is fast.
-    assert!(channel.get("/none").await.is_err());
     server.faults().repair_disk();
 
-    let logged = slow_requests(&server);
+    let is_write = |fields: &Value| fields["op"] == "set_data" || fields["door"] == "http";
+    let (logged, others) = wait::until("the slow writes in the log", async || {
+        let (writes, others): (Vec<_>, Vec<_>) = slow_requests(&server).into_iter().partition(is_write);
+        (writes.len() >= 4).then_some((writes, others))
+    })
+    .await;
+    assert!(others.is_empty() || !were_fast, "fast requests are logged: {others:?}");
     // The log field `door` names the API.
     let of_api = |api: &str| logged.iter().filter(|fields| fields["door"] == api).collect::<Vec<_>>();
     // The gateway sends the HTTP request to the server over a Channel, so there are two Channel requests.

@@ -1,8 +1,6 @@
 //! Clients that send thousands of small HTTP/2 frames without waiting keep their connections. grpc-go sends each
 //! message in a frame of its own.
 
-use std::time::Duration;
-
 use bytes::{Buf, Bytes, BytesMut};
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{Ping, PingPong, SendStream};
@@ -11,13 +9,11 @@ use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::watch_item::Item;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use tokio::net::TcpStream;
 
 /// The limit of watches on one stream.
 const MESSAGES: usize = 10_000;
-
-const WAIT_MAX: Duration = Duration::from_secs(60);
 
 struct FrameClient {
     requests: SendRequest<Bytes>,
@@ -80,7 +76,7 @@ async fn check_stream<Q: Message, R: Message + Default>(
     let mut body = response.await.unwrap_or_else(|error| panic!("{method}: {error}")).into_body();
     let (mut received, mut answers) = (BytesMut::new(), 0);
     while answers < MESSAGES {
-        let data = tokio::time::timeout(WAIT_MAX, body.data()).await.unwrap().expect("the stream is open");
+        let data = wait::on(method, body.data()).await.expect("the stream is open");
         let data = data.unwrap_or_else(|error| panic!("{method}: {error}"));
         body.flow_control().release_capacity(data.len()).unwrap();
         received.extend_from_slice(&data);
@@ -112,7 +108,7 @@ async fn streams_take_ten_thousand_messages_at_once() {
     };
     check_stream(&server, "SessionService/Channel", get, |response: v1::ChannelResponse| response.items.len()).await;
 
-    let opened = SessionServiceClient::new(server.grpc().await).open(v1::OpenRequest { timeout_ms: 30_000 }).await;
+    let opened = SessionServiceClient::new(server.grpc().await).open(v1::OpenRequest { timeout_ms: 300_000 }).await;
     let v1::OpenResponse { session_id, secret, .. } = opened.unwrap().into_inner();
     let keep_alive = |number| {
         let session = (number == 1).then(|| v1::SessionCredential { session_id, secret: secret.clone() });

@@ -1,19 +1,13 @@
 //! Writes with an unknown outcome: each API reports that they may have been applied, so clients must not repeat them
 //! automatically. A write that was certainly not applied can be repeated.
 
-use std::time::Duration;
-
 use http::Method;
 use quorate_jute::Request;
 use quorate_proto::v1;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Ensemble, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, wait};
 use tonic_types::StatusExt as _;
 use v1::znode_service_client::ZnodeServiceClient;
-
-/// Longer than the time for which a leader without a quorum continues, plus the time for which a server waits for a new
-/// leader.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates a znode through gRPC. Returns `maybe_applied` from the error, and whether there is a retry hint.
 async fn create_by_grpc(server: &Server) -> (String, bool) {
@@ -23,7 +17,7 @@ async fn create_by_grpc(server: &Server) -> (String, bool) {
         ..Default::default()
     };
     let mut znodes = ZnodeServiceClient::new(server.grpc().await);
-    let refused = tokio::time::timeout(RESPONSE_TIMEOUT, znodes.create(request)).await.unwrap().unwrap_err();
+    let refused = wait::on("a refusal", znodes.create(request)).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused:?}");
     let details = refused.get_error_details();
     (details.error_info().unwrap().metadata["maybe_applied"].clone(), details.retry_info().is_some())
@@ -32,8 +26,7 @@ async fn create_by_grpc(server: &Server) -> (String, bool) {
 /// Creates a znode through HTTP. Returns `maybe_applied` from the error, and whether there is a retry hint.
 async fn create_by_http(server: &Server, headers: &[(&str, &str)]) -> (bool, bool) {
     let rest = server.rest();
-    let created = rest.send(Method::POST, "/v1/znodes/job-?mode=sequential", headers, "");
-    let refused = tokio::time::timeout(RESPONSE_TIMEOUT, created).await.unwrap().unwrap();
+    let refused = rest.send(Method::POST, "/v1/znodes/job-?mode=sequential", headers, "").await.unwrap();
     assert_eq!(refused.status, 503, "{refused:?}");
     let problem = refused.json();
     let has_hint = !refused.header("retry-after").is_empty();
@@ -46,13 +39,15 @@ async fn create_by_http(server: &Server, headers: &[(&str, &str)]) -> (bool, boo
 async fn set_by_zookeeper(client: &mut Connection) {
     client.push(1, &Request::SetData { path: "/zookeeper/quota".into(), data: None, version: -1 });
     client.flush().await.unwrap();
-    let closed = tokio::time::timeout(RESPONSE_TIMEOUT, client.message()).await.unwrap();
+    let closed = wait::on("the end of the connection", client.message()).await;
     assert!(matches!(closed, Ok(None) | Err(_)), "{closed:?}");
 }
 
 #[tokio::test]
 async fn only_repeatable_writes_get_a_retry_hint() {
-    let ensemble = Ensemble::start();
+    // The leader gives up after the writes have arrived, and before their deadlines.
+    let arguments = ["--sync-limit-ms", "4000"].map(str::to_owned).to_vec();
+    let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });
     let servers: Vec<u8> = ensemble.ids().collect();
     ensemble.wait_until_serving(&servers).await;
     let leader = ensemble.leader().await;

@@ -4,13 +4,12 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::v1::AcquireRequest;
 use quorate_proto::v1::lock_service_client::LockServiceClient;
-use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, enter_own_network};
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, enter_own_network, strict, wait};
 use socket2::{SockFilter, SockRef};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::timeout;
+use tokio::time::sleep;
 
 use crate::cluster::locks::{Caller, LOCK, one_call};
 
@@ -34,15 +33,12 @@ fn vanish(stream: &TcpStream) {
     SockRef::from(stream).attach_filter(&[SockFilter::new(0x06, 0, 0, 0)]).unwrap();
 }
 
-async fn wait_for_metric(rest: &RestClient, name: &str, expected: u64, deadline: Instant) {
-    while rest.metric(name).await != expected {
-        assert!(Instant::now() < deadline, "{name} is {}, not {expected}", rest.metric(name).await);
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+async fn wait_for_metric(rest: &RestClient, name: &str, expected: u64) {
+    wait::until(&format!("{name} to be {expected}"), async || rest.metric(name).await == expected).await;
 }
 
 #[tokio::test]
-async fn server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
+async fn strict_server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let arguments = ["--read-timeout-ms", "3000", "--zookeeper-tick-ms", "10000"].map(str::to_owned).to_vec();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
@@ -59,15 +55,16 @@ async fn server_closes_connections_of_vanished_hosts_and_keeps_idle_ones() {
     let (_idle, vanishing, rest) = (open_all().await, open_all().await, server.rest());
     assert_eq!((rest.metric(EVENT_STREAMS).await, rest.metric("quorate_connections").await), (2, 4));
     vanishing.iter().for_each(vanish);
-    // Before the first ping of the gRPC API.
-    let deadline = Instant::now() + Duration::from_secs(25);
-    wait_for_metric(&rest, EVENT_STREAMS, 1, deadline).await;
-    wait_for_metric(&rest, "quorate_connections", 2, deadline).await;
+    let vanished = Instant::now();
+    wait_for_metric(&rest, EVENT_STREAMS, 1).await;
+    wait_for_metric(&rest, "quorate_connections", 2).await;
+    // The interval of heartbeats, and the shortest limit of silence. The first ping of the gRPC API is later.
+    strict::at_most("connections of vanished hosts", vanished.elapsed(), Duration::from_secs(10 + 5));
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long loads"]
-async fn streams_of_vanished_hosts_end_within_about_a_minute() {
+#[ignore = "needs an idle machine: tests/run --long strict"]
+async fn strict_streams_of_vanished_hosts_end_within_a_minute() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let server = Server::start();
     let gateway = Gateway::start(&[server.address("grpc")], &[]);
@@ -75,13 +72,13 @@ async fn streams_of_vanished_hosts_end_within_about_a_minute() {
     streams.iter().for_each(vanish);
     let vanished = Instant::now();
     for rest in [server.rest(), gateway.rest()] {
-        wait_for_metric(&rest, EVENT_STREAMS, 0, vanished + Duration::from_secs(75)).await;
+        wait_for_metric(&rest, EVENT_STREAMS, 0).await;
     }
-    report::note(&format!("event streams of vanished hosts ended after {} s", vanished.elapsed().as_secs()));
+    strict::at_most("event streams of vanished hosts", vanished.elapsed(), Duration::from_secs(60));
 }
 
 #[tokio::test]
-async fn wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answers() {
+async fn strict_wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answers() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let server = Server::start();
     let (caller, gateway) = (Caller::at(&server), Gateway::start(&[server.address("grpc")], &[]));
@@ -101,14 +98,17 @@ async fn wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answers() {
     );
     let (mut near, mut far) =
         (relay.accept().await.unwrap().0, TcpStream::connect(server.address("grpc")).await.unwrap());
-    timeout(Duration::from_secs(5), copy_bidirectional(&mut near, &mut far)).await.unwrap_err();
-    caller.wait_for_length(5).await;
+    let outlast_sessions = async {
+        caller.wait_for_length(5).await;
+        sleep(Duration::from_secs(5)).await;
+        caller.wait_for_length(5).await;
+    };
+    tokio::select! {
+        end = copy_bidirectional(&mut near, &mut far) => panic!("the connection has ended: {end:?}"),
+        () = outlast_sessions => {}
+    }
     streams[1..].iter().chain([&far]).for_each(vanish);
     let vanished = Instant::now();
     caller.wait_for_length(2).await;
-    report::note(&format!(
-        "bare calls with sessions of 4 s have left the queue {:.1?} after their host",
-        vanished.elapsed()
-    ));
-    assert!(vanished.elapsed() < Duration::from_secs(4 + 1 + 15));
+    strict::at_most("waiters of vanished hosts", vanished.elapsed(), Duration::from_secs(4 + 1 + 15));
 }

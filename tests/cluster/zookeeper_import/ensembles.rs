@@ -1,15 +1,11 @@
 //! Ensembles whose servers start with imported data.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, wait};
 
 use super::files::ZooKeeperFiles;
 use super::import;
-
-/// Maximum time until a server detects that its data differs from the leader's, and exits.
-const EXIT_MAX: Duration = Duration::from_secs(30);
 
 /// Imports ZooKeeper's files for one server of an ensemble, without the last `missing` records of the log.
 fn prepare(dir: &Path, server: u8, files: &ZooKeeperFiles, missing: usize) {
@@ -81,14 +77,7 @@ async fn server_exits_if_its_data_differs_from_the_leaders_at_the_same_zxid() {
     }
     let mut ensemble = start_ensemble(home.path());
     // At least one server has other data than the first leader, and exits.
-    let began = Instant::now();
-    let ended = loop {
-        if let Some(ended) = (1..=3).find(|server| !ensemble.is_alive(*server)) {
-            break ended;
-        }
-        assert!(began.elapsed() < EXIT_MAX, "no server exits");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    };
+    let ended = wait::until("the exit of a server", async || (1..=3).find(|server| !ensemble.is_alive(*server))).await;
     let log = ensemble.server(ended).log();
     assert!(log.contains("histories of this server and the leader differ"), "{log}");
     for server in 1..=3 {

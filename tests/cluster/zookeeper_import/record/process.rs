@@ -5,14 +5,10 @@ use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::free_address;
+use quorate_tests::harness::{free_address, wait};
 
 use crate::session::Session;
-
-/// Maximum time until a started server serves.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct ZooKeeper {
     child: Child,
@@ -45,13 +41,10 @@ impl ZooKeeper {
             .stderr(output)
             .spawn()?;
         let mut server = ZooKeeper { child, address };
-        let deadline = Instant::now() + START_TIMEOUT;
-        while Session::open(address, None).and_then(|mut session| session.close()).is_err() {
-            if server.child.try_wait()?.is_some() || Instant::now() > deadline {
-                return Err(format!("ZooKeeper does not start: {}", fs::read_to_string(&log)?).into());
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        wait::until_blocking("ZooKeeper to serve", || {
+            assert!(matches!(server.child.try_wait(), Ok(None)), "ZooKeeper has ended: {:?}", fs::read_to_string(&log));
+            Session::open(address, None).and_then(|mut session| session.close())
+        });
         Ok(server)
     }
 
