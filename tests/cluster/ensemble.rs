@@ -24,41 +24,43 @@ mod wiped_disks;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::{Client, Consistency, Error};
-use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Wan};
-
-/// Maximum time to wait for a condition.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(20);
+use quorate_client::{Client, Consistency, Error, MemberState};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, Wan, wait};
 
 /// Maximum time without writes after a failure on a LAN.
 pub(super) const RESUMPTION_MAX: Duration = Duration::from_secs(3);
 
-/// Whether tests of slow links and partitions try all their cases, and expect an idle machine.
-pub(super) fn is_long_run() -> bool {
-    report::scale() > 1
+/// Starts three voters for a test whose subject is silence. A busy machine may cause elections among them.
+fn start_impatient() -> Ensemble {
+    Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() })
 }
 
-/// The time by which a busy machine may exceed a limit.
-pub(crate) fn tolerance() -> Duration {
-    Duration::from_secs(if is_long_run() { 0 } else { 10 })
-}
-
-/// Options for three servers on these hosts. Small segments of the log spare the disk, and are purged sooner.
+/// Options for three impatient servers on these hosts. Small segments of the log spare the disk, and are purged sooner.
 fn options_on(wan: &Arc<Wan>) -> EnsembleOptions {
     let arguments = ["--segment-bytes", "1MiB"].map(str::to_owned).to_vec();
-    EnsembleOptions { wan: Some(Arc::clone(wan)), arguments, ..EnsembleOptions::default() }
+    EnsembleOptions { wan: Some(Arc::clone(wan)), arguments, is_impatient: true, ..EnsembleOptions::default() }
 }
 
 /// A client of these servers, which prefers the first server.
 pub(super) fn client(ensemble: &Ensemble, servers: &[u8]) -> Client {
-    ensemble.client(servers).build()
+    ensemble.client(servers).request_timeout(WAIT_MAX).build()
 }
 
 /// Reads the text of a znode with linearizable consistency.
 pub(super) async fn read(client: &Client, path: &str) -> Result<String, Error> {
     let znode = client.get(path).consistency(Consistency::Linearizable).await?;
     Ok(String::from_utf8(znode.data.unwrap_or_default().to_vec()).unwrap())
+}
+
+/// Cuts a follower off, and waits until the leader has dropped it. Until then, the leader keeps the txns that it lacks.
+async fn drop_follower(ensemble: &Ensemble, leader: u8, follower: u8) {
+    ensemble.network().isolate(follower);
+    ensemble.network().reset(leader, follower);
+    let is_dropped = async || {
+        let mut members = ensemble.fetch_status(leader).await.members.into_iter();
+        members.any(|member| member.server_id == u32::from(follower) && member.state == MemberState::Unreachable)
+    };
+    wait::until("the leader to drop the follower", is_dropped).await;
 }
 
 /// Takes more snapshots than a server keeps, so that it purges the log before them.

@@ -1,32 +1,19 @@
 //! `Ensemble`: several server processes that form an ensemble, with a network between them that can fail.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
 use quorate_client::{Builder, Client, MemberAddress, MemberSpec, Membership, Role, Status};
-use tokio::net::TcpStream;
-use tokio::time::Instant;
 
-use super::{NameServer, Network, Server, ServerOptions, Wan};
+use super::{NameServer, Network, Server, ServerOptions, Wan, free_address, wait};
 
-/// Port for the other servers on the hosts of a [`Wan`].
+/// Ports on the hosts of a [`Wan`].
+const HTTP_PORT: u16 = 7180;
+const GRPC_PORT: u16 = 7181;
 const PEER_PORT: u16 = 7182;
-
-/// Interval at which a condition is checked at first. It grows with the wait.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-/// Timeout of a status request.
-const STATUS_TIMEOUT: Duration = Duration::from_millis(250);
-
-/// The same on a [`Wan`], where no test pauses a server, and many ensembles share the processors.
-const WAN_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Number of log lines of each server that are shown when a wait times out.
-const LOG_LINES_MAX: usize = 40;
 
 /// Options of a new ensemble.
 #[derive(Clone, Debug)]
@@ -51,8 +38,8 @@ pub struct EnsembleOptions {
     pub wan: Option<Arc<Wan>>,
     /// Whether the servers on a `wan` know each other by the names of a [`NameServer`].
     pub uses_names: bool,
-    /// Maximum time to wait for a condition.
-    pub wait_max: Duration,
+    /// See [`ServerOptions::is_impatient`].
+    pub is_impatient: bool,
 }
 
 /// Several server processes that form an ensemble. All are killed when it is dropped.
@@ -60,13 +47,10 @@ pub struct Ensemble {
     // Servers must be dropped before the network, so that they do not log failed connections.
     servers: BTreeMap<u8, Server>,
     network: Network,
-    grpc_addresses: GrpcAddresses,
+    /// Includes the spares, so that a client can know them before they join.
+    grpc_addresses: BTreeMap<u8, SocketAddr>,
     options: EnsembleOptions,
 }
-
-/// The current gRPC address of each running server, by the fixed address that clients are configured with.
-#[derive(Clone, Debug, Default)]
-struct GrpcAddresses(Arc<Mutex<BTreeMap<String, String>>>);
 
 impl Default for EnsembleOptions {
     fn default() -> EnsembleOptions {
@@ -81,7 +65,7 @@ impl Default for EnsembleOptions {
             program: None,
             wan: None,
             uses_names: false,
-            wait_max: Duration::from_secs(30),
+            is_impatient: false,
         }
     }
 }
@@ -104,10 +88,14 @@ impl Ensemble {
     pub fn start_with(options: EnsembleOptions) -> Ensemble {
         let founders = options.voters + options.observers;
         let all: Vec<u8> = (1..=founders + options.spares).collect();
+        let grpc_address = |id: u8| match options.wan {
+            Some(_) => SocketAddr::from((Wan::address(id), GRPC_PORT)),
+            None => free_address(),
+        };
         let mut ensemble = Ensemble {
             servers: BTreeMap::new(),
             network: Network::between(&all),
-            grpc_addresses: GrpcAddresses::default(),
+            grpc_addresses: all.iter().map(|id| (*id, grpc_address(*id))).collect(),
             options,
         };
         (1..=founders).for_each(|id| ensemble.start_server(id));
@@ -117,11 +105,19 @@ impl Ensemble {
     fn start_server(&mut self, id: u8) {
         let arguments = self.arguments_of(id);
         let data_dir = self.options.dir.as_ref().map(|dir| dir.join(format!("server-{id}")));
-        let (allows_faults, program) = (self.options.allows_faults, self.options.program.clone());
+        let EnsembleOptions { allows_faults, is_impatient, .. } = self.options;
+        let program = self.options.program.clone();
         let wrapper = self.options.wan.as_ref().map(|wan| wan.wrapper(id)).unwrap_or_default();
-        let options = ServerOptions { program, data_dir, arguments, wrapper, allows_faults, environment: Vec::new() };
+        let options = ServerOptions {
+            program,
+            data_dir,
+            arguments,
+            wrapper,
+            allows_faults,
+            is_impatient,
+            environment: Vec::new(),
+        };
         self.servers.insert(id, Server::start_with(options));
-        self.register(id);
     }
 
     /// The ids of the current servers: all that were started, except retired ones. Some may be stopped.
@@ -168,26 +164,21 @@ impl Ensemble {
     /// Kills a server with SIGKILL.
     pub fn kill(&mut self, id: u8) {
         self.get_mut(id).kill();
-        self.unregister(id);
     }
 
     /// Stops a server with SIGTERM.
     pub fn stop(&mut self, id: u8) {
         self.get_mut(id).stop();
-        self.unregister(id);
     }
 
     /// Waits until a server exits by itself.
     pub fn wait_for_exit(&mut self, id: u8) -> ExitStatus {
-        let status = self.get_mut(id).wait_for_exit();
-        self.unregister(id);
-        status
+        self.get_mut(id).wait_for_exit()
     }
 
     /// Starts a stopped server again, with its data.
     pub fn restart(&mut self, id: u8) {
         self.get_mut(id).restart();
-        self.register(id);
     }
 
     /// Stops a server, and starts the program under test with its data.
@@ -229,19 +220,19 @@ impl Ensemble {
 
     // ---- Status ----------------------------------------------------------------------------------------------------
 
-    /// The status of a server; `None` if the server does not respond.
+    /// The status of a server; `None` if the server is stopped or paused, or does not respond.
     pub async fn status(&self, id: u8) -> Option<Status> {
-        let timeout = if self.options.wan.is_some() { WAN_STATUS_TIMEOUT } else { STATUS_TIMEOUT };
-        let client = self.client(&[id]).fail_fast(true).connect_timeout(timeout).build();
-        client.status().timeout(timeout).await.ok()
+        self.servers.get(&id).filter(|server| can_respond(server))?;
+        let client = self.client(&[id]).fail_fast(true).build();
+        client.status().await.ok()
     }
 
-    /// Requests the status of a server until the server responds. On a busy machine, a single request may time out.
+    /// Requests the status of a server until the server responds.
     ///
     /// # Panics
     /// If the server does not respond in time.
     pub async fn fetch_status(&self, id: u8) -> Status {
-        self.wait_for(&format!("the status of server {id}"), async || self.status(id).await).await
+        wait::until(&format!("the status of server {id}"), async || self.status(id).await).await
     }
 
     /// Waits for a leader, and returns its id.
@@ -259,7 +250,7 @@ impl Ensemble {
     /// # Panics
     /// If there is none in time.
     pub async fn leader_among(&self, servers: &[u8]) -> u8 {
-        self.wait_for("a leader", async || self.current_leader(servers).await).await
+        wait::until("a leader", async || self.current_leader(servers).await).await
     }
 
     /// The id of the current leader among these servers, according to their own status.
@@ -280,7 +271,7 @@ impl Ensemble {
     pub async fn wait_until_serving(&self, servers: &[u8]) {
         for id in servers {
             let serves = async || self.status(*id).await.filter(|status| status.serving);
-            self.wait_for(&format!("server {id} to serve"), serves).await;
+            wait::until(&format!("server {id} to serve"), serves).await;
         }
     }
 
@@ -290,7 +281,7 @@ impl Ensemble {
     /// # Panics
     /// If the servers do not converge in time, or two servers have different states at the same zxid.
     pub async fn wait_until_converged(&self) -> u64 {
-        self.wait_for("all servers to have the same state", async || {
+        wait::until("all servers to have the same state", async || {
             let mut states = BTreeMap::new();
             for id in self.ids() {
                 let status = self.status(id).await.filter(|status| status.serving)?;
@@ -302,38 +293,10 @@ impl Ensemble {
         .await
     }
 
-    /// Calls `poll` until it returns a value.
-    ///
-    /// # Panics
-    /// If there is no value in time. The message names `what`, and shows the status and the log of each server.
-    pub async fn wait_for<T>(&self, what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
-        let began = Instant::now();
-        loop {
-            if let Some(found) = poll().await {
-                return found;
-            }
-            if began.elapsed() > self.options.wait_max {
-                let mut statuses = Vec::new();
-                for id in self.ids() {
-                    let log = self.server(id).log();
-                    let lines: Vec<&str> = log.lines().collect();
-                    let last = lines[lines.len().saturating_sub(LOG_LINES_MAX)..].join("\n");
-                    statuses.push(format!("{id}: {:?}\n{last}", self.status(id).await));
-                }
-                panic!("timed out waiting for {what}:\n{}", statuses.join("\n"));
-            }
-            tokio::time::sleep(POLL_INTERVAL.max(began.elapsed() / 50)).await;
-        }
-    }
-
-    /// A client of these servers, in this order. The client also finds servers whose ports have changed in a restart.
+    /// A client of these servers, in this order.
     #[must_use]
     pub fn client(&self, servers: &[u8]) -> Builder {
-        let grpc_addresses = self.grpc_addresses.clone();
-        Client::builder()
-            .addresses(servers.iter().map(|id| fixed_address(*id)))
-            .in_order()
-            .connector(move |fixed| grpc_addresses.clone().connect(fixed.to_owned()))
+        Client::builder().addresses(servers.iter().map(|id| self.grpc_addresses[id].to_string())).in_order()
     }
 
     /// The specification of a server for a reconfiguration.
@@ -364,12 +327,12 @@ impl Ensemble {
             format!("{other}={}:{role}", self.peer_address(other))
         };
         let members: Vec<String> = self.network.servers().filter(is_listed).map(member).collect();
-        let (server_id, members, on_host) = (id.to_string(), members.join(","), format!("{}:0", Wan::address(id)));
-        let mut arguments = vec!["--server-id", &server_id, "--member", &members];
+        let (server_id, members, grpc) = (id.to_string(), members.join(","), self.grpc_addresses[&id].to_string());
+        let (http, peer) = (format!("{}:{HTTP_PORT}", Wan::address(id)), self.network.listen_address(id).to_string());
+        let mut arguments = vec!["--server-id", &server_id, "--member", &members, "--grpc", &grpc];
         match self.options.wan {
-            Some(_) => arguments.extend(["--grpc", &on_host, "--http", &on_host, "--insecure"]),
-            // Other servers connect through the proxy, so the server itself can listen on any port.
-            None => arguments.extend(["--peer", "127.0.0.1:0"]),
+            Some(_) => arguments.extend(["--http", &http, "--insecure"]),
+            None => arguments.extend(["--peer", &peer]),
         }
         let further = self.options.arguments.iter().chain(self.options.own_arguments.get(&id).into_iter().flatten());
         arguments.into_iter().map(str::to_owned).chain(further.cloned()).collect()
@@ -383,37 +346,10 @@ impl Ensemble {
             None => self.network.proxy_address(id).to_string(),
         }
     }
-
-    fn register(&self, id: u8) {
-        let server = self.server(id);
-        let peer = server.address("peer").parse().expect("a peer address");
-        self.network.set_address(id, Some(peer));
-        self.grpc_addresses.lock().insert(fixed_address(id), server.address("grpc").to_owned());
-    }
-
-    fn unregister(&self, id: u8) {
-        self.network.set_address(id, None);
-        self.grpc_addresses.lock().remove(&fixed_address(id));
-    }
 }
 
-impl GrpcAddresses {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
-        // A panic elsewhere leaves the map consistent.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    async fn connect(self, fixed: String) -> io::Result<TcpStream> {
-        let address = self.lock().get(&fixed).cloned();
-        let address =
-            address.ok_or_else(|| io::Error::new(io::ErrorKind::ConnectionRefused, "the server is stopped"))?;
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        Ok(stream)
-    }
-}
-
-/// The address of a server that clients are configured with. Only [`GrpcAddresses`] resolves it.
-fn fixed_address(id: u8) -> String {
-    format!("server-{id}:1")
+/// Whether the process is neither paused nor ended. A timeout could not tell a paused server from a slow one.
+fn can_respond(server: &Server) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid()));
+    status.is_ok_and(|status| !status.contains("State:\tT") && !status.contains("State:\tZ"))
 }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
+
+use super::free_address;
 
 /// Maximum number of chunks that the proxy holds for one direction of a connection before it stops reading.
 const CHUNKS_MAX: usize = 64;
@@ -62,8 +64,8 @@ pub struct Network {
 
 struct Shared {
     links: BTreeMap<Direction, watch::Sender<Link>>,
-    /// The current peer address of each server; `None` while the server is stopped.
-    addresses: BTreeMap<u8, Mutex<Option<SocketAddr>>>,
+    /// The address at which each server listens for its proxy.
+    addresses: BTreeMap<u8, SocketAddr>,
 }
 
 impl Network {
@@ -78,7 +80,7 @@ impl Network {
         let links = pairs.map(|pair| (pair, watch::Sender::new(Link::default())));
         let shared = Arc::new(Shared {
             links: links.collect(),
-            addresses: servers.iter().map(|server| (*server, Mutex::default())).collect(),
+            addresses: servers.iter().map(|server| (*server, free_address())).collect(),
         });
         let (mut proxies, mut listeners) = (BTreeMap::new(), Vec::new());
         for server in servers {
@@ -118,9 +120,10 @@ impl Network {
         self.proxies[&server]
     }
 
-    /// Sets the address of a server that has started; `None` after it has stopped.
-    pub fn set_address(&self, server: u8, address: Option<SocketAddr>) {
-        *self.shared.addresses[&server].lock().unwrap_or_else(PoisonError::into_inner) = address;
+    /// The address at which a server has to listen for the other servers.
+    #[must_use]
+    pub fn listen_address(&self, server: u8) -> SocketAddr {
+        self.shared.addresses[&server]
     }
 
     /// Cuts the link from one server to another. The opposite link stays as it is.
@@ -193,13 +196,8 @@ async fn proxy_connection(mut caller: TcpStream, to: u8, shared: Arc<Shared>) {
     let link = |pair: Direction| shared.links.get(&pair).map(watch::Sender::subscribe);
     let (Some(mut to_callee), Some(mut to_caller)) = (link((from, to)), link((to, from))) else { return };
     wait_until_delivered(&mut to_callee, Instant::now()).await;
-    let address = *shared.addresses[&to].lock().unwrap_or_else(PoisonError::into_inner);
-    let callee = match address {
-        Some(address) => TcpStream::connect(address).await.ok(),
-        None => None,
-    };
     // If the server is stopped, a reset is as close to a refused connection as a proxy can get.
-    let Some(mut callee) = callee else { return reset_when_dropped(&caller) };
+    let Ok(mut callee) = TcpStream::connect(shared.addresses[&to]).await else { return reset_when_dropped(&caller) };
     // Without Nagle's algorithm, delays are exactly those of the links.
     let configured = caller.set_nodelay(true).and_then(|()| callee.set_nodelay(true));
     if configured.is_err() || callee.write_all(&hello).await.is_err() {

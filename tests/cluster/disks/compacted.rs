@@ -2,9 +2,9 @@
 //! `COMPACTED` and the oldest possible zxid, and a browser that reconnects gets a `reset` and the current state.
 
 use quorate_proto::v1::{CreateMode, ErrorReason, EventType};
-use quorate_tests::harness::{Server, ServerOptions, SseEvent, SseReader};
+use quorate_tests::harness::{Server, ServerOptions, SseEvent, SseReader, wait};
 
-use crate::cluster::grpc_client::{GrpcClient, WAIT_MAX, Watcher};
+use crate::cluster::grpc_client::{GrpcClient, Watcher};
 
 /// Size of the history. `WRITES` writes of `DATA_BYTES` bytes exceed it several times.
 const HISTORY: &str = "64KiB";
@@ -92,9 +92,5 @@ async fn http_returns_410_for_a_zxid_and_a_reset_for_a_reconnect() {
 }
 
 async fn next(events: &mut SseReader) -> SseEvent {
-    tokio::time::timeout(WAIT_MAX, events.next())
-        .await
-        .expect("an event arrives in time")
-        .unwrap()
-        .expect("the stream is open")
+    wait::on("an event", events.next()).await.unwrap().expect("the stream is open")
 }

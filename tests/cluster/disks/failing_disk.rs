@@ -9,7 +9,7 @@ use quorate_client::{Client, Consistency, CreateMode, Reason, SessionState};
 use quorate_jute::{Reader, ReplyHeader, Request};
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{FileKinds, Server, ServerOptions};
+use quorate_tests::harness::{FileKinds, Server, ServerOptions, WAIT_MAX, strict, wait};
 
 /// Exit code after a failure of the storage device (`EX_IOERR`).
 const EXIT_IO_ERROR: i32 = 74;
@@ -17,16 +17,13 @@ const EXIT_IO_ERROR: i32 = 74;
 /// Timeout of a call that may never get a response.
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum time to wait for a condition.
-const WAIT_MAX: Duration = Duration::from_secs(20);
-
-/// Maximum time until a server detects missing files. The server checks twice a second; the machine may be busy.
-const MISSING_FILES_MAX: Duration = Duration::from_secs(4);
+/// Maximum time until a server detects missing files. The server checks twice a second.
+const MISSING_FILES_MAX: Duration = Duration::from_secs(1);
 
 /// Sync time of a slow disk.
 const SLOW_SYNC: Duration = Duration::from_millis(200);
 
-/// Timeout of a session that must survive a slow disk.
+/// Timeout of a session that must survive a slow disk, in a strict run.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn start_server(arguments: &[&str]) -> Server {
@@ -35,7 +32,7 @@ fn start_server(arguments: &[&str]) -> Server {
 }
 
 fn client(server: &Server) -> Client {
-    Client::builder().addresses([server.address("grpc")]).build()
+    Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build()
 }
 
 async fn write(client: &Client, count: u32) {
@@ -80,16 +77,13 @@ async fn failed_snapshot_affects_nothing_else() {
         let failed = server.log().matches("cannot write snapshot").count();
         let written = server.log().matches("snapshot written and verified").count();
         inject(&server);
-        let began = Instant::now();
-        while server.log().matches("cannot write snapshot").count() <= failed {
-            assert!(began.elapsed() < WAIT_MAX, "no snapshot fails: {}", server.log());
+        let write_and_count = async |text: &str| {
             write(&writer, 1_000).await;
-        }
+            server.log().matches(text).count()
+        };
+        wait::until("a failed snapshot", async || write_and_count("cannot write snapshot").await > failed).await;
         server.faults().repair_disk();
-        while server.log().matches("snapshot written and verified").count() <= written {
-            assert!(began.elapsed() < WAIT_MAX, "no new snapshot: {}", server.log());
-            write(&writer, 1_000).await;
-        }
+        wait::until("a snapshot", async || write_and_count("snapshot written and verified").await > written).await;
     }
     let counts = server.faults().counts();
     assert!(counts.refused > 0 && counts.failed == 1, "{counts:?}");
@@ -108,6 +102,7 @@ async fn log_continues_when_its_reserved_space_is_available_again() {
             is_refused || stuck.maybe_applied(),
             "the write may still reach the log, but the error excludes that: {stuck:?}"
         );
+        wait::until("the full disk in the status", async || writer.status().await.unwrap().disk_full).await;
         let refused = server.rest().put("/v1/znodes/value", "refused").await.unwrap();
         assert_eq!((refused.status.as_u16(), refused.reason().as_str()), (507, "DISK_FULL"));
         assert!(
@@ -115,10 +110,7 @@ async fn log_continues_when_its_reserved_space_is_available_again() {
             "reads fail while the disk is full"
         );
         server.faults().repair_disk();
-        let began = Instant::now();
-        while writer.set("/value", format!("after {round}")).timeout(CALL_TIMEOUT).await.is_err() {
-            assert!(began.elapsed() < WAIT_MAX, "there is space, but writes are refused: {}", server.log());
-        }
+        wait::until("a write", async || writer.set("/value", format!("after {round}")).await).await;
         server.kill();
         server.restart();
         let found = client(&server).get("/value").await.unwrap();
@@ -128,7 +120,7 @@ async fn log_continues_when_its_reserved_space_is_available_again() {
 }
 
 #[tokio::test]
-async fn server_stops_when_its_files_are_deleted_or_replaced() {
+async fn strict_server_stops_when_its_files_are_deleted_or_replaced() {
     let delete_data: fn(&Path) = |data| std::fs::remove_dir_all(data).unwrap();
     let replace_data: fn(&Path) = |data| {
         std::fs::rename(data, data.with_file_name("moved")).unwrap();
@@ -149,19 +141,19 @@ async fn server_stops_when_its_files_are_deleted_or_replaced() {
         let began = Instant::now();
         // The server detects the damage without a write.
         let status = server.wait_for_exit();
-        assert!(began.elapsed() < MISSING_FILES_MAX, "the server ran for {:?}", began.elapsed());
+        strict::at_most("noticing missing files", began.elapsed(), MISSING_FILES_MAX);
         assert_eq!(status.code(), Some(EXIT_IO_ERROR), "{}", server.log());
         assert!(server.log().contains("deleted, moved or replaced"), "{}", server.log());
     }
 }
 
 #[tokio::test]
-async fn slow_disk_delays_only_writes() {
+async fn strict_slow_disk_delays_only_writes() {
     const WRITES: u32 = 200;
     let server = start_server(&[]);
     let writer = client(&server);
     writer.create("/value", "before").await.unwrap();
-    let session = writer.open_session(SESSION_TIMEOUT).await.unwrap();
+    let session = writer.open_session(if strict::is_on() { SESSION_TIMEOUT } else { WAIT_MAX }).await.unwrap();
     session.create("/alive", "").mode(CreateMode::Ephemeral).await.unwrap();
     server.faults().slow_down(SLOW_SYNC, Duration::from_millis(1));
     let began = Instant::now();
@@ -177,10 +169,8 @@ async fn slow_disk_delays_only_writes() {
     }
     writing.await.unwrap();
     let took = began.elapsed();
-    assert!(took < SLOW_SYNC * WRITES / 4, "writes do not share syncs: they took {took:?}");
-    // If reads waited for the disk, there would be at most one read for each sync.
-    let reads_min = 3 * took.as_millis() / SLOW_SYNC.as_millis();
-    assert!(reads > reads_min, "reads wait for the disk: only {reads} in {took:?}");
+    strict::at_most("writes that share syncs", took, SLOW_SYNC * WRITES / 4);
+    strict::at_most("a read beside a slow disk", slowest, SLOW_SYNC / 2);
     assert!(server.faults().counts().delayed > 2);
     assert_eq!(session.state(), SessionState::Connected);
     assert!(reader.exists("/alive").await.unwrap().stat.is_some());
@@ -210,7 +200,7 @@ async fn any_number_of_requests_of_a_zookeeper_client_may_wait_for_the_disk() {
     assert!(early.is_err(), "a reply or the end of the connection, while the disk hangs: {early:?}");
     server.faults().repair_disk();
     for xid in 1..=REQUESTS {
-        let reply = tokio::time::timeout(WAIT_MAX, zookeeper.message()).await.unwrap().unwrap();
+        let reply = wait::on("a reply", zookeeper.message()).await.unwrap();
         let reply = reply.unwrap_or_else(|| panic!("the connection was closed before reply {xid}: {}", server.log()));
         let header = ReplyHeader::decode(&mut Reader::new(&reply)).unwrap();
         assert_eq!((header.xid, header.error), (xid, 0));

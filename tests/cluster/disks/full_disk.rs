@@ -9,7 +9,7 @@ use http::Method;
 use quorate_jute::{Reader, ReplyHeader, Request};
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{RestClient, Server, ServerOptions, SmallDisk};
+use quorate_tests::harness::{RestClient, Server, ServerOptions, SmallDisk, strict, wait};
 use quorate_types::Code;
 
 use crate::cluster::http_session::HttpSession;
@@ -23,14 +23,13 @@ const DATA_BYTES: usize = 200_000;
 /// Maximum time until writes are accepted after space is freed. The server checks five times a second.
 const WRITABLE_AFTER_MAX: Duration = Duration::from_secs(3);
 
-/// Maximum time until a server with a full disk has written a snapshot and deleted the older log.
-const SNAPSHOT_MAX: Duration = Duration::from_secs(3);
-
-/// If writes are refused for this long, the disk is full of data, and no snapshot can free space.
-const FULL_AFTER: Duration = Duration::from_secs(4);
+/// After this many refusals, the disk is full of data, and no snapshot can free space. Unlike a time, a number does not
+/// run out while the server stalls.
+const REFUSALS: u32 = 70;
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[tokio::test]
-async fn full_disk_refuses_writes_and_serves_reads_until_space_is_freed() {
+async fn strict_full_disk_refuses_writes_and_serves_reads_until_space_is_freed() {
     let disk = SmallDisk::mount(DISK_BYTES);
     let ballast = create_ballast(disk.path());
     let arguments = ["--segment-bytes", "16MiB"].map(str::to_owned).to_vec();
@@ -70,7 +69,10 @@ async fn full_disk_refuses_writes_and_serves_reads_until_space_is_freed() {
     check_znodes(&rest, written).await;
     assert_eq!(rest.get("/v1/znodes/ephemeral").await.unwrap().status, 404, "the close of the session was not durable");
     std::fs::remove_file(ballast).unwrap();
-    let took = wait_until_writable(&rest, WRITABLE_AFTER_MAX).await;
+    let began = Instant::now();
+    wait::until("a write", async || rest.put("/v1/znodes/full", "again").await.unwrap().status.is_success()).await;
+    let took = began.elapsed();
+    strict::at_most("refusals after space is freed", took, WRITABLE_AFTER_MAX);
     assert!(!server.log().contains("panicked"), "{}", server.log());
     report::note(&format!(
         "full disk: {written} znodes until it was full, writable again when {remaining} were left, and {} ms after \
@@ -106,7 +108,7 @@ fn create_ballast(disk: &Path) -> PathBuf {
     path
 }
 
-/// Creates znodes with numbers from `from` on, until one is refused for [`FULL_AFTER`]. Returns its number.
+/// Creates znodes with numbers from `from` on, until one is refused [`REFUSALS`] times. Returns its number.
 async fn write_until_full(rest: &RestClient, from: usize) -> usize {
     for number in from.. {
         let response = rest.put(&target(number), data(number)).await.unwrap();
@@ -116,21 +118,20 @@ async fn write_until_full(rest: &RestClient, from: usize) -> usize {
         }
         assert_eq!((response.status.as_u16(), response.reason().as_str()), (507, "DISK_FULL"));
         assert_eq!(rest.get(&target(number)).await.unwrap().status, 404, "a refused znode exists");
-        if !retry_write(rest, number, FULL_AFTER).await {
+        if !retry_write(rest, number).await {
             return number;
         }
     }
     unreachable!("the disk is finite")
 }
 
-/// Tries to create a znode, again and again until the time limit. Returns whether it was created.
-async fn retry_write(rest: &RestClient, number: usize, limit: Duration) -> bool {
-    let began = Instant::now();
-    while began.elapsed() < limit {
+/// Tries to create a znode, up to [`REFUSALS`] times. Returns whether it was created.
+async fn retry_write(rest: &RestClient, number: usize) -> bool {
+    for _ in 0..REFUSALS {
         if rest.put(&target(number), data(number)).await.unwrap().status.is_success() {
             return true;
         }
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        tokio::time::sleep(RETRY_PAUSE).await;
     }
     false
 }
@@ -151,22 +152,13 @@ async fn delete_until_writable(rest: &RestClient, written: usize) -> usize {
             let deleted = rest.send(Method::DELETE, &target(number), &[], "").await.unwrap();
             assert!(deleted.status.is_success(), "{}", deleted.json());
         }
-        if retry_write(rest, remaining, SNAPSHOT_MAX).await {
+        if retry_write(rest, remaining).await {
             let deleted = rest.send(Method::DELETE, &target(remaining), &[], "").await.unwrap();
             assert!(deleted.status.is_success(), "{}", deleted.json());
             return remaining;
         }
     }
     panic!("almost everything is deleted, and writes are still refused")
-}
-
-async fn wait_until_writable(rest: &RestClient, limit: Duration) -> Duration {
-    let began = Instant::now();
-    while !rest.put("/v1/znodes/full", "again").await.unwrap().status.is_success() {
-        assert!(began.elapsed() < limit, "there is space, but writes are still refused");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    began.elapsed()
 }
 
 fn target(number: usize) -> String {

@@ -9,13 +9,10 @@ use std::time::{Duration, Instant};
 
 use quorate_client::Consistency;
 use quorate_storage::{ReadOnlyLog, RealDisk};
-use quorate_tests::harness::{Ensemble, Server, ServerOptions};
+use quorate_tests::harness::{Ensemble, Server, ServerOptions, wait};
 
 use super::recovery::{files, quorate, recover_as_advised, status_of, stderr};
 use crate::cluster::startup::{put, run_failing_server};
-
-/// Maximum time until an idle server has confirmed its last batch. It takes 100 ms, but the machine may be busy.
-const CONFIRMED_MAX: Duration = Duration::from_secs(2);
 
 /// The part of a segment that these tests fill.
 const USED_BYTES: u64 = 64 * 1024;
@@ -50,13 +47,11 @@ impl Batch {
         segments.rev().find_map(find).unwrap_or_else(|| panic!("{path} is not in the log"))
     }
 
-    /// Waits until the server has begun to sync the confirmation of this batch, or should have.
+    /// Waits until the server has begun to sync the confirmation of this batch.
     async fn wait_for_confirmation(self, data_dir: &Path) -> Batch {
         let read = || ReadOnlyLog::open(RealDisk::open_read_only(data_dir).unwrap());
-        let began = Instant::now();
-        while began.elapsed() < CONFIRMED_MAX && !read().is_ok_and(|log| log.meta().durable_batch >= self.sequence) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let is_confirmed = async || read().is_ok_and(|log| log.meta().durable_batch >= self.sequence);
+        wait::until("the confirmation of the batch", is_confirmed).await;
         self
     }
 
@@ -97,7 +92,7 @@ async fn member_with_a_damaged_last_batch_does_not_vote_the_write_away() {
         let cause = format!("server {damaged} may lack data");
         (ready.status.is_success() || String::from_utf8_lossy(&ready.body).contains(&cause)).then_some(())
     };
-    ensemble.wait_for("the outcome of the election", has_elected_or_refused).await;
+    wait::until("the outcome of the election", has_elected_or_refused).await;
     ensemble.restart(leader);
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     for id in 1..=3 {
@@ -145,21 +140,21 @@ async fn single_server_reports_damage_in_its_last_batch() {
 #[tokio::test]
 async fn write_does_not_wait_for_the_confirmation_of_the_previous_one() {
     const SYNC: Duration = Duration::from_millis(500);
-    /// A busy machine, or the preparation of a segment, may delay some writes.
-    const ATTEMPTS_MAX: u32 = 10;
     let server = start_server();
     let data_dir = server.data_dir();
     put(&server, LAST, "").await;
     Batch::find(&data_dir, LAST).wait_for_confirmation(&data_dir).await;
     server.faults().slow_down(SYNC, Duration::ZERO);
-    for attempt in 0..=ATTEMPTS_MAX {
+    // A busy machine can only slow a write down, so one quick write is proof.
+    let mut attempt = 0;
+    let is_quick = async || {
+        attempt += 1;
         let (path, began) = (format!("/attempt-{attempt}"), Instant::now());
         put(&server, &path, "").await;
-        // The first write has met no slow confirmation.
-        if attempt > 0 && began.elapsed() < SYNC * 3 / 2 {
-            return;
-        }
+        let took = began.elapsed();
         Batch::find(&data_dir, &path).wait_for_confirmation(&data_dir).await;
-    }
-    panic!("each write has waited for two syncs");
+        // The first write has met no slow confirmation.
+        attempt > 1 && took < SYNC * 3 / 2
+    };
+    wait::until("a write that takes only one sync", is_quick).await;
 }

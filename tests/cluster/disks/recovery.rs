@@ -3,15 +3,12 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Output;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Server, quorate_command};
+use quorate_tests::harness::{Server, quorate_command, wait};
 use serde_json::Value;
 
 use crate::cluster::http_session::HttpSession;
 use crate::cluster::startup::{Configuration, count_voters, put, run_failing_server, wait_for_response};
-
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 pub(super) fn quorate(arguments: &[&str]) -> Output {
     quorate_command().args(arguments).output().unwrap()
@@ -110,10 +107,7 @@ async fn deleted_meta_record_is_written_again_or_recovered_from_the_log() {
     put(&server, "/a", "1").await;
     let meta = server.data_dir().join("meta");
     std::fs::remove_file(&meta).unwrap();
-    let began = Instant::now();
-    while !meta.exists() && began.elapsed() < WAIT_MAX {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until("a new meta record", async || meta.exists()).await;
     server.kill();
     server.restart();
     assert_eq!(status_of(&server, "/a").await, 200);

@@ -1,14 +1,8 @@
 //! An ensemble is started again with an empty data directory. Zxids start again, too, but entity tags and event ids of
 //! the old data must not match the new data.
 
-use std::time::Duration;
-
 use http::{Method, StatusCode};
-use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, free_address};
-
-/// Maximum time to wait for a condition. For some seconds, a gateway that has shown the old data assumes that the new
-/// ensemble lags behind.
-const WAIT_MAX: Duration = Duration::from_secs(20);
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, free_address, wait};
 
 async fn put(rest: &RestClient, data: &'static str, headers: &[(&str, &str)]) -> StatusCode {
     rest.send(Method::PUT, "/v1/znodes/a", headers, data).await.unwrap().status
@@ -20,8 +14,7 @@ async fn wait_for_timeline(rest: &RestClient) {
         let root = rest.get("/v1/stats/").await.unwrap();
         root.header("etag").trim_matches('"').rsplit('-').next().is_some_and(|id| id.len() == 16)
     };
-    let waiting = async || while !has_timeline().await {};
-    tokio::time::timeout(WAIT_MAX, waiting()).await.expect("no timeline id in time");
+    wait::until("the id of a timeline", has_timeline).await;
 }
 
 /// The entity tags and ids that a client has stored.
@@ -71,9 +64,7 @@ async fn tags_of_replaced_data_do_not_match_with_the_same_cluster_name() {
 }
 
 async fn check_tags(arguments: &[&str]) {
-    // A fixed port, so that the gateway finds the new server.
-    let address = free_address().to_string();
-    let arguments = [arguments, &["--grpc", &address]].concat().into_iter().map(str::to_owned).collect();
+    let arguments = arguments.iter().map(ToString::to_string).collect();
     let mut server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let gateway = Gateway::start(&[server.address("grpc")], &[]);
     wait_for_timeline(&server.rest()).await;
@@ -91,8 +82,8 @@ async fn check_tags(arguments: &[&str]) {
     let new = StoredTags::of(&server.rest()).await;
     assert_eq!(new.mzxid, old.mzxid, "the old and the new zxid differ, so the test checks nothing");
     // The gateway in the server has been restarted. The separate gateway has seen the old data.
-    let served = async || while !gateway.rest().get("/v1/znodes/a").await.unwrap().status.is_success() {};
-    tokio::time::timeout(WAIT_MAX, served()).await.expect("the gateway does not serve the new data");
+    // For some seconds, it assumes that the new ensemble lags behind.
+    wait::until("the new data", async || gateway.rest().get("/v1/znodes/a").await.unwrap().status.is_success()).await;
     for rest in [server.rest(), gateway.rest()] {
         assert_eq!(get_if_none_match(&rest, "/v1/znodes/a", &old.tag).await, StatusCode::OK);
         assert_eq!(get_if_none_match(&rest, "/v1/znodes/a", &new.tag).await, StatusCode::NOT_MODIFIED);

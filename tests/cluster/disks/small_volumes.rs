@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use quorate_client::Client;
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions, SmallDisk, quorate_command};
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, Server, ServerOptions, SmallDisk, WAIT_MAX, quorate_command, wait,
+};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -16,9 +18,6 @@ const ZNODES: usize = 40;
 
 /// Exit code if the settings or the volume cannot work (`EX_CONFIG`).
 const EXIT_CONFIG: i32 = 78;
-
-/// Maximum time until a server with a full disk has freed space, which takes several snapshots.
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 fn volume_sizes_mib() -> &'static [u64] {
     if report::scale() >= 10 { &[64, 300, 1024] } else { &[64] }
@@ -49,11 +48,7 @@ async fn rewrite(client: &Client, total_bytes: u64, volumes: &[&Path]) -> (Durat
 
 /// Waits until less than three quarters of the volume are in use.
 async fn wait_for_free_space(volume: &Path, volume_mib: u64) {
-    let began = Instant::now();
-    while used_bytes(volume) > volume_mib * MIB / 4 * 3 {
-        assert!(began.elapsed() < WAIT_MAX, "{} of {volume_mib} MiB are in use", used_bytes(volume) / MIB);
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    wait::until("free space", async || used_bytes(volume) <= volume_mib * MIB / 4 * 3).await;
 }
 
 fn note(volumes: usize, volume_mib: u64, (took, peak_bytes): (Duration, u64)) {
@@ -114,15 +109,12 @@ async fn server_frees_space_when_its_settings_do_not_fit_the_volume() {
     let total_bytes = 200 * MIB * report::scale() as u64;
     let (mut refused, mut written) = (0, 0);
     while written < total_bytes {
-        let began = Instant::now();
         let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
         let data = vec![(written / STATE_BYTES) as u8; STATE_BYTES as usize / ZNODES];
         for number in 0..ZNODES {
-            while client.set(format!("/{number}"), data.clone()).upsert().await.is_err() {
-                refused += 1;
-                assert!(began.elapsed() < 2 * WAIT_MAX, "writes are still refused: {}", server.log());
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
+            let write =
+                async || client.set(format!("/{number}"), data.clone()).upsert().await.inspect_err(|_| refused += 1);
+            wait::until("space for a write", write).await;
         }
         written += STATE_BYTES;
         if written == 100 * MIB {

@@ -4,29 +4,25 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use quorate_client::{Client, CreateMode, Session, SessionState};
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, strict, wait};
 
 use super::client;
 
-/// Sizes of the jumps.
+/// Sizes of the jumps. Both exceed the timeout of the session.
 const SHORT_JUMP_MS: i64 = 5 * 60_000;
 const LONG_JUMP_MS: i64 = 26 * 3_600_000;
-
-/// Session timeout: twice the minimum.
-const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time between the two checks after each change of the clocks.
 const HOLD: Duration = Duration::from_millis(400);
 
-/// Maximum delay of an expiry: the leader checks once a second, and the machine may be busy.
-const LATE_MAX: Duration = Duration::from_secs(5);
+/// Maximum delay of an expiry: the leader checks once a second, and then writes.
+const LATE_MAX: Duration = Duration::from_secs(2);
 
 /// Longer than the test, and shorter than some of the jumps.
 const TTL: Duration = Duration::from_secs(600);
 
-/// Maximum difference between the time of a txn and the leader's clock after the call. A time can be 1 s ahead of the
-/// clock, and calls take long on a busy machine.
-const TIME_ERROR_MS: u64 = 3_000;
+/// The time of a txn can differ this much from the leader's clock.
+const TIME_ERROR_MS: i64 = 1_000;
 
 /// A client with a session, an ephemeral, and a znode whose times are checked.
 struct Owner {
@@ -37,7 +33,7 @@ struct Owner {
 impl Owner {
     async fn new(ensemble: &Ensemble) -> Owner {
         let client = client(ensemble, &[1, 2, 3]);
-        let session = client.open_session(TIMEOUT).await.unwrap();
+        let session = client.open_session(WAIT_MAX).await.unwrap();
         session.create("/owned", "").mode(CreateMode::Ephemeral).await.unwrap();
         client.create("/dated", "").await.unwrap();
         Owner { client, session }
@@ -46,19 +42,26 @@ impl Owner {
     /// Checks that the session is alive, and that new changes have the time of the leader's clock.
     async fn check(&self, situation: &str, offset_ms: i64) {
         self.check_session(situation).await;
+        let began_ms = now_ms();
         let changed = self.client.set("/dated", situation).await.unwrap();
         let created = self.client.create("/dated/", "").mode(CreateMode::PersistentSequential).await.unwrap();
         for time_ms in [changed.stat.mtime_ms, created.stat.ctime_ms] {
-            let error_ms = time_ms.abs_diff(now_ms() + offset_ms);
-            assert!(error_ms < TIME_ERROR_MS, "{situation}: the time of a txn differs by {error_ms} ms");
+            assert_since(began_ms, time_ms - offset_ms, situation);
         }
     }
 
     async fn check_session(&self, situation: &str) {
         self.client.set("/dated", situation).await.unwrap();
-        assert_eq!(self.session.state(), SessionState::Connected, "{situation}");
+        // A server that may have lost its quorum disconnects the session, which then has to move.
+        wait::until("the session to be connected", async || self.session.state() == SessionState::Connected).await;
         assert!(self.client.exists("/owned").await.unwrap().stat.is_some(), "{situation}: an ephemeral is deleted");
     }
+}
+
+/// Checks that the time of a txn is between the beginning of its call and now.
+fn assert_since(began_ms: i64, time_ms: i64, situation: &str) {
+    let expected = began_ms - TIME_ERROR_MS..=now_ms() + TIME_ERROR_MS;
+    assert!(expected.contains(&time_ms), "{situation}: {time_ms} is not in {expected:?}");
 }
 
 fn now_ms() -> i64 {
@@ -74,6 +77,7 @@ async fn start_ensemble() -> Ensemble {
 
 #[tokio::test]
 async fn wall_clock_jumps_end_no_session_leadership_or_ttl() {
+    let began = Instant::now();
     let ensemble = start_ensemble().await;
     let leader = ensemble.leader().await;
     let follower = ensemble.others(leader)[0];
@@ -97,12 +101,13 @@ async fn wall_clock_jumps_end_no_session_leadership_or_ttl() {
     let status = ensemble.fetch_status(leader).await;
     assert_eq!((status.leader_id, status.header.epoch), (leader.into(), epoch), "the leader was deposed");
     // There is at most one warning a minute.
-    assert_eq!(ensemble.server(leader).log().matches("wall clock jumped").count(), 1);
+    let warnings = ensemble.server(leader).log().matches("wall clock jumped").count() as u64;
+    assert!((1..=1 + began.elapsed().as_secs() / 60).contains(&warnings), "{warnings} warnings");
     ensemble.wait_until_converged().await;
 }
 
 #[tokio::test]
-async fn ttls_and_times_are_right_after_writes_with_a_wrong_clock() {
+async fn strict_ttls_and_times_are_right_after_writes_with_a_wrong_clock() {
     let mut ensemble = start_ensemble().await;
     let leader = ensemble.leader().await;
     let writer = client(&ensemble, &[1, 2, 3]);
@@ -112,23 +117,21 @@ async fn ttls_and_times_are_right_after_writes_with_a_wrong_clock() {
         let began = Instant::now();
         writer.create("/fleeting", "").mode(CreateMode::Ttl(short)).await.unwrap();
         ensemble.server(leader).faults().set_wall_clock(0);
+        let began_ms = now_ms();
         let created = writer.create("/dated/", "").mode(CreateMode::PersistentSequential).parents().await.unwrap();
-        let error_ms = created.stat.ctime_ms.abs_diff(now_ms());
-        assert!(
-            error_ms < TIME_ERROR_MS,
-            "after a clock offset of {offset_ms} ms, a new time differs by {error_ms} ms"
-        );
-        let is_gone = async || writer.exists("/fleeting").await.unwrap().stat.is_none().then_some(());
-        ensemble.wait_for("the znode to expire", is_gone).await;
+        assert_since(began_ms, created.stat.ctime_ms, &format!("after an offset of {offset_ms} ms"));
+        let is_gone = async || writer.exists("/fleeting").await.unwrap().stat.is_none();
+        wait::until("the znode to expire", is_gone).await;
         let after = began.elapsed();
-        assert!(after >= short && after < short + LATE_MAX, "the znode expired after {after:?}");
+        assert!(after >= short, "the znode expired after {after:?}");
+        strict::at_most("delay of an expiry", after - short, LATE_MAX);
     }
     // A new leader measures the lifetime of the znode with its own clock.
     let began = Instant::now();
     writer.create("/fleeting", "").mode(CreateMode::Ttl(short)).await.unwrap();
     ensemble.kill(leader);
     let is_gone = async || writer.exists("/fleeting").await.ok()?.stat.is_none().then_some(());
-    ensemble.wait_for("the znode to expire under another leader", is_gone).await;
+    wait::until("the znode to expire under another leader", is_gone).await;
     assert!(began.elapsed() >= short, "the znode expired after {:?}", began.elapsed());
     ensemble.restart(leader);
     ensemble.wait_until_converged().await;
@@ -146,16 +149,13 @@ async fn suspended_machines_end_no_session() {
             }
             let situation = format!("{servers:?} were suspended for {suspended:?}");
             ensemble.wait_until_serving(&[1, 2, 3]).await;
-            // A server that may have lost its quorum disconnects the session, which then has to move.
-            owner.client.set("/dated", "").await.unwrap();
-            owner.session.states().wait_for(|state| *state != SessionState::Suspended).await.unwrap();
             owner.check_session(&situation).await;
-            tokio::time::sleep(TIMEOUT / 2).await;
+            tokio::time::sleep(HOLD).await;
             owner.check_session(&situation).await;
         }
     }
     // A server that counted the suspension as inactivity of its clients would have expired the session by now.
-    tokio::time::sleep(TIMEOUT).await;
+    tokio::time::sleep(LATE_MAX).await;
     owner.check_session("all machines were suspended").await;
     ensemble.wait_until_converged().await;
 }

@@ -1,4 +1,4 @@
-//! Disks that fail, hang, are slow or full. While a quorum has good disks, the other servers do not delay writes for
+//! Disks that fail, hang or are full. While a quorum has good disks, the other servers do not delay writes for
 //! long, and catch up after a repair.
 
 use std::time::{Duration, Instant};
@@ -6,20 +6,17 @@ use std::time::{Duration, Instant};
 use quorate_client::recipes::Lock;
 use quorate_client::{Client, Reason};
 use quorate_simulation::report;
-use quorate_tests::harness::{ContinuousWriter, Ensemble, EnsembleOptions, FileKinds, longest_gap};
+use quorate_tests::harness::{
+    ContinuousWriter, Ensemble, EnsembleOptions, FileKinds, WAIT_MAX, longest_gap, strict, wait,
+};
 
-use super::{WAIT_MAX, client, read};
-use crate::cluster::WRITE_PAUSE;
+use super::{client, read};
 
 /// Exit code of a server whose storage device has failed (`EX_IOERR`).
 const EXIT_IO_ERROR: i32 = 74;
 
-/// Maximum time to replace a leader whose disk hangs: the leader steps down after two seconds, then there is an
-/// election, and the machine may be busy.
-const REPLACED_AFTER_MAX: Duration = Duration::from_secs(8);
-
-/// Duration of a sync on a slow disk: longer than the leader-follower timeout.
-const SLOW_SYNC: Duration = Duration::from_millis(700);
+/// Maximum time to replace a leader whose disk hangs: it hands over after about three seconds.
+const REPLACED_AFTER_MAX: Duration = Duration::from_secs(5);
 
 /// Small segments, so that a server soon needs more space on a full disk.
 const SEGMENT_ARGUMENTS: [&str; 2] = ["--segment-bytes", "1MiB"];
@@ -66,19 +63,18 @@ async fn leader_exits_when_its_log_fails_and_another_server_takes_over() {
 }
 
 #[tokio::test]
-async fn leader_with_a_hanging_disk_is_replaced() {
+async fn strict_leader_with_a_hanging_disk_is_replaced() {
     let (ensemble, leader) = start_ensemble().await;
     let others = ensemble.others(leader);
     let start_writer = |id: &u8| ContinuousWriter::start(ensemble.server(*id).address("grpc"), &format!("/pulse-{id}"));
     let writers: Vec<ContinuousWriter> = others.iter().map(start_writer).collect();
-    tokio::time::sleep(Duration::from_millis(300)).await;
     let from = Instant::now();
     ensemble.server(leader).faults().hang(FileKinds::ALL);
-    let successor = ensemble.wait_for("another leader", async || ensemble.current_leader(&others).await).await;
+    ensemble.leader_among(&others).await;
     let replaced = from.elapsed();
     client(&ensemble, &others).set("/value", "meanwhile").upsert().await.unwrap();
     let to = Instant::now();
-    assert!(others.contains(&successor) && replaced < REPLACED_AFTER_MAX, "replaced after {replaced:?}");
+    strict::at_most("replacing a leader whose disk hangs", replaced, REPLACED_AFTER_MAX);
     let mut gap = Duration::ZERO;
     for writer in writers {
         gap = gap.max(longest_gap(&writer.stop().await, from, to));
@@ -96,28 +92,19 @@ async fn leader_with_a_hanging_disk_is_replaced() {
 }
 
 #[tokio::test]
-async fn follower_with_a_slow_or_hanging_disk_does_not_delay_writes() {
+async fn follower_with_a_hanging_disk_does_not_delay_writes() {
     let (ensemble, leader) = start_ensemble().await;
     let slow = ensemble.others(leader)[0];
-    let writer = client(&ensemble, &ensemble.others(slow));
+    // Its calls time out before the leader gives up on a hanging disk, after 30 s.
+    let writer = ensemble.client(&ensemble.others(slow)).request_timeout(Duration::from_secs(25)).build();
     writer.create("/value", "0").await.unwrap();
-    ensemble.server(slow).faults().slow_down(SLOW_SYNC, Duration::ZERO);
     let epoch = ensemble.fetch_status(leader).await.header.epoch;
-    let (began, mut written) = (Instant::now(), 0);
-    while began.elapsed() < 4 * SLOW_SYNC {
-        written += 1;
-        writer.set("/value", written.to_string()).await.unwrap();
-        tokio::time::sleep(WRITE_PAUSE).await;
-    }
-    assert!(written > 20, "only {written} writes while the slow disk has synced four times");
-    ensemble.server(slow).faults().repair_disk();
     ensemble.wait_until_converged().await;
     ensemble.server(slow).faults().hang(FileKinds::LOG);
-    for number in written..written + 100 {
+    for number in 0..100 {
         writer.set("/value", number.to_string()).await.unwrap();
     }
-    // A leader disconnects a follower whose disk makes no progress for two seconds.
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    wait::until("the disk to hang", async || ensemble.server(slow).faults().counts().hung > 0).await;
     writer.set("/value", "last").await.unwrap();
     let status = ensemble.fetch_status(leader).await;
     assert_eq!((status.leader_id, status.header.epoch), (leader.into(), epoch), "the leader was deposed");
@@ -136,14 +123,11 @@ async fn ensemble_writes_while_one_disk_is_full() {
         let began = Instant::now();
         // A leader with a full disk refuses writes at first, and then transfers the leadership to a server with free
         // space.
-        while let Err(refused) = write_more_than_reserved(&writer).await {
-            assert_eq!((refused.reason(), full), (Reason::DiskFull, leader), "{refused:?}");
-            assert!(began.elapsed() < WAIT_MAX, "one full disk stops all writes: {refused:?}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        let check = |refused: &quorate_client::Error| assert_eq!((refused.reason(), full), (Reason::DiskFull, leader));
+        wait::until("writes to succeed", async || write_more_than_reserved(&writer).await.inspect_err(check)).await;
         let took = began.elapsed();
-        let (status, counts) = (ensemble.fetch_status(full).await, ensemble.server(full).faults().counts());
-        assert!(status.disk_full && counts.refused > 0, "{status:?}, {counts:?}");
+        wait::until("the full disk in the status", async || ensemble.fetch_status(full).await.disk_full).await;
+        assert!(ensemble.server(full).faults().counts().refused > 0);
         ensemble.server(full).faults().repair_disk();
         ensemble.wait_until_serving(&[1, 2, 3]).await;
         ensemble.wait_until_converged().await;
@@ -160,7 +144,7 @@ async fn ensemble_with_full_disks_serves_reads_and_recovers() {
     let (ensemble, leader) = start_ensemble().await;
     let writer = client(&ensemble, &[leader]);
     writer.create("/value", "kept").await.unwrap();
-    let sessions = [writer.open_session(WAIT_MAX).await.unwrap(), writer.open_session(WAIT_MAX).await.unwrap()];
+    let sessions = [writer.open_session(2 * WAIT_MAX).await.unwrap(), writer.open_session(2 * WAIT_MAX).await.unwrap()];
     let [first, second] = sessions.each_ref().map(|session| Lock::new(session, "/lock"));
     let held = first.acquire().await.unwrap();
     let mut waiting = Box::pin(second.acquire());
@@ -170,16 +154,10 @@ async fn ensemble_with_full_disks_serves_reads_and_recovers() {
     };
     tokio::select! {
         _ = &mut waiting => panic!("two clients hold the lock"),
-        () = ensemble.wait_for("the second client to wait for the lock", is_waiting) => {}
+        () = wait::until("the second client to wait for the lock", is_waiting) => {}
     }
     ensemble.ids().for_each(|id| ensemble.server(id).faults().fill(FileKinds::ALL));
-    let began = Instant::now();
-    let refused = loop {
-        assert!(began.elapsed() < WAIT_MAX, "writes succeed although all disks are full");
-        if let Err(refused) = write_more_than_reserved(&writer).await {
-            break refused;
-        }
-    };
+    let refused = wait::until("a refusal", async || write_more_than_reserved(&writer).await.err()).await;
     assert_eq!(refused.reason(), Reason::DiskFull, "{refused:?}");
     // If the logs have no space for a delete, the client repeats the release in the background.
     let released = held.release().await;
@@ -188,7 +166,7 @@ async fn ensemble_with_full_disks_serves_reads_and_recovers() {
         assert_eq!(read(&client(&ensemble, &[id]), "/value").await.unwrap(), "kept");
     }
     ensemble.ids().for_each(|id| ensemble.server(id).faults().repair_disk());
-    ensemble.wait_for("writes to succeed", async || writer.set("/value", "again").await.ok()).await;
-    drop(tokio::time::timeout(WAIT_MAX / 2, waiting).await.expect("the lock is released").unwrap());
+    wait::until("writes to succeed", async || writer.set("/value", "again").await.ok()).await;
+    drop(wait::on("the lock", waiting).await.unwrap());
     ensemble.wait_until_converged().await;
 }

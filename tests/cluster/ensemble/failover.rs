@@ -3,9 +3,9 @@
 use futures_util::StreamExt as _;
 use quorate_client::{EventKind, Watch, WatchEvent, WatchKind};
 use quorate_simulation::report;
-use quorate_tests::harness::Ensemble;
+use quorate_tests::harness::{Ensemble, wait};
 
-use super::{WAIT_MAX, client};
+use super::client;
 
 const WRITES_BEFORE: u32 = 20;
 const WRITES_AFTER: u32 = 20;
@@ -17,8 +17,7 @@ type Change = (u64, EventKind, String);
 async fn read_changes(watch: &mut Watch, count: usize) -> Vec<Change> {
     let mut received = Vec::new();
     while received.len() < count {
-        let next = tokio::time::timeout(WAIT_MAX, watch.next()).await;
-        let event = next.unwrap_or_else(|_| panic!("only {} of {count} changes arrive: {received:?}", received.len()));
+        let event = wait::on(&format!("the change after {received:?}"), watch.next()).await;
         if let WatchEvent::Events(events) = event.expect("the watch continues").unwrap() {
             received.extend(events.into_iter().map(|event| (event.zxid, event.kind, event.path)));
         }

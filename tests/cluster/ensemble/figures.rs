@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, RestClient, Server, quorate_command};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, RestClient, Server, quorate_command, strict, wait};
 use serde_json::{Value, json};
+
+use super::{client, start_impatient};
 
 fn run(server: &Server, arguments: &[&str]) -> String {
     let output = quorate_command().args(["--server", server.address("grpc")]).args(arguments).output().unwrap();
@@ -19,22 +21,22 @@ async fn get(rest: &RestClient, target: &str) -> Value {
 }
 
 /// Waits until the reasons of the absences are these; "" for a server that reports.
-async fn wait_for_absences(ensemble: &Ensemble, rest: &RestClient, expected: [&str; 3]) -> Value {
+async fn wait_for_absences(rest: &RestClient, expected: [&str; 3]) -> Value {
     let poll = async || {
         let all = get(rest, "/v1/cluster/servers").await;
         let reason = |at: usize| all["servers"][at]["absence"]["reason"].as_str().unwrap_or_default();
         ([0, 1, 2].map(reason) == expected).then(|| all.clone())
     };
-    ensemble.wait_for(&format!("the absences {expected:?}"), poll).await
+    wait::until(&format!("the absences {expected:?}"), poll).await
 }
 
 #[tokio::test]
 async fn full_and_busy_server_is_named_by_another_one() {
     let own_arguments = BTreeMap::from([(3, ["--memory-limit", "8MiB"].map(str::to_owned).to_vec())]);
     let ensemble = Ensemble::start_with(EnsembleOptions { own_arguments, ..EnsembleOptions::default() });
-    ensemble.leader().await;
+    ensemble.wait_until_converged().await;
     let gateway = Gateway::start(&[ensemble.server(1).address("grpc")], &[]);
-    let (first, third) = (ensemble.client(&[1]).build(), ensemble.server(3).rest());
+    let (first, third) = (client(&ensemble, &[1]), ensemble.server(3).rest());
     first.transfer_leadership().to(1).await.unwrap();
     for number in 0..9 {
         first.create(format!("/{number}"), vec![b'x'; 1_000_000]).await.unwrap();
@@ -47,7 +49,7 @@ async fn full_and_busy_server_is_named_by_another_one() {
         third.get("/v1/stats/0").await.unwrap();
         (all["problems"][0]["severity"] == "critical" && all["problems"][1].is_null()).then_some(all)
     };
-    let all = ensemble.wait_for("the memory of server 3 to be the only problem", poll).await;
+    let all = wait::until("the memory of server 3 to be the only problem", poll).await;
     let (problem, figures) = (&all["problems"][0], |id: usize| &all["servers"][id - 1]["figures"]);
     assert_eq!((&problem["server_id"], &problem["page"]), (&json!(3), &json!("reference/limits.md#memory")), "{all}");
     assert_eq!(figures(3)["memory_limit_bytes"], 8 << 20);
@@ -69,17 +71,17 @@ async fn full_and_busy_server_is_named_by_another_one() {
 }
 
 #[tokio::test]
-async fn absent_servers_are_explained_without_a_wait_and_without_a_leader() {
-    let mut ensemble = Ensemble::start();
+async fn strict_absent_servers_are_explained_without_a_wait_and_without_a_leader() {
+    let mut ensemble = start_impatient();
     ensemble.leader().await;
     let rest = ensemble.server(1).rest();
-    wait_for_absences(&ensemble, &rest, ["", "", ""]).await;
+    wait_for_absences(&rest, ["", "", ""]).await;
     ensemble.kill(3);
-    wait_for_absences(&ensemble, &rest, ["", "", "down"]).await;
+    wait_for_absences(&rest, ["", "", "down"]).await;
     ensemble.server(2).pause();
-    wait_for_absences(&ensemble, &rest, ["", "cut_off", "down"]).await;
+    wait_for_absences(&rest, ["", "cut_off", "down"]).await;
     let poll = async || Some(get(&rest, "/v1/cluster/servers").await).filter(|all| all["leader_id"].is_null());
-    let all = ensemble.wait_for("the leader to be lost", poll).await;
+    let all = wait::until("the leader to be lost", poll).await;
     assert!(all["problems"][0]["text"].as_str().unwrap().contains("there is no quorum"), "{all}");
     // A query that gets no answer takes 3 s.
     let began = Instant::now();
@@ -87,13 +89,13 @@ async fn absent_servers_are_explained_without_a_wait_and_without_a_leader() {
         assert_eq!(get(&rest, "/v1/cluster/load").await["absent"][1]["reason"], "down");
         assert!(get(&rest, "/v1/cluster/servers").await["servers"][0]["figures"].is_object());
     }
-    assert!(began.elapsed() < Duration::from_secs(9), "{:?}", began.elapsed());
+    strict::at_most("six queries about absent servers", began.elapsed(), Duration::from_secs(3));
     ensemble.server(2).resume();
 
     let poll = async || {
         let history = get(&rest, "/v1/cluster/servers?history_ms=3600000").await["servers"][1]["history"].take();
         history[0].is_object().then_some(history)
     };
-    assert!(ensemble.wait_for("the first sample of server 2", poll).await[0]["znodes"].as_u64() > Some(0));
+    assert!(wait::until("the first sample of server 2", poll).await[0]["znodes"].as_u64() > Some(0));
     assert_eq!(get(&rest, "/v1/cluster/servers").await["servers"][1]["history"], json!([]));
 }

@@ -1,15 +1,11 @@
 //! Gateways are stateless: after the loss of a gateway, clients continue through another gateway, with the same
 //! session and position in an event stream, and see no older state than before.
 
-use std::time::Duration;
-
 use http::{Method, StatusCode};
-use quorate_tests::harness::{Ensemble, Gateway, HttpResponse, RestClient, Server, SseEvent, SseReader};
+use quorate_tests::harness::{Ensemble, Gateway, HttpResponse, RestClient, Server, SseEvent, SseReader, wait};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cluster::http_session::HttpSession;
-
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Watches `/app` and its descendants, after the event with this id.
 async fn watch(rest: &RestClient, after: Option<&str>) -> SseReader {
@@ -33,7 +29,7 @@ async fn read_changes(reader: &mut SseReader, last: &str) -> (Vec<String>, Strin
             }
         }
     };
-    let id = tokio::time::timeout(WAIT_MAX, reading).await.expect("the events arrive");
+    let id = wait::on("the events", reading).await;
     (changes, id)
 }
 
@@ -104,11 +100,7 @@ async fn gateway_without_servers_is_not_ready_until_a_server_starts() {
     assert_eq!((refused.status.as_u16(), refused.header("retry-after")), (503, "1"), "{refused:?}");
     let server = Server::start();
     tokio::spawn(forward(listener, server.address("grpc").to_owned()));
-    let ready = async {
-        while rest.get("/readyz").await.unwrap().status != StatusCode::OK {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(WAIT_MAX, ready).await.expect("the gateway finds the server");
-    put(&rest, "/app", "found").await;
+    wait::until("readiness", async || rest.get("/readyz").await.unwrap().status == StatusCode::OK).await;
+    // The gateway's short timeout also applies to this write.
+    wait::until("a write", async || rest.put("/v1/znodes/app", "found").await.unwrap().status.is_success()).await;
 }

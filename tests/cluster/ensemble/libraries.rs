@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use quorate_client::Client;
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, Link, Wan, enter_own_network};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, Link, Wan, enter_own_network, strict};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -78,7 +78,7 @@ async fn addresses_in_order(ensemble: &Ensemble, servers: &[u8]) -> Vec<String> 
 
 #[tokio::test]
 #[ignore = "needs an idle machine: tests/run --long networks"]
-async fn clients_find_the_majority_after_two_servers_without_a_leader() {
+async fn strict_clients_find_the_majority_after_two_servers_without_a_leader() {
     let Some(name) = enter_own_network(NAMES.to_vec(), 1) else { return };
     let wan = Arc::new(Wan::new(5, Link::LAN));
     let ensemble = Ensemble::start_with(EnsembleOptions { voters: 5, ..options_on(&wan) });
@@ -90,7 +90,7 @@ async fn clients_find_the_majority_after_two_servers_without_a_leader() {
     wan.set_links(|from, to| (servers[..2].contains(&from) == servers[..2].contains(&to)).then_some(Link::LAN));
     let took = writer.time_write("second").await;
     report::note(&format!("client `{name}`: a write {took:.1?} after its first two servers were cut off"));
-    assert!(took < RESUMPTION_MAX);
+    strict::at_most("a write after the partition", took, RESUMPTION_MAX);
 }
 
 #[tokio::test]

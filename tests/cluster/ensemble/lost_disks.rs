@@ -5,8 +5,7 @@ use std::process::Output;
 use std::time::{Duration, Instant};
 
 use quorate_client::{Client, Consistency, Role};
-use quorate_simulation::report;
-use quorate_tests::harness::{ContinuousWriter, Ensemble, longest_gap, quorate_command};
+use quorate_tests::harness::{ContinuousWriter, Ensemble, longest_gap, quorate_command, strict, wait};
 
 use super::{client, read};
 
@@ -14,12 +13,11 @@ use super::{client, read};
 const ZNODES: u32 = 200;
 const PARENTS: u32 = 7;
 
-/// Maximum time from the start of a server with an empty disk until it votes. Usually some tenths of a second, but the
-/// machine may be busy.
-const READMITTED_MAX: Duration = Duration::from_secs(5);
+/// Maximum time from the start of a server with an empty disk until it votes. It takes some tenths of a second.
+const READMITTED_MAX: Duration = Duration::from_secs(2);
 
-/// Maximum delay of writes while a server is readmitted, on a busy machine.
-const GAP_MAX: Duration = Duration::from_secs(1);
+/// Maximum delay of writes while a server is readmitted: no limit of silence has to pass.
+const GAP_MAX: Duration = Duration::from_millis(500);
 
 async fn fill(writer: &Client) {
     for number in 0..ZNODES {
@@ -38,7 +36,7 @@ fn output_text(output: &Output) -> String {
 }
 
 #[tokio::test]
-async fn server_with_a_new_disk_votes_after_copying_the_state() {
+async fn strict_server_with_a_new_disk_votes_after_copying_the_state() {
     let mut ensemble = Ensemble::start();
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
@@ -51,22 +49,18 @@ async fn server_with_a_new_disk_votes_after_copying_the_state() {
     ensemble.restart(wiped);
     ensemble.wait_until_serving(&[wiped]).await;
     let took = from.elapsed();
-    assert!(took < READMITTED_MAX, "readmitted after {took:?}");
-    assert_eq!(ensemble.server(wiped).rest().get("/readyz").await.unwrap().status.as_u16(), 200);
+    strict::at_most("readmission of an empty server", took, READMITTED_MAX);
+    let rest = ensemble.server(wiped).rest();
+    wait::until("readiness", async || rest.get("/readyz").await.unwrap().status.is_success()).await;
     let mut gap = Duration::ZERO;
     for writer in writers {
         gap = gap.max(longest_gap(&writer.stop().await, from, from + took));
     }
-    assert!(gap < GAP_MAX, "writes were interrupted for {gap:?}");
+    strict::at_most("time without writes during a readmission", gap, GAP_MAX);
     // A ready server has a vote: without the leader, both remaining servers are needed.
     ensemble.kill(leader);
     client(&ensemble, &[wiped, other]).set("/kept/0/0", "after").await.unwrap();
     assert_eq!(read(&client(&ensemble, &[wiped]), "/kept/1/1").await.unwrap(), "1");
-    report::note(&format!(
-        "lost disks: a server with an empty disk votes {} ms after its start, and no write waits longer than {} ms",
-        took.as_millis(),
-        gap.as_millis()
-    ));
 }
 
 /// Exports the znodes below `/kept` with data and stat.
@@ -99,12 +93,15 @@ async fn loss_of_two_disks_is_reported_with_a_remedy_that_works() {
             let text = String::from_utf8_lossy(&response.body).into_owned();
             (response.status.as_u16() == 503 && text.contains(&cause) && text.contains("quorate recover")).then_some(())
         };
-        ensemble.wait_for("the server to name the lost disks", names_cause).await;
+        wait::until("the server to name the lost disks", names_cause).await;
         let address = ensemble.server(id).address("grpc").to_owned();
         let status = output_text(&run_cli(&["--server", &address, "status"]));
         assert!(status.contains(&cause) && status.contains("amnesiac"), "{status}");
-        let refused = output_text(&run_cli(&["--server", &address, "--timeout", "3s", "set", "/kept", "x"]));
-        assert!(refused.contains(&cause) && refused.contains("quorate recover"), "{refused}");
+        let is_explained = || {
+            let refused = output_text(&run_cli(&["--server", &address, "--timeout", "3s", "set", "/kept", "x"]));
+            (refused.contains(&cause) && refused.contains("quorate recover")).then_some(()).ok_or(refused)
+        };
+        wait::until_blocking("a refusal that names the remedy", is_explained);
     }
     for id in 1..=3 {
         let status = ensemble.fetch_status(id).await;

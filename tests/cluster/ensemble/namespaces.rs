@@ -5,14 +5,13 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
-use quorate_tests::harness::{Link, Server, ServerOptions, Wan, enter_own_network, remove_settings, server_binary};
+use quorate_tests::harness::{
+    Link, Server, ServerOptions, WAIT_MAX, Wan, enter_own_network, remove_settings, server_binary, wait,
+};
 use serde_json::Value;
 
 const SERVERS: [u8; 3] = [1, 2, 3];
 const PEER_PORT: u16 = 7182;
-
-/// Longer than an election takes.
-const ELECTION_MAX: Duration = Duration::from_secs(20);
 
 /// A server and its namespace.
 struct Host {
@@ -36,44 +35,40 @@ impl Host {
         let options = ServerOptions {
             arguments: arguments.map(str::to_owned).to_vec(),
             wrapper: wrapper.clone(),
+            is_impatient: true,
             ..ServerOptions::default()
         };
         Host { server: Server::start_with(options), wrapper }
     }
 
     /// Runs a client command in the server's namespace.
-    fn run_client(&self, timeout: &str, command: &[&str]) -> Output {
+    fn run_client(&self, timeout: Duration, command: &[&str]) -> Output {
+        let timeout = format!("{}s", timeout.as_secs());
         let mut client = Command::new(&self.wrapper[0]);
         remove_settings(&mut client);
         client.args(&self.wrapper[1..]).arg(server_binary());
-        client.args(["--server", self.server.address("grpc"), "--timeout", timeout]).args(command);
+        client.args(["--server", self.server.address("grpc"), "--timeout", &timeout]).args(command);
         client.output().expect("the client runs")
     }
 
     fn status(&self) -> Value {
-        let output = self.run_client("2s", &["--output", "json", "status"]);
+        let output = self.run_client(WAIT_MAX, &["--output", "json", "status"]);
         serde_json::from_slice(&output.stdout).unwrap_or_default()
     }
 
     /// Reads the text of a znode.
     fn get(&self, path: &str) -> String {
-        String::from_utf8_lossy(&self.run_client("5s", &["get", path]).stdout).trim().to_owned()
+        String::from_utf8_lossy(&self.run_client(WAIT_MAX, &["get", path]).stdout).trim().to_owned()
     }
 }
 
 /// Waits until the server of this host serves, and returns the id of its leader.
 fn wait_for_leader(host: &Host) -> u8 {
-    let began = Instant::now();
-    loop {
+    wait::until_blocking("a leader", || {
         let status = host.status();
-        if status["serving"] == true
-            && let Some(leader) = status["leader_id"].as_u64().filter(|leader| *leader != 0)
-        {
-            return leader as u8;
-        }
-        assert!(began.elapsed() < ELECTION_MAX, "no leader: {status}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        let leader = status["leader_id"].as_u64().filter(|leader| *leader != 0 && status["serving"] == true);
+        leader.map(|leader| leader as u8).ok_or(status)
+    })
 }
 
 #[test]
@@ -83,24 +78,24 @@ fn leader_with_a_pulled_cable_is_replaced_and_rejoins() {
     let hosts = SERVERS.map(|server| Host::start(&wan, server));
     let host = |server: u8| &hosts[usize::from(server) - 1];
     let leader = wait_for_leader(host(1));
-    assert!(host(leader).run_client("5s", &["create", "/value", "before"]).status.success());
+    assert!(host(leader).run_client(WAIT_MAX, &["create", "/value", "before"]).status.success());
 
     wan.set_links(|from, to| (from != leader && to != leader).then_some(Link::LAN));
     let pulled = Instant::now();
     let others: Vec<u8> = SERVERS.into_iter().filter(|server| *server != leader).collect();
-    let written = host(others[0]).run_client("20s", &["set", "/value", "after"]);
+    let written = host(others[0]).run_client(WAIT_MAX, &["set", "/value", "after"]);
     assert!(written.status.success(), "{written:?}");
     let took = pulled.elapsed();
     assert_ne!(wait_for_leader(host(others[0])), leader);
     assert!(
-        !host(leader).run_client("1s", &["set", "/value", "lost"]).status.success(),
+        !host(leader).run_client(Duration::from_secs(1), &["set", "/value", "lost"]).status.success(),
         "a write succeeds without a quorum"
     );
 
     wan.set_links(|_, _| Some(Link::LAN));
-    assert_ne!(wait_for_leader(host(leader)), leader);
-    assert!(host(leader).run_client("5s", &["sync"]).status.success());
+    wait_for_leader(host(leader));
     for server in SERVERS {
+        assert!(host(server).run_client(WAIT_MAX, &["sync"]).status.success());
         assert_eq!(host(server).get("/value"), "after", "server {server}");
     }
     report::note(&format!("namespaces: a write {} ms after the leader's cable was pulled", took.as_millis()));
@@ -111,11 +106,10 @@ fn leader_with_a_pulled_cable_is_replaced_and_rejoins() {
 fn own_address_on_loopback_is_the_first_problem() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let wan = Wan::new(3, Link::LAN);
-    let (host, began) = (Host::start_at(&wan, 1, "127.0.1.1"), Instant::now());
-    while let problem = host.status()["problems"][0].to_string()
-        && !(problem.contains("at 127.0.1.1:7182") && problem.contains("quorumListenOnAllIPs=true"))
-    {
-        assert!(began.elapsed() < ELECTION_MAX, "{problem}");
-    }
+    let host = Host::start_at(&wan, 1, "127.0.1.1");
+    wait::until_blocking("the problem", || {
+        let problem = host.status()["problems"][0].to_string();
+        problem.contains("at 127.0.1.1:7182") && problem.contains("quorumListenOnAllIPs=true")
+    });
     assert!(host.server.log().contains("correct this host's name in /etc/hosts"));
 }

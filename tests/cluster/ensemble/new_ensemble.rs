@@ -8,11 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, TreeNode};
-use quorate_tests::harness::Ensemble;
+use quorate_tests::harness::{Ensemble, WAIT_MAX, wait};
 use quorate_tree::CONFIG;
 use quorate_types::Path;
 
-use super::{WAIT_MAX, client};
+use super::client;
 use crate::cluster::WRITE_PAUSE;
 use crate::cluster::disks::snapshots::decode_snapshot;
 
@@ -32,7 +32,7 @@ impl Backup {
 
     async fn restore(&self, client: &Client) {
         let restoring = client.restore(stream::iter(self.pieces.clone()));
-        tokio::time::timeout(WAIT_MAX, restoring.send()).await.expect("the restore ends in time").unwrap();
+        wait::on("the restore", restoring.send()).await.unwrap();
     }
 }
 
@@ -45,7 +45,7 @@ async fn write_until_stopped(client: Client, top: &'static str, stop: Arc<Atomic
         }
         let path = format!("{top}/{number}");
         // A concurrent restore may delete the parent.
-        if let Ok(reply) = client.create(&path, format!("{number}")).parents().timeout(Duration::from_secs(1)).await {
+        if let Ok(reply) = client.create(&path, format!("{number}")).parents().await {
             created.insert(path, reply.stat.czxid);
         }
         tokio::time::sleep(WRITE_PAUSE).await;
@@ -67,21 +67,19 @@ async fn new_ensemble_restores_a_backup_taken_under_load() {
     writer.create("/kinds/container", "c").mode(CreateMode::Container).parents().await.unwrap();
     writer.create("/kinds/hour", "t").mode(CreateMode::Ttl(Duration::from_secs(3600))).await.unwrap();
     writer.create("/kinds/readable", "r").acl("world:anyone:ra".parse().unwrap()).await.unwrap();
-    let session = writer.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = writer.open_session(WAIT_MAX).await.unwrap();
     session.create("/locks/held", "s").mode(CreateMode::Ephemeral).parents().await.unwrap();
     let stop = Arc::new(AtomicBool::new(false));
     let loading = tokio::spawn(write_until_stopped(client(&before, &[2, 3, 1]), "/load", Arc::clone(&stop)));
-    // Wait until the load is running.
-    while writer.exists("/load/20").await.unwrap().stat.is_none() {
-        tokio::task::yield_now().await;
-    }
-    let backup = Backup::take(&client(&before, &[3])).await;
+    let at_third = client(&before, &[3]);
+    wait::until("the load", async || at_third.exists("/load/20").await.unwrap().stat.is_some()).await;
+    let backup = Backup::take(&at_third).await;
     let after = writer.create("/after-the-backup", "").await.unwrap();
     assert!(after.zxid > backup.zxid);
     stop.store(true, Ordering::Relaxed);
     let created = loading.await.unwrap();
     let credential = session.credential().clone();
-    drop((session, writer, before));
+    drop((session, writer, at_third, before));
 
     // The old ensemble is deleted. The new ensemble already has clients that write.
     let new = Ensemble::start();
@@ -102,7 +100,7 @@ async fn new_ensemble_restores_a_backup_taken_under_load() {
     // The members differ from those in the backup, so the leader writes the new configuration.
     let state = decode_snapshot(&backup.pieces);
     let old_config = state.data(&Path::new(CONFIG).unwrap()).unwrap();
-    new.wait_for("the configuration of the new ensemble", async || {
+    wait::until("the configuration of the new ensemble", async || {
         let node = restorer.get(CONFIG).await.ok()?;
         (node.data != old_config).then_some(())
     })

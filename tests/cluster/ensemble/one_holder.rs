@@ -12,11 +12,11 @@ use quorate_client::recipes::Lock;
 use quorate_client::{CreateMode, Session};
 use quorate_jute::{Create, OpCode, Request};
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, strict, wait};
 use tokio::sync::Barrier;
 use tokio::time::{interval, sleep, timeout};
 
-use super::{WAIT_MAX, client};
+use super::client;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -112,14 +112,14 @@ impl Holder<'_> {
         let path = format!("{}/lock-", self.path);
         let (acl, flags) = (Some(vec![OPEN_ACL]), create_flags::EPHEMERAL_SEQUENTIAL);
         let create = Create { opcode: OpCode::Create, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 };
-        let mut call = async |request: &Request<'_>| {
+        let mut call = async |request: &Request<'_>, limit: Duration| {
             connection.push(1, request);
             let reply = async { connection.flush().await.is_ok() && matches!(connection.message().await, Ok(Some(_))) };
-            timeout(2 * INTERVAL - every, reply).await.unwrap_or(false)
+            timeout(limit, reply).await.unwrap_or(false)
         };
-        assert!(call(&Request::Create(create)).await);
+        assert!(call(&Request::Create(create), WAIT_MAX).await);
         tokio::join!(self.all_hold.wait(), async {
-            while call(request).await {
+            while call(request, 2 * INTERVAL - every).await {
                 self.believes_until.set(Instant::now() + 2 * INTERVAL);
                 ticks.tick().await;
             }
@@ -136,6 +136,9 @@ async fn take(session: &Session, path: &str) -> Instant {
 
 /// Isolates `server`, and checks that each holder there gives up before its rival gets the lock.
 async fn check(ensemble: &Ensemble, server: u8, kinds: &[Kind]) {
+    // ZooKeeper's clients count from the arrival of an answer, which is safe only if no process stalls.
+    let is_safe = |kind: &Kind| strict::is_on() || matches!(kind, Kind::Library | Kind::Rest);
+    let kinds: Vec<Kind> = kinds.iter().copied().filter(is_safe).collect();
     let cases: Vec<(u32, Kind)> = (0..PHASES).flat_map(|phase| kinds.iter().map(move |kind| (phase, *kind))).collect();
     let all_hold = &Barrier::new(cases.len() + 1);
     let holder = |(phase, kind)| {
@@ -154,14 +157,14 @@ async fn check(ensemble: &Ensemble, server: u8, kinds: &[Kind]) {
         let began = Instant::now();
         ensemble.network().isolate(server);
         let taken = join_all(holders.iter().map(|holder| take(&rival, &holder.path))).await;
-        assert!(taken.iter().all(|at| *at > began + INTERVAL / 2), "a lock was not held");
+        strict::at_least("the first rival has waited", *taken.iter().min().unwrap() - began, INTERVAL / 2);
         // Time for the last answers of the server.
         sleep(INTERVAL / 2).await;
         taken
     };
     let taken = tokio::select! {
         _ = holding => unreachable!("some holders never stop"),
-        taken = timeout(WAIT_MAX, taking) => taken.expect("the sessions expire"),
+        taken = wait::on("the sessions to expire", taking) => taken,
     };
     let overlap = |(holder, taken): (&Holder<'_>, Instant)| {
         Some(format!("{} for {:?}", holder.path, holder.believes_until.get().checked_duration_since(taken)?))
@@ -172,26 +175,26 @@ async fn check(ensemble: &Ensemble, server: u8, kinds: &[Kind]) {
 
 async fn start(options: EnsembleOptions) -> Ensemble {
     let arguments = ["--zookeeper-session-timeout-ms-min", "1000"].map(str::to_owned).into();
-    let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..options });
+    let ensemble = Ensemble::start_with(EnsembleOptions { arguments, is_impatient: true, ..options });
     ensemble.leader().await;
     ensemble.wait_until_serving(&ensemble.ids().collect::<Vec<_>>()).await;
     ensemble
 }
 
 #[tokio::test]
-async fn at_an_isolated_follower() {
+async fn strict_at_an_isolated_follower() {
     let ensemble = start(EnsembleOptions::default()).await;
     check(&ensemble, ensemble.others(ensemble.leader().await)[0], ALL_KINDS).await;
 }
 
 #[tokio::test]
-async fn at_an_isolated_observer() {
+async fn strict_at_an_isolated_observer() {
     check(&start(EnsembleOptions { observers: 1, ..EnsembleOptions::default() }).await, 4, ALL_KINDS).await;
 }
 
 /// Server 1 does not notice that it has been replaced, like a leader at the end of a pause.
 #[tokio::test]
-async fn at_a_replaced_leader() {
+async fn strict_at_a_replaced_leader() {
     let own_arguments = [(1, ["--sync-limit-ms", "20000"].map(str::to_owned).into())].into();
     let ensemble = start(EnsembleOptions { own_arguments, ..EnsembleOptions::default() }).await;
     let operator = client(&ensemble, &[1]);
@@ -199,7 +202,7 @@ async fn at_a_replaced_leader() {
         operator.transfer_leadership().to(1).await.ok();
         (ensemble.current_leader(&[1, 2, 3]).await == Some(1)).then_some(())
     };
-    ensemble.wait_for("server 1 leads", leads).await;
+    wait::until("server 1 leads", leads).await;
     // As in ZooKeeper, a client that only reads depends on the server's limit.
     check(&ensemble, 1, &[Kind::Library, Kind::Rest, Kind::Pings]).await;
 }

@@ -1,14 +1,16 @@
 //! Partitions in which some servers still reach each other: a server that reaches a majority leads, writes resume at
 //! all servers that reach it, and elections stop. With `QUORATE_TEST_SCALE` above 1, all shapes are tried, each with
-//! several assignments of ids, and the limits are those for an idle machine.
+//! several assignments of ids.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
-use quorate_tests::harness::{ContinuousWriter, Ensemble, EnsembleOptions, Link, Wan, enter_own_network, longest_gap};
+use quorate_tests::harness::{
+    ContinuousWriter, Ensemble, EnsembleOptions, Link, WAIT_MAX, Wan, enter_own_network, longest_gap, strict, wait,
+};
 
-use super::{RESUMPTION_MAX, WAIT_MAX, is_long_run, options_on, tolerance};
+use super::{RESUMPTION_MAX, options_on};
 
 /// The letters of the servers. L leads before the partition.
 const LETTERS: &str = "LABCD";
@@ -90,7 +92,7 @@ impl Case {
 fn cases() -> Vec<Case> {
     // Ids break ties in elections. L and A each get the highest, the lowest and a middle one.
     let orders = [[5, 1, 2, 3, 4], [1, 5, 4, 3, 2], [3, 2, 5, 1, 4], [2, 3, 1, 4, 5]];
-    let (shapes, orders) = if is_long_run() { (&SHAPES[..], &orders[..]) } else { (&SHAPES[..3], &orders[..1]) };
+    let (shapes, orders) = if report::scale() > 1 { (&SHAPES[..], &orders[..]) } else { (&SHAPES[..3], &orders[..1]) };
     let case = |shape: Shape, order: &[u8; 5]| {
         let order = &order[..shape.servers.into()];
         Case { shape, ids: order.iter().map(|id| order.iter().filter(|other| *other <= id).count() as u8).collect() }
@@ -112,7 +114,7 @@ async fn prepare(case: &Case, wan: &Arc<Wan>) -> Ensemble {
         }
         leads.then_some(())
     };
-    ensemble.wait_for("L to lead", leads).await;
+    wait::until("L to lead", leads).await;
     let behind = case.ids_of(case.shape.behind);
     wan.set_links(|from, to| (!behind.contains(&from) && !behind.contains(&to)).then_some(Link::LAN));
     client.create("/acknowledged", "before").await.unwrap();
@@ -120,10 +122,10 @@ async fn prepare(case: &Case, wan: &Arc<Wan>) -> Ensemble {
 }
 
 #[tokio::test]
-async fn writes_resume_and_elections_stop_if_a_server_reaches_a_majority() {
+async fn strict_writes_resume_and_elections_stop_if_a_server_reaches_a_majority() {
     let Some(case) = enter_own_network(cases(), 4) else { return };
-    // In the long run, it outlasts `init_limit_ms`, after which servers try something else.
-    let calm = Duration::from_secs(if is_long_run() { 12 } else { 1 });
+    // With all cases, it outlasts `init_limit_ms`, after which servers try something else.
+    let calm = Duration::from_secs(if report::scale() > 1 { 12 } else { 1 });
     let wan = Arc::new(Wan::new(case.shape.servers, Link::LAN));
     let mut ensemble = prepare(&case, &wan).await;
 
@@ -156,7 +158,7 @@ async fn writes_resume_and_elections_stop_if_a_server_reaches_a_majority() {
         }
         term.filter(|_| since.elapsed() > calm).map(|(leader, _)| leader)
     };
-    let leader = ensemble.wait_for("a leader that reaches a majority, and stays", calm_leader).await;
+    let leader = wait::until("a leader that reaches a majority, and stays", calm_leader).await;
 
     let (ended, mut gap) = (Instant::now(), Duration::ZERO);
     for (id, writer) in running.iter().zip(writers) {
@@ -170,7 +172,7 @@ async fn writes_resume_and_elections_stop_if_a_server_reaches_a_majority() {
          {gap:.1?} without writes",
         since - began
     ));
-    assert!(gap < RESUMPTION_MAX + tolerance());
+    strict::at_most("time without writes", gap, RESUMPTION_MAX);
     let client = ensemble.client(&[leader]).request_timeout(WAIT_MAX).build();
     client.create("/larger", vec![b'x'; 4_000]).await.unwrap();
     assert_eq!(super::read(&client, "/acknowledged").await.unwrap(), "before");

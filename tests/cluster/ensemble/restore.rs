@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, SessionState, WatchEvent};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
 use tokio::sync::oneshot;
 
-use super::{WAIT_MAX, client, read};
+use super::{client, read};
 use crate::cluster::WRITE_PAUSE;
 
 /// Number of znodes of 100 kB, so that a restore has several steps.
@@ -26,7 +25,7 @@ async fn write_until_stopped(client: Client, stop: Arc<AtomicBool>, write_count:
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         number += 1;
-        let create = client.create(format!("/load/{number}"), "").parents().timeout(Duration::from_secs(1));
+        let create = client.create(format!("/load/{number}"), "").parents();
         if create.await.is_ok() {
             write_count.fetch_add(1, Ordering::Relaxed);
         }
@@ -48,7 +47,7 @@ async fn restore_is_atomic_despite_server_failures() {
     for number in 0..LARGE_ZNODES {
         writer.create(format!("/old/{number}"), "x".repeat(100_000)).parents().await.unwrap();
     }
-    let session = writer.open_session(Duration::from_secs(30)).await.unwrap();
+    let session = writer.open_session(2 * WAIT_MAX).await.unwrap();
     session.create("/old/lock", "").mode(CreateMode::Ephemeral).await.unwrap();
     let pieces = take_backup(&writer).await;
     writer.create("/since", "kept or gone").await.unwrap();
@@ -74,7 +73,7 @@ async fn restore_is_atomic_despite_server_failures() {
     let new_leader = ensemble.leader_among(&ensemble.others(leader)).await;
     // If a step was in progress, the restore has already failed and no longer reads from the stream.
     let _ = resume.send(());
-    let failed = tokio::time::timeout(WAIT_MAX, restoring).await.unwrap().unwrap().unwrap_err();
+    let failed = wait::on("the restore", restoring).await.unwrap().unwrap_err();
     assert_eq!(failed.reason(), Reason::Unavailable, "{failed}");
     ensemble.restart(leader);
     ensemble.wait_until_serving(&[1, 2, 3]).await;
@@ -90,10 +89,9 @@ async fn restore_is_atomic_despite_server_failures() {
     let restorer = client(&ensemble, &[follower]);
     let mut watch = restorer.watch("/since").start();
     assert!(matches!(watch.next().await, Some(Ok(WatchEvent::Created { .. }))));
-    let restored = tokio::time::timeout(WAIT_MAX, restorer.restore(stream::iter(pieces.clone())).send()).await.unwrap();
-    let restored = restored.unwrap();
+    let restored = wait::on("the restore", restorer.restore(stream::iter(pieces.clone()))).await.unwrap();
     assert!(restored.zxid > restored.backup_zxid);
-    let ended = tokio::time::timeout(WAIT_MAX, async {
+    let ended = wait::on("the end of the watch", async {
         loop {
             match watch.next().await {
                 Some(Err(error)) => return error,
@@ -102,13 +100,8 @@ async fn restore_is_atomic_despite_server_failures() {
             }
         }
     });
-    assert_eq!(ended.await.unwrap().reason(), Reason::Compacted);
-    let expired = tokio::time::timeout(WAIT_MAX, async {
-        while session.state() != SessionState::Expired {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    });
-    expired.await.expect("the session does not expire");
+    assert_eq!(ended.await.reason(), Reason::Compacted);
+    wait::until("the session to expire", async || session.state() == SessionState::Expired).await;
     for server in 1..=3 {
         let client = client(&ensemble, &[server]);
         assert!(!exists(&client, "/since").await, "server {server} has a znode that is not in the backup");
@@ -116,12 +109,7 @@ async fn restore_is_atomic_despite_server_failures() {
         assert_eq!(read(&client, "/old/7").await.unwrap().len(), 100_000);
     }
     let before = write_count.load(Ordering::Relaxed);
-    let written = tokio::time::timeout(WAIT_MAX, async {
-        while write_count.load(Ordering::Relaxed) == before {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    });
-    written.await.expect("no write succeeds after the restore");
+    wait::until("a write after the restore", async || write_count.load(Ordering::Relaxed) > before).await;
     stop.store(true, Ordering::Relaxed);
     loading.await.unwrap();
     ensemble.wait_until_converged().await;
@@ -141,7 +129,8 @@ async fn restore_is_atomic_despite_server_failures() {
 #[tokio::test]
 async fn backup_of_another_ensemble_needs_force_cluster() {
     let servers = [(); 2].map(|()| Server::start());
-    let connect = |server: &Server| Client::builder().addresses([server.address("grpc")]).build();
+    let connect =
+        |server: &Server| Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
     let [source, target] = servers.each_ref().map(connect);
     source.create("/theirs", "x").await.unwrap();
     let pieces = take_backup(&source).await;

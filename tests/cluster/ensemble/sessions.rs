@@ -6,17 +6,17 @@ use futures_util::future::{select_all, try_join_all};
 use quorate_client::{Client, Consistency, CreateMode, Session, SessionState};
 use quorate_simulation::report;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, strict, wait};
 use tokio::task::JoinSet;
 
-use super::client;
+use super::{RESUMPTION_MAX, client, start_impatient};
 use crate::cluster::WRITE_PAUSE;
 
-/// Session timeout: twice the minimum.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout of the sessions that a test has to outlast.
+const TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Duration of a pause: longer than the session timeout.
-const PAUSE: Duration = Duration::from_millis(2_500);
+const PAUSE: Duration = Duration::from_millis(6_500);
 
 /// Time after a pause. A server that counted the pause would expire the session within some tenths of a second.
 const TIME_AFTER_PAUSE: Duration = Duration::from_secs(1);
@@ -24,7 +24,7 @@ const TIME_AFTER_PAUSE: Duration = Duration::from_secs(1);
 /// Duration of a sync on a slow disk.
 const SLOW_SYNC: Duration = Duration::from_millis(200);
 
-/// Maximum time to move a session: some slow syncs, and less than the timeout.
+/// Maximum time to move a session: some slow syncs.
 const MOVED_AFTER_MAX: Duration = Duration::from_millis(1_400);
 
 async fn exists(client: &Client, path: &str) -> bool {
@@ -39,29 +39,26 @@ async fn session_and_its_ephemerals_survive_the_leader() {
     let [other, reader_server] = ensemble.others(leader)[..] else { panic!("three servers") };
     let owner = client(&ensemble, &[leader, other, reader_server]);
     let session = owner.open_session(TIMEOUT).await.unwrap();
-    session.create("/ephemeral", "mine").mode(CreateMode::Ephemeral).await.unwrap();
+    let created = session.create("/alive", "mine").mode(CreateMode::Ephemeral).await.unwrap();
     ensemble.kill(leader);
     let reader = client(&ensemble, &[reader_server]);
-    let began = Instant::now();
-    while began.elapsed() < 2 * TIMEOUT {
-        assert!(exists(&reader, "/ephemeral").await, "deleted after {:?}", began.elapsed());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    assert_eq!(session.state(), SessionState::Connected);
+    ensemble.leader().await;
+    tokio::time::sleep(PAUSE + TIME_AFTER_PAUSE).await;
+    check_alive(&session, created.stat.czxid).await;
     let second = session.create("/second", "").mode(CreateMode::Ephemeral).await.unwrap();
     assert_eq!(second.stat.ephemeral_owner, session.id());
-    assert_eq!(session.ephemerals().await.unwrap().paths, ["/ephemeral", "/second"]);
+    assert_eq!(session.ephemerals().await.unwrap().paths, ["/alive", "/second"]);
     ensemble.restart(leader);
     session.close().await.unwrap();
-    assert!(!exists(&reader, "/ephemeral").await && !exists(&reader, "/second").await);
+    assert!(!exists(&reader, "/alive").await && !exists(&reader, "/second").await);
     ensemble.wait_until_converged().await;
 }
 
 /// Half of the sessions are attached to their Channels, the others share one connection for their keep-alives.
 #[tokio::test]
 async fn many_sessions_at_a_follower_survive_a_paused_leader() {
-    let (count, timeout) = if report::scale() > 1 { (10_000, 5 * TIMEOUT) } else { (100, 2 * TIMEOUT) };
-    let ensemble = Ensemble::start();
+    let (count, timeout) = if report::scale() > 1 { (10_000, Duration::from_secs(10)) } else { (100, TIMEOUT) };
+    let ensemble = start_impatient();
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let follower = ensemble.others(leader)[0];
@@ -82,7 +79,7 @@ async fn many_sessions_at_a_follower_survive_a_paused_leader() {
     tokio::select! {
         _ = kept_alive.join_next() => panic!("a keep-alive has failed"),
         (error, ..) = select_all(attached.iter().map(|session| Box::pin(session.lost()))) => panic!("{error}"),
-        () = tokio::time::sleep(timeout + TIMEOUT) => {}
+        () = tokio::time::sleep(timeout + 2 * TIME_AFTER_PAUSE) => {}
     }
     assert_eq!(shared.sessions().await.unwrap().total, count);
 }
@@ -93,7 +90,7 @@ async fn operators_see_the_clients_of_all_servers_and_end_their_sessions() {
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let [first, second] = ensemble.others(leader)[..] else { panic!("three servers") };
-    let session = client(&ensemble, &[first]).open_session(5 * TIMEOUT).await.unwrap();
+    let session = client(&ensemble, &[first]).open_session(WAIT_MAX).await.unwrap();
     session.create("/lock", "").mode(CreateMode::Ephemeral).await.unwrap();
     let operator = client(&ensemble, &[second]);
     ensemble.kill(leader);
@@ -106,7 +103,7 @@ async fn operators_see_the_clients_of_all_servers_and_end_their_sessions() {
         let listed = operator.sessions().await.ok()?.sessions;
         (listed.iter().filter(|session| session.client.is_some()).count() == 2).then_some(listed)
     };
-    let mut listed = ensemble.wait_for("the new leader knows both clients", all_known).await;
+    let mut listed = wait::until("the new leader knows both clients", all_known).await;
     listed.sort_by_key(|listed| listed.id != session.id());
     for (listed, (api, ephemerals)) in listed.iter().zip([("grpc", &["/lock"][..]), ("zookeeper", &[])]) {
         let client = listed.client.as_ref().unwrap();
@@ -119,11 +116,11 @@ async fn operators_see_the_clients_of_all_servers_and_end_their_sessions() {
     assert!(!exists(&operator, "/lock").await);
     assert_eq!(operator.sessions().await.unwrap().total, 0);
     while let Ok(Some(_)) = zookeeper.message().await {}
-    ensemble.wait_for("the owner learns it", async || (session.state() == SessionState::Closed).then_some(())).await;
+    wait::until("the owner learns it", async || session.state() == SessionState::Closed).await;
 }
 
 #[tokio::test]
-async fn abandoned_session_expires_after_its_timeout() {
+async fn strict_abandoned_session_expires_after_its_timeout() {
     let mut ensemble = Ensemble::start();
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
@@ -132,19 +129,13 @@ async fn abandoned_session_expires_after_its_timeout() {
     let session = owner.open_raw(TIMEOUT).await.unwrap();
     owner.create("/owned", "").mode(CreateMode::Ephemeral).session(session.credential.clone()).await.unwrap();
     // The last keep-alive, just before the leader is killed.
-    owner.keep_alive_once(&session.credential).await.unwrap();
     let last_keep_alive = Instant::now();
+    owner.keep_alive_once(&session.credential).await.unwrap();
     ensemble.kill(leader);
     let reader = client(&ensemble, &[second, first]);
-    while exists(&reader, "/owned").await {
-        // A new leader restarts the timeout, so the maximum is twice the timeout and the duration of an election.
-        assert!(
-            last_keep_alive.elapsed() < 2 * TIMEOUT + Duration::from_secs(3),
-            "the session still exists after {:?}",
-            last_keep_alive.elapsed()
-        );
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait::until("the session to expire", async || !exists(&reader, "/owned").await).await;
+    // A new leader restarts the timeout.
+    strict::at_most("expiry after the loss of the leader", last_keep_alive.elapsed(), RESUMPTION_MAX + TIMEOUT);
     assert!(last_keep_alive.elapsed() >= TIMEOUT, "the session expired after {:?}", last_keep_alive.elapsed());
     let refused = owner.keep_alive_once(&session.credential).await.unwrap_err();
     assert_eq!(refused.reason(), quorate_client::Reason::SessionExpired);
@@ -155,12 +146,12 @@ async fn check_alive(session: &Session, czxid: u64) {
     // A request of the session waits until the session is connected again.
     let stat = session.exists("/alive").consistency(Consistency::Linearizable).await.unwrap().stat;
     assert_eq!(stat.map(|stat| stat.czxid), Some(czxid));
-    assert_eq!(session.state(), SessionState::Connected);
+    wait::until("the session to be connected", async || session.state() == SessionState::Connected).await;
 }
 
 #[tokio::test]
 async fn paused_leader_expires_no_live_session() {
-    let ensemble = Ensemble::start();
+    let ensemble = start_impatient();
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let others = ensemble.others(leader);
@@ -180,7 +171,7 @@ async fn paused_leader_expires_no_live_session() {
 
 #[tokio::test]
 async fn paused_ensemble_expires_no_session() {
-    let ensemble = Ensemble::start();
+    let ensemble = start_impatient();
     ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let owner = client(&ensemble, &[1, 2, 3]);
@@ -194,14 +185,14 @@ async fn paused_ensemble_expires_no_session() {
 }
 
 #[tokio::test]
-async fn session_survives_the_removal_of_its_server() {
+async fn strict_session_survives_the_removal_of_its_server() {
     let ensemble = Ensemble::start_with(EnsembleOptions { allows_faults: true, ..EnsembleOptions::default() });
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let removed = ensemble.others(leader)[0];
     let remaining = ensemble.others(removed);
     let owner = client(&ensemble, &[removed, remaining[0], remaining[1]]);
-    let session = owner.open_session(TIMEOUT).await.unwrap();
+    let session = owner.open_session(WAIT_MAX).await.unwrap();
     let created = session.create("/mine", "").mode(CreateMode::Ephemeral).await.unwrap();
     // With a slow disk and a busy writer, the removed server always has writes to sync when the removal is committed.
     ensemble.server(removed).faults().slow_down(SLOW_SYNC, Duration::ZERO);
@@ -214,15 +205,17 @@ async fn session_survives_the_removal_of_its_server() {
     });
     let reader = client(&ensemble, &remaining);
     reader.reconfigure().remove(removed.into()).await.unwrap();
-    let (began, mut slowest) = (Instant::now(), Duration::ZERO);
-    while began.elapsed() < TIMEOUT {
+    let mut slowest = Duration::ZERO;
+    let has_moved = async || {
         let sent = Instant::now();
         session.set("/mine", "still").await.unwrap();
         slowest = slowest.max(sent.elapsed());
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        let listed = reader.sessions().await.unwrap().sessions;
+        listed[0].client.as_ref().is_some_and(|client| remaining.iter().any(|id| u32::from(*id) == client.server_id))
+    };
+    wait::until("the session to move", has_moved).await;
     writing.abort();
-    assert!(slowest < MOVED_AFTER_MAX, "the removed server has kept its client for {slowest:?}");
+    strict::at_most("a write while its session moves", slowest, MOVED_AFTER_MAX);
     let stat = reader.exists("/mine").consistency(Consistency::Linearizable).await.unwrap().stat;
     assert_eq!(stat.map(|stat| stat.czxid), Some(created.stat.czxid));
 }

@@ -1,6 +1,5 @@
 //! Slow is not dead: with default settings, servers keep their leader on long and thin links, and find each other while
-//! DNS is slow or gone. With `QUORATE_TEST_SCALE` above 1, there are more cases and more data, and the limits are those
-//! for an idle machine.
+//! DNS is slow or gone. With `QUORATE_TEST_SCALE` above 1, there are more cases and more data.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,10 +7,11 @@ use std::time::{Duration, Instant};
 use quorate_client::Consistency;
 use quorate_simulation::report;
 use quorate_tests::harness::{
-    CertificateAuthority, Ensemble, EnsembleOptions, Link, Lookups, NameServer, Wan, enter_own_network,
+    CertificateAuthority, Ensemble, EnsembleOptions, Link, Lookups, NameServer, WAIT_MAX, Wan, enter_own_network,
+    strict,
 };
 
-use super::{RESUMPTION_MAX, WAIT_MAX, is_long_run, options_on, purge_log, tolerance};
+use super::{RESUMPTION_MAX, options_on, purge_log};
 
 const WRITE_BYTES: usize = 1_000_000;
 
@@ -39,7 +39,7 @@ impl Cell {
 
 fn cells() -> Vec<Cell> {
     let cell = |round_trip_ms, mbit, has_tls| Cell { link: Link::new(round_trip_ms, mbit), has_tls };
-    if !is_long_run() {
+    if report::scale() == 1 {
         return vec![cell(150, 1_000, true), cell(1, 20, false)];
     }
     let mut cells = vec![Cell { link: Link { loss: 0.001, ..Link::new(50, 20) }, has_tls: true }];
@@ -51,14 +51,18 @@ fn cells() -> Vec<Cell> {
     cells
 }
 
-fn start(cell: Cell, authority: &CertificateAuthority, wait_max: Duration) -> Ensemble {
+fn start(cell: Cell, authority: &CertificateAuthority) -> Ensemble {
     let tls_arguments = |id: u8| {
         let files = authority.issue(&Wan::address(id).to_string());
         let files = [("ca", authority.ca()), ("cert", files.cert), ("key", files.key)];
         (id, files.map(|(name, path)| format!("--peer-tls-{name}={}", path.display())).to_vec())
     };
     let own_arguments = (1..=3).filter(|_| cell.has_tls).map(tls_arguments).collect();
-    Ensemble::start_with(EnsembleOptions { own_arguments, wait_max, ..options_on(&Arc::new(Wan::new(3, cell.link))) })
+    Ensemble::start_with(EnsembleOptions {
+        own_arguments,
+        is_impatient: strict::is_on(),
+        ..options_on(&Arc::new(Wan::new(3, cell.link)))
+    })
 }
 
 /// Data that does not shrink if it is compressed.
@@ -78,29 +82,27 @@ async fn elections(ensemble: &Ensemble, servers: &[u8]) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn large_writes_and_catching_up_take_the_time_of_the_link_and_no_election() {
+async fn strict_large_writes_and_catching_up_take_the_time_of_the_link_and_no_election() {
     let Some(cell) = enter_own_network(cells(), CELLS_AT_ONCE) else { return };
-    let writes = if is_long_run() { 10 } else { 2 };
+    let writes = if report::scale() > 1 { 10 } else { 2 };
     let joining = cell.link.round_trip * JOINING_ROUND_TRIPS;
     let catching_up = joining + cell.time_for(writes * WRITE_BYTES);
-    let (authority, wait_max) = (CertificateAuthority::new(), 3 * catching_up + WAIT_MAX);
-    let (mut times, mut late) = (Vec::new(), Vec::new());
+    let authority = CertificateAuthority::new();
+    let mut times = Vec::new();
     // TCP loses packets while it searches for the rate of a link, and then sends less than the link could carry.
     let mut record = |step: &str, began: Instant, needed: Duration| {
         times.push(format!("{step} {:.1} s", began.elapsed().as_secs_f64()));
-        if began.elapsed() > 2 * needed + Duration::from_secs(2) + tolerance() {
-            late.push(format!("{step}: the link needs {needed:.1?}"));
-        }
+        strict::at_most(step, began.elapsed(), 2 * needed + Duration::from_secs(2));
     };
 
-    let mut ensemble = start(cell, &authority, wait_max);
+    let mut ensemble = start(cell, &authority);
     let began = Instant::now();
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     record("formed", began, joining);
     let leader = ensemble.leader().await;
     let [steady, lagging] = ensemble.others(leader)[..] else { panic!("three servers") };
     let at_first = elections(&ensemble, &[leader, steady, lagging]).await;
-    let [at_leader, at_follower] = [leader, steady].map(|id| ensemble.client(&[id]).request_timeout(wait_max).build());
+    let [at_leader, at_follower] = [leader, steady].map(|id| ensemble.client(&[id]).request_timeout(WAIT_MAX).build());
     for (step, client, hops) in [("1 MB at the leader", &at_leader, 1), ("through a follower", &at_follower, 2)] {
         let (data, began) = (noise(hops as usize), Instant::now());
         client.set("/0", data).upsert().await.unwrap_or_else(|error| panic!("{step}: {error}"));
@@ -115,7 +117,7 @@ async fn large_writes_and_catching_up_take_the_time_of_the_link_and_no_election(
     }
     for (step, is_empty, needs_snapshot) in [("behind", false, false), ("empty", true, false), ("snapshot", true, true)]
     {
-        if is_empty && !needs_snapshot && !is_long_run() {
+        if is_empty && !needs_snapshot && report::scale() == 1 {
             continue;
         }
         if is_empty {
@@ -139,15 +141,14 @@ async fn large_writes_and_catching_up_take_the_time_of_the_link_and_no_election(
     let (tls, loss) = (if cell.has_tls { ", TLS" } else { "" }, if loss > 0.0 { ", lossy" } else { "" });
     let times = times.join(", ");
     report::note(&format!("slow links, {round_trip:?}, {kbit_per_second} kbit/s{tls}{loss}, {writes} MB: {times}"));
-    assert!(late.is_empty(), "{late:?}");
 }
 
 #[tokio::test]
-async fn killed_leader_is_replaced_while_dns_is_slow_or_gone() {
+async fn strict_killed_leader_is_replaced_while_dns_is_slow_or_gone() {
     let slow = Lookups::AnsweredAfter(Duration::from_secs(1));
     let quick = Lookups::AnsweredAfter(Duration::ZERO);
     let mut cases = vec![(quick, Lookups::Unanswered)];
-    if is_long_run() {
+    if report::scale() > 1 {
         cases.extend([(quick, slow), (slow, slow), (quick, Lookups::Denied)]);
     }
     let Some((at_first, later)) = enter_own_network(cases, 4) else { return };
@@ -166,13 +167,13 @@ async fn killed_leader_is_replaced_while_dns_is_slow_or_gone() {
     }
     let took = began.elapsed();
     report::note(&format!("lookups {at_first:?}, then {later:?}: writes {took:.1?} after the leader was killed"));
-    assert!(took < RESUMPTION_MAX + tolerance());
+    strict::at_most("time without writes", took, RESUMPTION_MAX);
 }
 
 #[tokio::test]
-async fn repeated_standstills_soon_cause_no_more_elections() {
+async fn strict_repeated_standstills_soon_cause_no_more_elections() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
-    let (standstill, count) = (Duration::from_millis(600), if is_long_run() { 20 } else { 4 });
+    let (standstill, count) = (Duration::from_millis(600), if report::scale() > 1 { 20 } else { 4 });
     let wan = Arc::new(Wan::new(3, Link::LAN));
     let ensemble = Ensemble::start_with(options_on(&wan));
     let clients = [1, 2, 3].map(|id| ensemble.client(&[id]).request_timeout(WAIT_MAX).build());
@@ -189,11 +190,11 @@ async fn repeated_standstills_soon_cause_no_more_elections() {
         with_election.extend((epoch != before).then_some(number));
     }
     report::note(&format!("{count} standstills of {standstill:?}: elections in {with_election:?}"));
-    assert!(with_election.len() <= 2, "{with_election:?}");
+    strict::at_most("standstills with an election", with_election.len(), 2);
 }
 
 #[tokio::test]
-async fn leader_with_a_thin_link_gives_way() {
+async fn strict_leader_with_a_thin_link_gives_way() {
     let Some(queue) = enter_own_network([100, 1_000].map(Duration::from_millis).into(), 2) else { return };
     let wan = Arc::new(Wan::new(3, Link::LAN));
     let ensemble = Ensemble::start_with(options_on(&wan));
@@ -202,9 +203,8 @@ async fn leader_with_a_thin_link_gives_way() {
     let others = ensemble.others(leader);
     let thin = Link { kbit_per_second: 128, queue, ..Link::LAN };
     wan.set_links(|from, _| Some(if from == leader { thin } else { Link::LAN }));
-    let (client, began) = (ensemble.client(&others).request_timeout(3 * WAIT_MAX).build(), Instant::now());
+    let (client, began) = (ensemble.client(&others).request_timeout(WAIT_MAX).build(), Instant::now());
     client.create("/large", noise(0)[..500_000].to_vec()).await.unwrap();
-    report::note(&format!("500 kB while the leader can send 256 kbit/s: written after {:.1?}", began.elapsed()));
-    assert!(began.elapsed() < Duration::from_secs(15) + tolerance());
+    strict::at_most("500 kB while the leader can send 256 kbit/s", began.elapsed(), Duration::from_secs(15));
     assert_ne!(ensemble.leader_among(&others).await, leader);
 }

@@ -4,11 +4,10 @@
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_client::MemberState;
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, quorate_command};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, quorate_command, strict, wait};
 
-use super::{WAIT_MAX, client, purge_log};
+use super::{client, drop_follower, purge_log};
 
 const ZNODE_BYTES: usize = 500_000;
 
@@ -18,7 +17,7 @@ async fn start(znodes: usize, arguments: &[&str]) -> (Ensemble, u8, u8) {
     let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let leader = ensemble.leader().await;
-    let writer = ensemble.client(&[leader]).request_timeout(WAIT_MAX).build();
+    let writer = client(&ensemble, &[leader]);
     for number in 0..znodes {
         writer.set(format!("/{number}"), vec![number as u8; ZNODE_BYTES]).upsert().await.unwrap();
     }
@@ -71,8 +70,8 @@ async fn damaged_or_missing_snapshot_is_replaced_for_followers_and_backups() {
     damage(&newest(&ensemble));
     let attempts = [run(&["backup", "first"]), run(&["backup", "second"])];
     assert!(attempts[1].status.success(), "{attempts:?}");
-    let status = String::from_utf8(run(&["status"]).stdout).unwrap();
-    assert!(status.contains("has found 3 files damaged or missing"), "{status}");
+    let status = || String::from_utf8(run(&["status"]).stdout).unwrap();
+    wait::until_blocking("the third file in the status", || status().contains("has found 3 files damaged or missing"));
 }
 
 #[tokio::test]
@@ -84,7 +83,7 @@ async fn leader_with_a_damaged_log_sends_a_snapshot() {
     damage(&segment);
     copy_to(follower, leader, 1, &mut ensemble).await;
     assert!(ensemble.server(follower).log().contains("snapshot received"));
-    ensemble.wait_for("the damaged segment to be purged", async || (!segment.exists()).then_some(())).await;
+    wait::until("the damaged segment to be purged", async || !segment.exists()).await;
 }
 
 /// The most memory that the server has used since the last call.
@@ -96,17 +95,11 @@ fn take_peak_bytes(server: &Server) -> u64 {
 }
 
 #[tokio::test]
-async fn follower_frees_its_state_before_it_loads_a_snapshot() {
+async fn strict_follower_frees_its_state_before_it_loads_a_snapshot() {
     let znodes = if report::scale() > 1 { 360 } else { 140 };
     let (ensemble, leader, follower) = start(znodes, &["--history-bytes", "1MiB"]).await;
-    ensemble.network().isolate(follower);
-    let is_dropped = async || {
-        let members = ensemble.status(leader).await?.members;
-        let member = members.into_iter().find(|member| member.server_id == u32::from(follower))?;
-        (member.state == MemberState::Unreachable).then_some(())
-    };
-    ensemble.wait_for("the leader to drop the follower", is_dropped).await;
-    purge_log(&ensemble.client(&[leader]).request_timeout(WAIT_MAX).build()).await;
+    drop_follower(&ensemble, leader, follower).await;
+    purge_log(&client(&ensemble, &[leader])).await;
     let server = ensemble.server(follower);
     take_peak_bytes(server);
     let before = server.stats().resident_bytes;
@@ -117,5 +110,5 @@ async fn follower_frees_its_state_before_it_loads_a_snapshot() {
         [(znodes * ZNODE_BYTES) as u64, before, take_peak_bytes(server)].map(|bytes| bytes >> 20);
     report::note(&format!("a follower with {state} MiB of znodes: {before} MiB, at most {peak} MiB for a snapshot"));
     // A second state would add its whole size. The buffers of the transfer add up to 20 MiB.
-    assert!(peak < before + state * 3 / 4, "{before} MiB before, {peak} MiB at most");
+    strict::at_most("MiB while a snapshot is loaded", peak, before + state * 3 / 4);
 }

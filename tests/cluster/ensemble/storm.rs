@@ -39,7 +39,7 @@ use futures_util::TryStreamExt as _;
 use quorate_client::{Client, Consistency, CreateMode, TreeNode};
 use quorate_simulation::model::Model;
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, wait};
 use quorate_types::{Precondition, ReadOp, Update};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -49,6 +49,7 @@ use self::nemesis::{Counts, Nemesis};
 use self::recording_client::RecordingClient;
 use self::watchers::WatchedChanges;
 use self::workloads::{GUARDED, LOCK, MEMBERS, QUEUE, SEQUENCE, Shared, Workload};
+use super::client;
 use crate::cluster::random::Random;
 
 /// Default duration of the faults.
@@ -72,6 +73,8 @@ struct Storm {
     spares: u8,
     /// Request timeout of clients.
     request_timeout: Duration,
+    /// Whether the run has pauses or partitions, which the servers have to notice soon.
+    is_impatient: bool,
     /// The program of the servers at the start; the one under test unless set.
     program: Option<PathBuf>,
 }
@@ -118,8 +121,14 @@ impl Storm {
             observers: 0,
             spares: 2,
             request_timeout: REQUEST_TIMEOUT,
+            is_impatient: true,
             program: None,
         }
+    }
+
+    /// A run in which no request may fail.
+    fn maintenance(name: &'static str) -> Storm {
+        Storm { name, spares: 0, request_timeout: WAIT_MAX, is_impatient: false, ..Storm::three_voters() }
     }
 
     /// Runs with at most `faults_max` faults at the same time.
@@ -136,7 +145,7 @@ impl Storm {
     /// Runs `scenario` while clients use the ensemble, and checks their history. All servers must work again at the end
     /// of the scenario.
     async fn run(self, what: &str, scenario: impl AsyncFnOnce(Ensemble, Random) -> (Ensemble, Counts)) -> ClientStats {
-        let Storm { name, voters, observers, spares, request_timeout, program } = self;
+        let Storm { name, voters, observers, spares, request_timeout, is_impatient, program } = self;
         let mut random = Random::new(name);
         let arguments = ARGUMENTS.map(str::to_owned).to_vec();
         let is_released = program.is_some();
@@ -146,6 +155,7 @@ impl Storm {
             spares,
             arguments,
             allows_faults: true,
+            is_impatient,
             program,
             ..Default::default()
         };
@@ -160,7 +170,7 @@ impl Storm {
             ensemble.client(&servers).request_timeout(request_timeout).build()
         };
 
-        let (base, after) = prepare(&client_from(0), is_released).await;
+        let (base, after) = prepare(&client(&ensemble, &founders), is_released).await;
         let (last_zxid_sender, last_zxid) = watch::channel(None);
         let watching: Vec<_> = (0..WATCHERS)
             .map(|watcher| {
@@ -180,7 +190,6 @@ impl Storm {
             })
             .collect();
 
-        let last_client = RecordingClient::new(client_from(0), Workload::ALL.len(), journal.clone());
         let (ensemble, counts) = scenario(ensemble, Random::from_seed(random.next())).await;
         report::note(&format!("{name}: {what}: {}", format_counts(&counts)));
         shared.stop.store(true, Ordering::SeqCst);
@@ -192,13 +201,14 @@ impl Storm {
         let remaining: Vec<u8> = ensemble.ids().collect();
         ensemble.wait_until_serving(&remaining).await;
         let recovered = faults_ended.elapsed();
+        let last_client = RecordingClient::new(client(&ensemble, &remaining), Workload::ALL.len(), journal.clone());
         let end_zxid = finish(last_client).await;
         ensemble.wait_until_converged().await;
         let end = journal.now();
         last_zxid_sender.send_replace(Some(end_zxid));
         let mut watched = Vec::new();
         for watcher in watching {
-            watched.push(watcher.await.unwrap());
+            watched.push(wait::on("a watcher", watcher).await.unwrap());
         }
         let entries = journal.take();
         let stats = ClientStats::new(&entries);
@@ -290,14 +300,12 @@ async fn prepare(client: &Client, is_released: bool) -> (Model, u64) {
         assert!(model.write(&request).response.is_ok());
     };
     // A new ensemble soon writes its configuration, and again with its version once all servers have connected.
-    let config = loop {
+    let config = wait::until("the configuration", async || {
         let found = client.get(quorate_tree::CONFIG).await.unwrap();
         let has_version = found.data.as_ref().is_some_and(|text| !text.ends_with(b"version=0"));
-        if found.stat.data_length > 0 && (has_version || is_released) {
-            break found;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    };
+        (found.stat.data_length > 0 && (has_version || is_released)).then_some(found)
+    })
+    .await;
     let text = config.data.unwrap_or_default();
     let op = Update::Write(recording_client::set_data(quorate_tree::CONFIG, text, Precondition::None));
     write(op, config.stat.mzxid, config.stat.mtime_ms);
@@ -314,9 +322,9 @@ async fn prepare(client: &Client, is_released: bool) -> (Model, u64) {
 async fn finish(mut client: RecordingClient) -> u64 {
     while workloads::consume(&mut client).await {}
     // The last holder releases the lock, or the holder's session expires soon.
-    while client.inner.exists(LOCK).consistency(Consistency::Linearizable).await.unwrap().stat.is_some() {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let is_free =
+        async || client.inner.exists(LOCK).consistency(Consistency::Linearizable).await.unwrap().stat.is_none();
+    wait::until("the release of the lock", is_free).await;
     let data = client.unique_data();
     match client.write(recording_client::create("/finished", data)).await {
         Answer::Done { zxid, .. } => zxid.0,

@@ -1,20 +1,17 @@
 //! Synchronization of a server that was down for a long time: the leader sends the missing txns, or a snapshot if it no
 //! longer has them.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::try_join_all;
 use quorate_client::{Client, Consistency};
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, wait};
 
-use super::{WAIT_MAX, client};
+use super::{client, drop_follower};
 
 /// Number of txns that a stopped server misses: more than a leader sends without an acknowledgement.
 const MISSED_TXNS: u32 = 10_000;
-
-/// Longer than the leader-follower timeout.
-const FOLLOWER_LOST_AFTER: Duration = Duration::from_secs(1);
 
 /// More snapshots than a server keeps.
 const SNAPSHOTS: usize = 6;
@@ -52,14 +49,8 @@ async fn restarted_follower_receives_missed_txns_before_it_serves() {
     let began = Instant::now();
     ensemble.restart(lagging);
     // The server has "old" on its disk. A new client for each read has no zxid that would exclude this state.
-    let value = loop {
-        let client = ensemble.client(&[lagging]).request_timeout(WAIT_MAX).build();
-        match client.get("/latest").await {
-            Ok(znode) => break String::from_utf8(znode.data.unwrap().to_vec()).unwrap(),
-            Err(error) => assert!(began.elapsed() < WAIT_MAX, "{error}"),
-        }
-    };
-    assert_eq!(value, "new");
+    let znode = wait::until("a read", async || client(&ensemble, &[lagging]).get("/latest").await).await;
+    assert_eq!(znode.data.unwrap(), "new");
     ensemble.wait_until_converged().await;
     let took = began.elapsed();
     assert!(
@@ -79,20 +70,21 @@ async fn follower_receives_a_snapshot_when_its_txns_are_purged() {
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let lagging = ensemble.others(leader)[0];
-    ensemble.network().isolate(lagging);
+    drop_follower(&ensemble, leader, lagging).await;
     let writer = client(&ensemble, &ensemble.others(lagging));
-    // Until a follower times out, the leader keeps the txns that this follower lacks.
-    let has_stopped = async || ensemble.status(lagging).await.filter(|status| !status.serving);
-    ensemble.wait_for("the isolated server to stop serving", has_stopped).await;
-    tokio::time::sleep(FOLLOWER_LOST_AFTER).await;
     // More txns than a leader keeps in memory. On disk, servers keep the newest few snapshots, and the log since the
     // oldest of these. Snapshots are written in the background, so writes continue until there are enough.
     write(&writer, 4 * BATCH, LARGE_BYTES).await;
     let snapshots = |id| ensemble.server(id).log().matches("snapshot written and verified").count();
-    let began = Instant::now();
-    while ensemble.others(lagging).into_iter().any(|id| snapshots(id) < SNAPSHOTS) {
-        assert!(began.elapsed() < 3 * WAIT_MAX, "too few snapshots are written");
-        write(&writer, BATCH, LARGE_BYTES).await;
+    for count in 1..=SNAPSHOTS {
+        let has_enough = async || {
+            let has_enough = ensemble.others(lagging).into_iter().all(|id| snapshots(id) >= count);
+            if !has_enough {
+                write(&writer, BATCH, LARGE_BYTES).await;
+            }
+            has_enough
+        };
+        wait::until("the next snapshot", has_enough).await;
     }
     ensemble.network().heal();
     ensemble.wait_until_serving(&[lagging]).await;

@@ -2,17 +2,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use quorate_client::Role;
-use quorate_tests::harness::Ensemble;
+use quorate_tests::harness::{Ensemble, wait};
 
-use super::{client, read};
+use super::{RESUMPTION_MAX, client, read};
 
 const ZNODES: u32 = 50;
-
-/// Much longer than an election takes.
-const ELECTION_MAX: Duration = Duration::from_secs(3);
 
 async fn fill(ensemble: &Ensemble, servers: &[u8]) {
     let writer = client(ensemble, servers);
@@ -33,7 +29,9 @@ async fn wiped_server_votes_only_after_copying_the_state() {
     ensemble.wipe(wiped);
     ensemble.restart(wiped);
     // Two of three servers run, but the wiped server has no vote.
-    tokio::time::sleep(ELECTION_MAX).await;
+    let is_known = async || ensemble.fetch_status(leader).await.members.iter().any(|member| member.amnesiac);
+    wait::until("the wiped server to connect", is_known).await;
+    client(&ensemble, &[leader]).set("/copied/1", "no quorum").timeout(RESUMPTION_MAX).await.unwrap_err();
     for id in [leader, wiped] {
         let status = ensemble.fetch_status(id).await;
         assert!(!status.serving && status.header.role == Role::Looking, "{status:?}");

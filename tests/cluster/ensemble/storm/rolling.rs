@@ -4,40 +4,33 @@
 use std::time::Duration;
 
 use quorate_client::{Error, Membership, Reconfigured};
-use quorate_tests::harness::Ensemble;
+use quorate_tests::harness::{Ensemble, strict, wait};
 use tokio::runtime::Handle;
 
 use super::{ClientStats, Counts, Storm};
-
-/// Long enough that no request of a client times out.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(20);
+use crate::cluster::ensemble::RESUMPTION_MAX;
 
 /// Pause between two steps.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 
-/// Maximum time without an acknowledged write. Generous, since the machine may be busy. The report has the measured
-/// time.
-const GAP_MAX: Duration = Duration::from_secs(3);
-
 #[tokio::test]
-async fn rolling_restart_fails_no_request() {
-    let storm = Storm { name: "rolling restart", spares: 0, request_timeout: WAIT_MAX, ..Storm::three_voters() };
+async fn strict_rolling_restart_fails_no_request() {
+    let storm = Storm::maintenance("rolling restart");
     let stats = storm.run("all servers restarted", async |ensemble, _| run_blocking(ensemble, restart_all).await).await;
     check(&stats);
 }
 
 #[tokio::test]
-async fn rolling_replacement_fails_no_request() {
-    let storm = Storm { name: "rolling change", spares: 3, request_timeout: WAIT_MAX, ..Storm::three_voters() };
+async fn strict_rolling_replacement_fails_no_request() {
+    let storm = Storm { spares: 3, ..Storm::maintenance("rolling change") };
     let stats = storm.run("all servers replaced", async |ensemble, _| run_blocking(ensemble, replace_all).await);
     check(&stats.await);
 }
 
 pub(super) fn check(stats: &ClientStats) {
     assert!(stats.failed.is_empty(), "requests have failed: {:#?}", stats.failed);
-    assert!(stats.longest_gap < GAP_MAX, "writes were interrupted for {:?}", stats.longest_gap);
-    // Slow machines reach this number, too.
-    assert!(stats.txns > 100, "only {} txns", stats.txns);
+    strict::at_most("time without writes", stats.longest_gap, RESUMPTION_MAX);
+    strict::at_least("txns", stats.txns, 100);
 }
 
 /// Runs a script on a thread that may block, since it waits for processes.
@@ -98,7 +91,7 @@ async fn change(ensemble: &Ensemble, added: &[u8], removed: &[u8]) {
         Some(member).filter(|member| !member.amnesiac && !member.synchronizing && member.behind.is_some())
     };
     for id in added {
-        ensemble.wait_for(&format!("server {id} to synchronize"), async || synchronized(*id).await).await;
+        wait::until(&format!("server {id} to synchronize"), async || synchronized(*id).await).await;
     }
     let reconfigure = async || -> Result<Reconfigured, Error> {
         let request = added
@@ -106,7 +99,7 @@ async fn change(ensemble: &Ensemble, added: &[u8], removed: &[u8]) {
             .fold(client.reconfigure(), |request, id| request.add(ensemble.spec(*id, Membership::Participant)));
         removed.iter().fold(request, |request, id| request.remove((*id).into())).await
     };
-    let changed = ensemble.wait_for("the membership change", async || reconfigure().await.ok()).await;
+    let changed = wait::until("the membership change", async || reconfigure().await.ok()).await;
     let is_member = |id: &u8| changed.members.iter().any(|member| member.server_id == u32::from(*id));
     assert!(added.iter().all(is_member) && !removed.iter().any(is_member), "{changed:?}");
 }

@@ -10,11 +10,11 @@ use http::StatusCode;
 use quorate_client::Timeline;
 use quorate_tests::harness::{
     Ensemble, EnsembleOptions, Gateway, Server, ServerOptions, quorate_command, released_binary, remove_settings,
-    server_binary,
+    server_binary, wait,
 };
 use tokio::runtime::Handle;
 
-use super::rolling::{PAUSE, WAIT_MAX, check, run_blocking};
+use super::rolling::{PAUSE, check, run_blocking};
 use super::{Counts, Storm};
 use crate::cluster::auth_files::AuthFiles;
 use crate::cluster::locks::{Caller, attempt, failure, one_call};
@@ -30,7 +30,9 @@ const THIRD_RELEASE: &str = "eccdc6f0";
 /// The first release with the lock calls, and with figures in the status.
 const FOURTH_RELEASE: &str = "1bb3f034";
 
-const RELEASES: [&str; 4] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
+const FIFTH_RELEASE: &str = "8d3bf350";
+
+const RELEASES: [&str; 5] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -38,7 +40,7 @@ async fn released_program(release: &'static str) -> PathBuf {
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn rolling_update_from_the_first_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_update_from_the_first_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 9f11184", FIRST_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_from_first_release).await;
     check(&storm.run("all servers updated", update).await);
@@ -46,7 +48,7 @@ async fn rolling_update_from_the_first_release_works_with_leaders_of_both_versio
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_update_from_the_second_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 15481274", SECOND_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -54,7 +56,7 @@ async fn rolling_update_from_the_second_release_works_with_leaders_of_both_versi
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from eccdc6f0", THIRD_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -62,15 +64,23 @@ async fn rolling_update_from_the_third_release_works_with_leaders_of_both_versio
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn rolling_update_from_the_fourth_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_update_from_the_fourth_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 1bb3f034", FOURTH_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_rolling_update_from_the_fifth_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from 8d3bf350", FIFTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
 }
 
 async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
     let program = Some(released_program(release).await);
-    Storm { name, spares: 0, request_timeout: WAIT_MAX, program, ..Storm::three_voters() }
+    Storm { program, ..Storm::maintenance(name) }
 }
 
 #[tokio::test]
@@ -125,7 +135,7 @@ async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
                 let reason = &status["servers"][usize::from(leader) - 1]["absence"]["reason"];
                 (reason == "older_release" && status["problems"][0].is_null()).then_some(())
             };
-            ensemble.wait_for("the released leader to be reported as such", is_well).await;
+            wait::until("the released leader to be reported as such", is_well).await;
         }
     }
 }
@@ -195,8 +205,8 @@ async fn tenants_need_the_last_server_to_be_updated() {
         assert!(refused.status.code() == Some(1) && error.contains(text), "{refused:?}");
     }
     update(&mut ensemble, 3).await;
-    let try_create = async || create_tenant(ensemble.server(1), &token).status.success().then_some(());
-    ensemble.wait_for("a new tenant", try_create).await;
+    let try_create = async || create_tenant(ensemble.server(1), &token).status.success();
+    wait::until("a new tenant", try_create).await;
 }
 
 /// Updates a server, and waits until it is ready.
@@ -204,7 +214,7 @@ async fn update(ensemble: &mut Ensemble, id: u8) {
     ensemble.update(id);
     let rest = ensemble.server(id).rest();
     let is_ready = async || rest.get("/readyz").await.ok().filter(|response| response.status == StatusCode::OK);
-    ensemble.wait_for(&format!("server {id} to be ready"), is_ready).await;
+    wait::until(&format!("server {id} to be ready"), is_ready).await;
 }
 
 fn create_tenant(server: &Server, token: &str) -> Output {
@@ -249,7 +259,7 @@ async fn common_timeline(ensemble: &Ensemble) -> Timeline {
         let [first, others @ ..] = timelines(ensemble).await;
         first.filter(|_| others == [first; 2])
     };
-    ensemble.wait_for("one timeline", common).await
+    wait::until("one timeline", common).await
 }
 
 /// The timeline of each server.
@@ -289,5 +299,5 @@ async fn transfer_leadership(ensemble: &Ensemble, leader: u8) {
         let _ = client.transfer_leadership().to(leader.into()).await;
         ensemble.current_leader(&all).await.filter(|now| *now == leader)
     };
-    ensemble.wait_for(&format!("server {leader} to lead"), leads).await;
+    wait::until(&format!("server {leader} to lead"), leads).await;
 }
