@@ -193,6 +193,13 @@ impl RunningCommand {
         line.trim_end_matches('\n').to_owned()
     }
 
+    /// Reads standard error up to the end of a line with this text, and no further.
+    #[track_caller]
+    fn wait_for_message(&mut self, text: &str) {
+        let mut lines = BufReader::with_capacity(1, self.child.stderr.as_mut().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap().contains(text)), "no message with {text:?}");
+    }
+
     /// Closes the command's standard output.
     fn stop_reading(&mut self) {
         self.stdout = None;

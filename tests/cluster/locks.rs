@@ -5,23 +5,22 @@ mod events;
 mod queue;
 mod retries;
 
-use std::time::Duration;
+use std::time::Instant;
 
 use quorate_client::{Client, Consistency};
 use quorate_proto::v1;
 use quorate_proto::v1::lock_service_client::LockServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, WAIT_MAX, wait};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 use tonic_types::StatusExt as _;
 
 pub(crate) const LOCK: &str = "/locks/report";
 
-/// Sessions and waits last longer than this, so no test passes because one of them has run out.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+/// The longest wait that servers accept.
+const LONGEST_WAIT_MS: u32 = 60_000;
 
 type Acquired = Result<v1::AcquireResponse, Status>;
 
@@ -38,11 +37,20 @@ impl Caller {
     pub(crate) fn at(server: &Server) -> Caller {
         let address = server.address("grpc");
         let connection = Channel::from_shared(format!("http://{address}")).unwrap().connect_lazy();
-        Caller { connection, authorization: None, client: Client::builder().addresses([address]).build().unary() }
+        Caller {
+            connection,
+            authorization: None,
+            client: Client::builder().addresses([address]).request_timeout(WAIT_MAX).build().unary(),
+        }
     }
 
     fn with_token(server: &Server, token: &str) -> Caller {
-        let client = Client::builder().addresses([server.address("grpc")]).token(token).build().unary();
+        let client = Client::builder()
+            .addresses([server.address("grpc")])
+            .token(token)
+            .request_timeout(WAIT_MAX)
+            .build()
+            .unary();
         Caller { authorization: Some(format!("Bearer {token}")), client, ..Caller::at(server) }
     }
 
@@ -81,8 +89,13 @@ impl Caller {
 
     /// Begins a call that waits, and returns when the queue has `length` contenders.
     async fn enqueue(&self, request: v1::AcquireRequest, length: usize) -> JoinHandle<Acquired> {
-        let (caller, request) = (self.clone(), v1::AcquireRequest { wait_ms: 60_000, ..request });
-        let call = tokio::spawn(async move { timeout(WAIT_MAX, caller.acquire(request)).await.unwrap() });
+        let (caller, request) = (self.clone(), v1::AcquireRequest { wait_ms: LONGEST_WAIT_MS, ..request });
+        let call = tokio::spawn(async move {
+            let began = Instant::now();
+            let acquired = wait::on("the end of the call", caller.acquire(request)).await;
+            assert!(began.elapsed().as_millis() < u128::from(LONGEST_WAIT_MS), "the wait ran out: {acquired:?}");
+            acquired
+        });
         self.wait_for_length(length).await;
         call
     }
@@ -114,12 +127,11 @@ impl Caller {
     }
 
     pub(crate) async fn wait_for_length(&self, length: usize) {
-        let waiting = async {
-            while self.queue().await.len() != length {
-                sleep(Duration::from_millis(10)).await;
-            }
-        };
-        assert!(timeout(WAIT_MAX, waiting).await.is_ok(), "not {length} contenders: {:?}", self.queue().await);
+        wait::until(&format!("{length} contenders"), async || {
+            let queue = self.queue().await;
+            if queue.len() == length { Ok(()) } else { Err(queue) }
+        })
+        .await;
     }
 }
 

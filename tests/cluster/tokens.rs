@@ -58,16 +58,11 @@ mod zookeeper;
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use http::{Method, StatusCode};
-use quorate_tests::harness::{HttpResponse, RestClient, Server, remove_settings, server_binary};
-use tokio::time::{Instant, sleep};
+use quorate_tests::harness::{HttpResponse, RestClient, Server, remove_settings, server_binary, wait};
 
 use self::issuer::Issuer;
-
-/// Maximum time to wait for a response or a condition.
-const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Sends a `GET` request, with a token or without.
 async fn get(rest: &RestClient, target: &str, token: Option<&str>) -> HttpResponse {
@@ -78,24 +73,11 @@ async fn get(rest: &RestClient, target: &str, token: Option<&str>) -> HttpRespon
 
 /// Repeats a request until the response has this status.
 async fn wait_for_status(rest: &RestClient, target: &str, token: Option<&str>, status: StatusCode) {
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    wait::until(&format!("{status} for {target}"), async || {
         let response = get(rest, target, token).await;
-        if response.status == status {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{target}: expected {status}, got {response:?}");
-        sleep(Duration::from_millis(50)).await;
-    }
-}
-
-/// Waits until a condition holds.
-async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_MAX;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "this has not happened: {what}");
-        sleep(Duration::from_millis(50)).await;
-    }
+        if response.status == status { Ok(()) } else { Err(response) }
+    })
+    .await;
 }
 
 /// Requests the metrics of a server, so that the harness searches them for secrets. The server must accept tokens of

@@ -3,11 +3,10 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use quorate_client::{Client, CreateMode, WatchEvent, WatchKind};
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, WAIT_MAX};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -156,7 +155,7 @@ async fn prune_leaves_and_names_what_is_not_configuration() {
     ]);
     it.cli.run_lines(&["create /u", "create /u/secret x world:anyone:a"]);
     it.cli.run_lines(&["create /p x ip:127.0.0.1:cdrwa,subtree:protected:", "create /p/q"]);
-    let session = it.client.open_session(Duration::from_secs(60)).await.unwrap();
+    let session = it.client.open_session(WAIT_MAX).await.unwrap();
     session.create("/a/b/e", "").mode(CreateMode::Ephemeral).await.unwrap();
     it.write(".git/HEAD", "").write(".github/ci.yml", "").apply("--to / --prune", 1, "is empty");
     check(it.cli.run(&["apply", "missing", "--to", "/", "--prune"]), 1, "cannot read missing");

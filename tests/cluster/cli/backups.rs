@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use quorate_client::Client;
-use quorate_tests::harness::{Server, remove_settings, server_binary};
+use quorate_tests::harness::{Server, remove_settings, server_binary, wait};
 use quorate_tree::Tree;
 
 use super::{Cli, RunningCommand, parse_zxid};
@@ -61,7 +60,7 @@ fn backup_during_writes_is_the_exact_state_at_one_zxid() {
         let inspected = cli.json(&["snapshot", "inspect", file.to_str().unwrap()]);
         assert_eq!(printed, inspected, "`snapshot inspect` and `backup` print different results");
         states.push(state);
-        std::thread::sleep(Duration::from_millis(30));
+        wait::until_blocking("a later write", || cli.json(&["status"])["zxid"] != printed["zxid"]);
     }
     assert_eq!(list_files(dir.path()).len(), 3, "a partial file remains");
     stop.store(true, Ordering::Relaxed);
@@ -164,22 +163,15 @@ fn inspect_reports_the_offset_of_the_damage() {
 fn failed_or_interrupted_backup_leaves_no_file() {
     let mut server = Server::start();
     let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
-    // Enough data that the backup takes some time.
-    let large = "x".repeat(1_000_000);
-    for number in 0..16 {
-        assert_eq!(cli.run_with(&["create", &format!("/{number}"), "-"], large.as_bytes()).code, 0);
-    }
     let file = dir.path().join("b");
     let start = |mut command: Command| {
         let backup = RunningCommand::start(&mut command);
-        let deadline = Instant::now() + Duration::from_secs(20);
-        while list_files(dir.path()).is_empty() {
-            assert!(Instant::now() < deadline, "the backup does not start");
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        wait::until_blocking("the partial file", || !list_files(dir.path()).is_empty());
         backup
     };
     let arguments = ["backup", file.to_str().unwrap()];
+    // A paused server sends no data, so the backup cannot finish early.
+    server.pause();
     let backup = start(cli.command(&arguments));
     server.kill();
     let output = backup.wait();
@@ -187,8 +179,6 @@ fn failed_or_interrupted_backup_leaves_no_file() {
     assert!(list_files(dir.path()).is_empty(), "{output:?}");
 
     server.restart();
-    let cli = Cli::of(&server);
-    // A paused server sends no data, so the backup cannot finish before the signal arrives.
     server.pause();
     for signal in ["TERM", "HUP"] {
         let backup = start(cli.command(&arguments));

@@ -1,28 +1,21 @@
 //! `bench` reports its requests, and deletes its znodes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, wait};
 use serde_json::{Value, json};
 
 use super::{Cli, RunningCommand};
 
-/// Maximum time to wait for the first write.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// Starts a long benchmark, and waits for its first write.
 fn start_bench(cli: &Cli) -> RunningCommand {
     let one_caller = ["--connections", "1", "--callers", "1", "--znodes", "1"];
-    let running = cli.start(&[&["bench", "write", "--duration", "60s", "--timeout", "1s"], &one_caller[..]].concat());
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
-        assert!(Instant::now() < deadline, "`bench` does not write");
+    let running = cli.start(&[&["bench", "write", "--duration", "600s", "--timeout", "5s"], &one_caller[..]].concat());
+    wait::until_blocking("the first write", || {
         let znodes = cli.run_ok(&["getEphemerals", "--all"]);
-        let Some((znode, _)) = znodes.split_once(' ') else { continue };
-        if cli.json(&["stat", znode])["stat"]["version"] != json!(0) {
-            return running;
-        }
-    }
+        znodes.split_once(' ').is_some_and(|(znode, _)| cli.json(&["stat", znode])["stat"]["version"] != 0)
+    });
+    running
 }
 
 #[test]
@@ -65,7 +58,8 @@ fn interrupted_bench_reports_its_results_and_deletes_its_znodes() {
     // Failed requests are counted, and the exit code is not 0.
     let running = start_bench(&cli);
     server.kill();
-    std::thread::sleep(Duration::from_millis(500));
+    let outage = Duration::from_secs(2);
+    std::thread::sleep(outage);
     running.terminate();
     let output = running.wait();
     assert!(output.code != 0 && output.stdout.contains(" x UNREACHABLE"), "{output:?}");

@@ -4,10 +4,12 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Ensemble, Server, remove_settings, send_signal, server_binary};
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, Server, remove_settings, send_signal, server_binary, strict, wait, wait_for_exit,
+};
 use tempfile::NamedTempFile;
 
-use super::locks::{check_exit, wait_for};
+use super::locks::{check_exit, take_lock_away};
 use super::{Cli, RunningCommand};
 
 /// Ends at once at SIGTERM, while its service needs 4 s. The service has a lock on the file `$0`.
@@ -47,7 +49,7 @@ impl Succession {
         let mut leader = spawn(first, &arguments, is_process_1);
         assert_eq!(leader.next_line(), "started");
         let successor = second.start(&["elect", path, "--exec", "--", "flock", "--nonblock", name, "echo", "alone"]);
-        wait_for("the successor", || second.run(&["ls", path]).stdout.lines().count() == 2);
+        wait::until_blocking("the successor", || second.run(&["ls", path]).stdout.lines().count() == 2);
         Succession { leader, successor, _file: file }
     }
 
@@ -81,15 +83,38 @@ fn process_1_waits_for_the_service_and_reaps_orphans_and_ends_at_sigterm() {
         let mut running = spawn(&cli, arguments, true);
         running.next_line();
         let first = children(running.child.id())[0];
-        wait_for("the end of orphans", || children(first).len() == 1);
+        wait::until_blocking("the end of orphans", || children(first).len() == 1);
         send_signal(first, "TERM");
-        wait_for("the end of process 1", || running.child.try_wait().unwrap().is_some());
+        wait_for_exit(&mut running.child);
     }
 }
 
+#[test]
+fn no_overlap_leaves_no_time_to_stop_if_the_lock_is_taken_away() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let script = "trap 'sleep 30; echo stopped; exit' TERM; echo started; while :; do sleep 0.1; done";
+    let mut holder = cli.start(&[
+        "lock",
+        "/l",
+        "--no-overlap",
+        "--grace=60s",
+        "--session-timeout=300s",
+        "--exec",
+        "--",
+        "sh",
+        "-c",
+        script,
+    ]);
+    assert_eq!(holder.next_line(), "started");
+    take_lock_away(&cli, "/l");
+    assert_eq!(check_exit(holder, 8, "was lost").stdout, "");
+}
+
 #[tokio::test]
-async fn no_overlap_outlasts_an_election_and_ends_the_service_of_a_lost_holder_in_time() {
-    let ensemble = Ensemble::start();
+#[ignore = "needs an idle machine: tests/run --long strict"]
+async fn strict_no_overlap_outlasts_an_election_and_ends_the_service_of_a_lost_holder_in_time() {
+    let ensemble = Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() });
     ensemble.wait_until_converged().await;
     let leader = ensemble.leader().await;
     let at =
@@ -123,16 +148,17 @@ fn hanging_reload_is_ended() {
 }
 
 #[test]
-fn service_is_drained_before_its_signal() {
+fn strict_service_is_drained_before_its_signal() {
     let server = Server::start();
     let cli = Cli::of(&server);
     let running = cli.start(&["register", "/web/a", "--drain=3s", "--exec", "--", "sleep", "600"]);
-    wait_for("the instance", || cli.run(&["stat", "/web/a"]).code == 0);
+    wait::until_blocking("the instance", || cli.run(&["stat", "/web/a"]).code == 0);
     let mut watching = cli.start(&["watch", "/web/a", "--initial", "--output=json"]);
     watching.next_line();
+    let signalled = Instant::now();
     running.terminate();
     while !watching.next_line().to_lowercase().contains("deleted") {}
-    let withdrawn = Instant::now();
+    strict::at_most("time until the withdrawal", signalled.elapsed(), Duration::from_secs(1));
     check_exit(running, 128 + 15, "");
-    assert!(withdrawn.elapsed() > Duration::from_secs(1));
+    assert!(signalled.elapsed() >= Duration::from_secs(3));
 }

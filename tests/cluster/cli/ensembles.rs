@@ -1,6 +1,6 @@
 //! Commands for ensembles, such as `members` and `reconfig`, and commands while servers do not respond.
 
-use quorate_tests::harness::{Ensemble, ServerOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, ServerOptions, free_address, wait};
 
 use super::*;
 
@@ -22,7 +22,7 @@ fn standalone_server_is_an_ensemble_of_one() {
     let version = env!("CARGO_PKG_VERSION");
     assert_eq!(cli.run_ok(&["version"]), format!("client {version}\nserver {version} (server 1)\n"));
     // Without a server, the command still prints its own version.
-    let without_server = Cli::at("127.0.0.1:1").run(&["version"]);
+    let without_server = Cli::at(&free_address().to_string()).run(&["version"]);
     assert_eq!((without_server.code, without_server.stdout), (6, format!("client {version}\n")));
 
     // Requests whose result is the current state succeed, and change nothing.
@@ -67,13 +67,15 @@ fn unenforced_hard_limits_are_reported() {
 
 #[tokio::test]
 async fn missing_quorum_is_reported() {
-    let ensemble = Ensemble::start();
+    let ensemble = Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let leader = ensemble.leader().await;
     for other in ensemble.others(leader) {
         ensemble.server(other).pause();
     }
     let cli = Cli::at(ensemble.server(leader).address("grpc"));
+    wait::until("the loss of the quorum", async || ensemble.status(leader).await.is_some_and(|status| !status.serving))
+        .await;
     let output = cli.run(&["--timeout", "3s", "set", "/", "x"]);
     assert_eq!(output.code, 6, "{output:?}");
     // The text is from the response of the server, or from its status if the request has timed out.

@@ -1,9 +1,9 @@
 //! `export` and `import`: imported znodes are equal to the exported znodes.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_tests::harness::{FileKinds, Server, ServerOptions};
+use quorate_tests::harness::{FileKinds, Server, ServerOptions, wait};
 use serde_json::{Value, json};
 
 use super::Cli;
@@ -75,11 +75,7 @@ fn interrupted_export_leaves_no_file() {
     }
     let files = || std::fs::read_dir(dir.path()).unwrap().count();
     let exporting = cli.start(&["export", "--file", dir.path().join("all").to_str().unwrap()]);
-    let started = Instant::now();
-    while files() == 0 {
-        assert!(started.elapsed() < Duration::from_secs(20), "the export does not start");
-        std::thread::sleep(Duration::from_millis(1));
-    }
+    wait::until_blocking("the partial file", || files() > 0);
     // A paused server sends no data, so the export cannot finish before the signal arrives.
     server.pause();
     exporting.terminate();
@@ -215,11 +211,7 @@ fn parent_whose_create_got_no_reply_gets_its_acl() {
     server.faults().hang(FileKinds::LOG);
     let timeout = format!("{}s", TIMEOUT.as_secs());
     let importing = cli.start(&["--timeout", &timeout, "import", file, "--to", "/copy"]);
-    let started = Instant::now();
-    while server.faults().counts().hung == 0 {
-        assert!(started.elapsed() < 10 * TIMEOUT, "the import writes nothing");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    wait::until_blocking("a write of the import", || server.faults().counts().hung > 0);
     std::thread::sleep(TIMEOUT * 3 / 2);
     server.faults().repair_disk();
     let stopped = importing.wait();

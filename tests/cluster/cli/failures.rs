@@ -2,15 +2,11 @@
 
 use std::net::TcpListener;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Server, free_address};
+use quorate_tests::harness::{Server, free_address, wait_for_exit};
 use serde_json::{Value, json};
 
 use super::{Cli, RunningCommand};
-
-/// Maximum time until a command with a `--timeout` of less than a second exits, on a busy machine.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
 fn failures_have_exit_codes_and_remedies() {
@@ -88,7 +84,7 @@ fn refused_connections_and_timeouts_have_different_exit_codes() {
     // A command starts with a random server. If this server does not respond, the command tries the other server before
     // the timeout.
     let cli = Cli::at(&format!("{},{}", silent.local_addr().unwrap(), server.address("grpc")));
-    let running = [(); 4].map(|()| cli.start(&["--timeout", "4s", "ls"]));
+    let running = [(); 4].map(|()| cli.start(&["ls"]));
     for output in running.map(RunningCommand::wait) {
         assert_eq!((output.code, output.stdout.as_str()), (0, "zookeeper\n"), "{output:?}");
     }
@@ -103,11 +99,7 @@ fn command_exits_at_its_timeout_while_the_token_file_blocks() {
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let arguments = ["--timeout", "300ms", "--token-file", pipe.to_str().unwrap(), "get", "/"];
     let mut command = Cli::of(&server).start(&arguments);
-    let started = Instant::now();
-    while command.child.try_wait().unwrap().is_none() {
-        assert!(started.elapsed() < EXIT_TIMEOUT, "the command waits for the token file");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    wait_for_exit(&mut command.child);
     let output = command.wait();
     assert_eq!(output.code, 7, "{output:?}");
 }

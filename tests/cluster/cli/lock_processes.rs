@@ -2,15 +2,17 @@
 
 use std::process::Command;
 
-use quorate_tests::harness::{Server, is_running, remove_settings, send_signal, server_binary};
+use quorate_tests::harness::{
+    Server, WAIT_MAX, is_running, remove_settings, send_signal, server_binary, wait, wait_for_exit,
+};
 
-use super::locks::{check_exit, take_lock_away, wait_for};
+use super::locks::{check_exit, take_lock_away};
 use super::{Cli, RunningCommand};
 
 /// Prints the ids of a child that ignores SIGTERM, of an orphan, and of a process in another process group.
-const PROCESSES: &str = "sh -c 'trap \"\" TERM; echo $$; exec sleep 60' & \
-                         (sleep 60 & echo $!); \
-                         timeout 60 sh -c 'echo $$; exec sleep 60' &";
+const PROCESSES: &str = "sh -c 'trap \"\" TERM; echo $$; exec sleep 600' & \
+                         (sleep 600 & echo $!); \
+                         timeout 600 sh -c 'echo $$; exec sleep 600' &";
 
 fn read_pids(mut next_line: impl FnMut() -> String) -> [u32; 3] {
     let pids = [(); 3].map(|()| next_line().trim().parse().unwrap());
@@ -27,9 +29,10 @@ fn all_processes_end_when_the_holder_is_killed() {
     let server = Server::start();
     let cli = Cli::of(&server);
     let script = format!("{PROCESSES} wait");
-    let wait_for_end = |pids: [u32; 3]| wait_for("the end of the processes", || !pids.into_iter().any(is_running));
+    let wait_for_end =
+        |pids: [u32; 3]| wait::until_blocking("the end of the processes", || !pids.into_iter().any(is_running));
     for guard in [["lock", "/a"], ["elect", "/b"]] {
-        let mut holder = start(&cli, guard, "60s", &script);
+        let mut holder = start(&cli, guard, "600s", &script);
         let pids = read_pids(|| holder.next_line());
         holder.signal("KILL");
         wait_for_end(pids);
@@ -39,7 +42,7 @@ fn all_processes_end_when_the_holder_is_killed() {
     remove_settings(&mut shell);
     let line = r#"sh -c 'echo $$; exec "$@"' - "$0" --server "$1" lock /c --exec -- sh -c "$2"; read -r line"#;
     shell.args(["-c", line]).arg(server_binary()).args([server.address("grpc"), &script]);
-    let mut terminal = rexpect::session::spawn_command(shell, Some(20_000)).unwrap();
+    let mut terminal = rexpect::session::spawn_command(shell, Some(WAIT_MAX.as_millis() as u64)).unwrap();
     let holder = terminal.read_line().unwrap().trim().parse().unwrap();
     let pids = read_pids(|| terminal.read_line().unwrap());
     send_signal(holder, "KILL");
@@ -53,14 +56,14 @@ fn all_processes_have_ended_when_the_loss_of_the_lock_is_reported() {
     let mut holder = start(&cli, ["lock", "/a"], "100ms", &format!("{PROCESSES} wait"));
     let pids = read_pids(|| holder.next_line());
     take_lock_away(&cli, "/a");
-    assert_eq!(holder.child.wait().unwrap().code(), Some(8));
+    assert_eq!(wait_for_exit(&mut holder.child).code(), Some(8));
     assert!(!pids.into_iter().any(is_running));
 }
 
 #[test]
 fn command_that_exits_can_leave_a_service_running() {
     let server = Server::start();
-    let mut holder = start(&Cli::of(&server), ["lock", "/a"], "200ms", "sleep 60 >/dev/null 2>&1 & echo $!; exit 3");
+    let mut holder = start(&Cli::of(&server), ["lock", "/a"], "200ms", "sleep 600 >/dev/null 2>&1 & echo $!; exit 3");
     let service = holder.next_line().parse().unwrap();
     check_exit(holder, 3, "");
     assert!(is_running(service));

@@ -1,31 +1,14 @@
 //! `lock` and `elect`: a command runs only while its lock or leadership is held, also when processes are killed.
 
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Faults, Server, is_running};
+use quorate_tests::harness::{Faults, Server, is_running, strict, wait};
 
 use super::{Cli, CommandOutput, RunningCommand};
 
-/// Maximum time to wait for a condition.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// Timeout of sessions that expire during a test. With a shorter timeout, they could expire too early on a busy
 /// machine.
-const SESSION_TIMEOUT: &str = "3s";
-
-/// Maximum time until a resumed client detects that its session has expired. Usually 100 ms, but the machine may be
-/// busy.
-const DETECTED_AFTER_MAX: Duration = Duration::from_secs(5);
-
-#[track_caller]
-pub(super) fn wait_for(what: &str, mut is_fulfilled: impl FnMut() -> bool) {
-    let deadline = Instant::now() + WAIT_MAX;
-    while !is_fulfilled() {
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        sleep(Duration::from_millis(10));
-    }
-}
+const SESSION_TIMEOUT: &str = "6s";
 
 /// The znodes of the clients that hold the lock or wait for it.
 fn contenders(cli: &Cli, path: &str) -> Vec<String> {
@@ -84,9 +67,11 @@ fn waiting_client_names_the_holder_whose_session_an_operator_can_end() {
     let session = cli.json(&["sessions"]);
     let id = session["session_id"].as_str().unwrap();
     let named = format!("waiting for the lock /locks/a: held by \"host-7\", session {id}, requested at 20");
-    let waited = cli.run(&["lock", "/locks/a", "--wait", "4s"]);
-    let remedy = format!("`quorate sessions {id} --end`");
-    assert!(waited.code == 7 && waited.stderr.contains(&named) && waited.stderr.contains(&remedy), "{waited:?}");
+    let mut waiting = cli.start(&["lock", "/locks/a"]);
+    waiting.wait_for_message(&named);
+    waiting.wait_for_message(&format!("`quorate sessions {id} --end`"));
+    waiting.terminate();
+    check_exit(waiting, 128 + 15, "");
 
     assert!(cli.run_ok(&["sessions", id]).contains("\n/locks/a/_c_"));
     check_exit(cli.start(&["sessions", id, "--end"]), 2, "and deleting /locks/a/_c_");
@@ -116,11 +101,11 @@ fn repeating_candidate_returns_after_an_operator_has_ended_its_session() {
     let mut leader = cli.start(&["elect", "/leaders/a"]);
     leader.next_line();
     let _candidate = cli.start(&["elect", "/leaders/a", "--repeat", "--exec", "--", "true"]);
-    wait_for("the candidate", || contenders(&cli, "/leaders/a").len() == 2);
+    wait::until_blocking("the candidate", || contenders(&cli, "/leaders/a").len() == 2);
     let before = contenders(&cli, "/leaders/a");
     let sessions = cli.json_lines(&["sessions"]);
     cli.run_ok(&["sessions", sessions[1]["session_id"].as_str().unwrap(), "--end", "--yes"]);
-    wait_for("its return", || contenders(&cli, "/leaders/a").iter().any(|name| !before.contains(name)));
+    wait::until_blocking("its return", || contenders(&cli, "/leaders/a").iter().any(|name| !before.contains(name)));
 }
 
 #[test]
@@ -145,7 +130,7 @@ fn exclusive_lock_has_one_holder_and_shared_lock_has_several() {
     assert_eq!(contenders(&cli, "/locks/a").len(), 1, "the znode of a timed out client remains");
 
     let waiting = cli.start(&["lock", "/locks/a", "--exec", "--", "true"]);
-    wait_for("a second contender", || contenders(&cli, "/locks/a").len() == 2);
+    wait::until_blocking("a second contender", || contenders(&cli, "/locks/a").len() == 2);
     waiting.terminate();
     check_exit(waiting, 128 + 15, "interrupted while waiting for the lock /locks/a");
     shared.terminate();
@@ -166,7 +151,7 @@ fn signals_are_forwarded_to_the_command_and_its_children() {
         assert_eq!(output.stdout, format!("{name}\n"));
     }
     // The signal also ends `sleep`, a child of the command that would keep the output open.
-    let mut running = cli.start(&["lock", "/locks/a", "--exec", "--", "sh", "-c", "echo ready; sleep 60; echo on"]);
+    let mut running = cli.start(&["lock", "/locks/a", "--exec", "--", "sh", "-c", "echo ready; sleep 600; echo on"]);
     assert_eq!(running.next_line(), "ready");
     running.terminate();
     check_exit(running, 128 + 15, "");
@@ -176,22 +161,33 @@ fn signals_are_forwarded_to_the_command_and_its_children() {
 fn command_is_stopped_when_its_lock_is_lost() {
     let mut server = Server::start();
     let cli = Cli::of(&server);
-    let start = |script: &str| {
-        let arguments =
-            ["lock", "/locks/a", "--session-timeout", SESSION_TIMEOUT, "--grace", "300ms", "--exec", "--", "sh", "-c"];
-        let mut running = cli.start(&[&arguments[..], &[script]].concat());
+    let start = |timeout: &str, grace: &str, script: &str| {
+        let mut running = cli.start(&[
+            "lock",
+            "/locks/a",
+            "--session-timeout",
+            timeout,
+            "--grace",
+            grace,
+            "--exec",
+            "--",
+            "sh",
+            "-c",
+            script,
+        ]);
         assert_eq!(running.next_line(), "ready");
         running
     };
     // The znode of the lock is deleted.
-    let running = start("trap 'echo cleaned up; exit 3' TERM; echo ready; while :; do sleep 0.02; done");
+    let running =
+        start("300s", "120s", "trap 'echo cleaned up; exit 3' TERM; echo ready; while :; do sleep 0.02; done");
     take_lock_away(&cli, "/locks/a");
     let output = check_exit(running, 8, "quorate: lost the lock /locks/a: stopping the command\n");
     assert_eq!(output.stdout, "cleaned up\n");
     assert!(output.stderr.contains("quorate: the lock /locks/a was lost: the guard's znode was deleted"), "{output:?}");
 
     // The server is killed, and the command ignores SIGTERM.
-    let running = start("trap '' TERM; echo ready; while :; do sleep 0.02; done");
+    let running = start(SESSION_TIMEOUT, "300ms", "trap '' TERM; echo ready; while :; do sleep 0.02; done");
     server.kill();
     check_exit(running, 8, "quorate: lost the lock /locks/a: stopping the command\n");
 }
@@ -218,25 +214,25 @@ fn command_is_stopped_when_its_lock_is_lost_while_standard_error_is_blocked() {
     let mut holder = cli.start(&["lock", "/locks/a", "--exec", "--", "sh", "-c", "yes >&2 & echo $$; wait"]);
     let pid = holder.next_line().parse().unwrap();
     take_lock_away(&cli, "/locks/a");
-    wait_for("the end of the command", || !is_running(pid));
+    wait::until_blocking("the end of the command", || !is_running(pid));
 }
 
 #[test]
-fn command_is_stopped_when_its_session_expired_during_a_suspension() {
+fn strict_command_is_stopped_when_its_session_expired_during_a_suspension() {
     let server = Server::start();
     let cli = Cli::of(&server);
     let dir = tempfile::tempdir().unwrap();
     for guard in [["lock", "/locks/a"], ["elect", "/leaders/a"]] {
         let faults = Faults::new(dir.path().join(guard[0]));
-        let arguments = ["--session-timeout", "60s", "--exec", "--", "sh", "-c", "echo ready; exec sleep 60"];
+        let arguments = ["--session-timeout", "300s", "--exec", "--", "sh", "-c", "echo ready; exec sleep 600"];
         let mut command = cli.command(&[&guard[..], &arguments].concat());
         let mut holder = RunningCommand::start(command.envs(faults.environment()));
         assert_eq!(holder.next_line(), "ready");
         let resumed = Instant::now();
-        faults.suspend(Duration::from_secs(61));
-        check_exit(holder, 8, ": stopping the command\n");
-        // Timers do not advance during a suspension, so a timer would stop the command only after the session timeout.
-        assert!(resumed.elapsed() < DETECTED_AFTER_MAX, "the command ran for {:?}", resumed.elapsed());
+        faults.suspend(Duration::from_secs(301));
+        holder.wait_for_message(": stopping the command");
+        strict::at_most("time to notice a suspension", resumed.elapsed(), Duration::from_millis(100));
+        check_exit(holder, 8, "");
     }
 }
 
@@ -244,33 +240,32 @@ fn command_is_stopped_when_its_session_expired_during_a_suspension() {
 fn command_of_a_killed_holder_ends_before_the_next_command_starts() {
     let server = Server::start();
     let cli = Cli::of(&server);
-    let dir = tempfile::tempdir().unwrap();
-    let pid_file = dir.path().join("pid");
-    let script = format!("echo $$ > {}; echo ready; while :; do sleep 0.02; done", pid_file.display());
-    let arguments = ["lock", "/locks/a", "--session-timeout", SESSION_TIMEOUT, "--exec", "--", "sh", "-c"];
-    let mut holder = cli.start(&[&arguments[..], &[script.as_str()]].concat());
-    assert_eq!(holder.next_line(), "ready");
-    let next = cli.start(&[&arguments[..], &["echo next"]].concat());
-    wait_for("a second contender", || contenders(&cli, "/locks/a").len() == 2);
-    let pid = std::fs::read_to_string(pid_file).unwrap().trim().parse().unwrap();
+    let start = |script| cli.start(&["lock", "/locks/a", "--session-timeout=300s", "--exec", "--", "sh", "-c", script]);
+    let mut holder = start("echo $$; exec sleep 600");
+    let pid = holder.next_line().parse().unwrap();
+    let session = cli.json(&["sessions"]);
+    let next = start("echo next");
+    wait::until_blocking("a second contender", || contenders(&cli, "/locks/a").len() == 2);
     assert!(is_running(pid));
     holder.signal("KILL");
-    wait_for("the end of the command", || !is_running(pid));
-    assert_eq!(contenders(&cli, "/locks/a").len(), 2, "the session expired before the command ended");
+    wait::until_blocking("the end of the command", || !is_running(pid));
+    assert_eq!(contenders(&cli, "/locks/a").len(), 2, "the session ended before the command");
+    cli.run_ok(&["sessions", session["session_id"].as_str().unwrap(), "--end", "--yes"]);
     let output = check_exit(next, 0, "");
     assert_eq!(output.stdout, "next\n");
-    wait_for("the lock to be free", || contenders(&cli, "/locks/a").is_empty());
+    wait::until_blocking("the lock to be free", || contenders(&cli, "/locks/a").is_empty());
 }
 
 #[test]
 fn elect_runs_one_leader_at_a_time_and_repeats() {
     let server = Server::start();
     let cli = Cli::of(&server);
-    let arguments = ["elect", "/leaders/a", "--session-timeout", SESSION_TIMEOUT, "--data"];
+    let arguments = ["elect", "/leaders/a", "--data"];
     let start = |name: &str, options: &[&str], script: &str| {
         cli.start(&[&arguments[..], &[name], options, &["--exec", "--", "sh", "-c", script]].concat())
     };
-    let mut first = start("first", &[], "echo first leads; while :; do sleep 0.02; done");
+    let mut first =
+        start("first", &["--session-timeout", SESSION_TIMEOUT], "echo first leads; while :; do sleep 0.02; done");
     assert_eq!(first.next_line(), "first leads");
     let leader = &contenders(&cli, "/leaders/a")[0];
     assert_eq!(cli.run_ok(&["get", &format!("/leaders/a/{leader}")]), "first");
@@ -278,9 +273,7 @@ fn elect_runs_one_leader_at_a_time_and_repeats() {
     let killed = dir.path().join("killed");
     let script = format!("test -e {} && echo second leads || echo two leaders; exit 3", killed.display());
     let mut second = start("second", &["--repeat"], &script);
-    wait_for("a second candidate", || contenders(&cli, "/leaders/a").len() == 2);
-    // Enough time for the second command to start, if the second candidate does not wait for the first.
-    sleep(Duration::from_millis(200));
+    second.wait_for_message(r#"held by "first""#);
     std::fs::write(&killed, "").unwrap();
     first.signal("KILL");
     // The command of the second candidate fails at once. With `--repeat`, the candidate then stands for election again.
@@ -292,7 +285,7 @@ fn elect_runs_one_leader_at_a_time_and_repeats() {
     assert!([0, 3, 128 + 15].contains(&output.code), "{output:?}");
     let repeated = "quorate: the command ended with exit code 3; becoming a candidate again\n";
     assert!(output.stderr.contains(repeated), "{output:?}");
-    wait_for("no candidate", || contenders(&cli, "/leaders/a").is_empty());
+    wait::until_blocking("no candidate", || contenders(&cli, "/leaders/a").is_empty());
     // Without `--repeat`, `elect` exits after the command.
     check_exit(start("third", &[], "exit 4"), 4, "");
 }
@@ -305,13 +298,13 @@ fn waiting_candidate_whose_session_expired_becomes_a_candidate_again() {
     leader.next_line();
     let dir = tempfile::tempdir().unwrap();
     let faults = Faults::new(dir.path().join("candidate"));
-    let arguments = ["elect", "/leaders/a", "--session-timeout", "60s", "--repeat", "--exec", "--", "sh", "-c"];
-    let mut command = cli.command(&[&arguments[..], &["echo leads; exec sleep 60"]].concat());
+    let arguments = ["elect", "/leaders/a", "--session-timeout", "300s", "--repeat", "--exec", "--", "sh", "-c"];
+    let mut command = cli.command(&[&arguments[..], &["echo leads; exec sleep 600"]].concat());
     let mut candidate = RunningCommand::start(command.envs(faults.environment()));
-    wait_for("a second candidate", || contenders(&cli, "/leaders/a").len() == 2);
+    wait::until_blocking("a second candidate", || contenders(&cli, "/leaders/a").len() == 2);
     let before = contenders(&cli, "/leaders/a");
-    faults.suspend(Duration::from_secs(61));
-    wait_for("another znode of the candidate", || {
+    faults.suspend(Duration::from_secs(301));
+    wait::until_blocking("another znode of the candidate", || {
         let present = contenders(&cli, "/leaders/a");
         present.len() == 2 && present != before
     });

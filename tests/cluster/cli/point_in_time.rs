@@ -1,9 +1,8 @@
 //! Point-in-time recovery: `restore --log` and `snapshot replay` rebuild an earlier state from a server's log.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Server, ServerOptions};
+use quorate_tests::harness::{Server, ServerOptions, wait};
 
 use super::{Cli, parse_zxid, program, run_to_end};
 
@@ -93,11 +92,7 @@ fn interrupted_replay_leaves_no_file() {
     // The replay waits for a backup in the pipe.
     let replay = fixture.cli.start(&["snapshot", "replay", &pipe, "--log", &log, "--out", &out]);
     let files = || std::fs::read_dir(fixture.dir.path()).unwrap().count();
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while files() < 2 {
-        assert!(Instant::now() < deadline, "the replay does not start");
-        std::thread::sleep(Duration::from_millis(1));
-    }
+    wait::until_blocking("the partial file", || files() == 2);
     replay.terminate();
     let output = replay.wait();
     assert_eq!((output.code, output.stderr.as_str()), (1, "quorate: interrupted: nothing was written\n"));
@@ -158,11 +153,10 @@ fn states_that_the_log_cannot_rebuild_are_refused() {
 
     // The server purges the start of its log when it has newer snapshots. The old backup ends with 0x100000002.
     let large = "x".repeat(900_000);
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while parse_zxid(&cli.json(&["log", "dump", &log, "-n", "1"])["zxid"]) <= 0x1_0000_0003 {
-        assert!(Instant::now() < deadline, "the log is never purged");
+    wait::until_blocking("a purge of the log", || {
         assert_eq!(cli.run_with(&["create", "-s", "/large-", "-"], large.as_bytes()).code, 0);
-    }
+        parse_zxid(&cli.json(&["log", "dump", &log, "-n", "1"])["zxid"]) > 0x1_0000_0003
+    });
     let output = run_to_end(program(&["snapshot", "replay", &old, "--log", &log, "--out", &out]), b"");
     let gap =
         format!("there is a gap between {old}, which ends with 0x100000002, and the log in {log}, which begins after");

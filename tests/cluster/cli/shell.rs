@@ -3,9 +3,8 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Server, remove_settings, send_signal, server_binary};
+use quorate_tests::harness::{Server, WAIT_MAX, remove_settings, send_signal, server_binary, wait_for_exit};
 use rexpect::session::PtySession;
 
 use super::Cli;
@@ -58,11 +57,7 @@ fn ctrl_c_ends_a_shell_that_waits_for_the_next_piped_line() {
     BufReader::new(shell.stdout.take().unwrap()).read_line(&mut printed).unwrap();
     assert_eq!(printed, "/a\n");
     send_signal(shell.id(), "INT");
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while shell.try_wait().unwrap().is_none() {
-        assert!(Instant::now() < deadline, "the shell ignores Ctrl-C");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    wait_for_exit(&mut shell);
 }
 
 #[test]
@@ -96,7 +91,7 @@ fn open_terminal(cli: &Cli, history: &Path, terminal_type: &str) -> PtySession {
 }
 
 fn start_at_terminal(command: Command) -> PtySession {
-    rexpect::session::spawn_command(command, Some(Duration::from_secs(20).as_millis() as u64)).unwrap()
+    rexpect::session::spawn_command(command, Some(WAIT_MAX.as_millis() as u64)).unwrap()
 }
 
 /// Waits until the terminal shows a text. The text must not be a number: the port in the prompt could contain it.

@@ -5,10 +5,10 @@ use std::io::{BufRead as _, BufReader};
 
 use quorate_client::Client;
 use quorate_client::recipes::Services;
-use quorate_tests::harness::{Server, ServerOptions, free_address, is_running, server_binary};
+use quorate_tests::harness::{Server, ServerOptions, is_running, server_binary, wait};
 use serde_json::{Value, json};
 
-use super::locks::{check_exit, wait_for};
+use super::locks::check_exit;
 use super::{Cli, RunningCommand};
 
 const INSTANCE: &str = "/services/web/a";
@@ -17,21 +17,15 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// Starts a server with a short history, which keeps its port at a restart.
-fn start_restartable() -> Server {
-    let arguments = ["--history-bytes", "16KiB", "--grpc", &free_address().to_string()].map(str::to_owned).to_vec();
+/// Starts a server with a short history.
+fn start_with_short_history() -> Server {
+    let arguments = ["--history-bytes", "16KiB"].map(str::to_owned).to_vec();
     Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
 }
 
 /// Starts `quorate` with a script as its command. In the script, `$0` is `quorate`.
 fn start_script(cli: &Cli, arguments: &[&str], script: &str) -> RunningCommand {
     RunningCommand::start(cli.command(arguments).args(["--exec", "--", "sh", "-c", script]).arg(server_binary()))
-}
-
-/// Returns a function that reads standard error up to a line with some text.
-fn messages(running: &mut RunningCommand) -> impl FnMut(&str) + use<> {
-    let mut lines = BufReader::new(running.child.stderr.take().unwrap()).lines();
-    move |text| assert!(lines.any(|line| line.unwrap().contains(text)), "no message with {text:?}")
 }
 
 fn is_registered(cli: &Cli) -> bool {
@@ -60,19 +54,19 @@ fn try_takes_only_a_free_lock() {
 
 #[test]
 fn observer_prints_each_leader_once() {
-    let mut server = start_restartable();
+    let mut server = Server::start();
     let cli = Cli::of(&server);
     let mut observer = cli.start(&words("elect /e --observe"));
     assert_eq!(observer.next_line(), "");
     let token_of = |leader: &mut RunningCommand| words(&leader.next_line())[1].to_owned();
-    let mut first = cli.start(&words("elect /e --data a:1 --session-timeout 60s"));
+    let mut first = cli.start(&words("elect /e --data a:1 --session-timeout 300s"));
     let token = token_of(&mut first);
     assert_eq!(observer.next_line(), format!("{token} a:1"));
     server.kill();
     server.restart();
     let mut second = cli.start(&words("elect /e --data two\nlines"));
     let ask = || cli.json(&words("elect /e --observe -n 1"));
-    wait_for("the candidate", || ask()["waiting"] == 1);
+    wait::until_blocking("the candidate", || ask()["waiting"] == 1);
     assert_eq!(ask()["holders"][0]["token"], token);
     cli.run_ok(&["delete", ask()["holders"][0]["path"].as_str().unwrap()]);
     assert_eq!(observer.next_line(), format!(r#"{} "two\nlines""#, token_of(&mut second)));
@@ -89,16 +83,15 @@ fn next_state(watching: &mut RunningCommand) -> Value {
 
 #[test]
 fn command_runs_with_combined_changes_also_after_a_compaction() {
-    let mut server = start_restartable();
+    let mut server = start_with_short_history();
     let cli = Cli::of(&server);
     let script = "cat; echo; until $0 stat /go >/dev/null 2>&1; do sleep 0.1; done; exit 3";
     let mut watching = start_script(&cli, &words("watch -R /app"), script);
-    let mut expect_message = messages(&mut watching);
     assert_eq!(next_state(&mut watching), json!({}));
     cli.run_lines(&["create /app 0", "create /app/a 1", "set /app/a 2", "create /app/b 3"]);
     cli.run_ok(&["create", "/go"]);
     assert_eq!(next_state(&mut watching), json!({"/app": "0", "/app/a": "2", "/app/b": "3"}));
-    (0..2).for_each(|_| expect_message("exit code 3"));
+    (0..2).for_each(|_| watching.wait_for_message("exit code 3"));
     // The same data again is no change.
     cli.run_ok(&words("set /app/a 2"));
     let position = cli.json(&["sync"]);
@@ -110,7 +103,7 @@ fn command_runs_with_combined_changes_also_after_a_compaction() {
     check_exit(cli.start(&["watch", "/app/b", "--from", position["zxid"].as_str().unwrap()]), 1, "use --initial");
     watching.signal("CONT");
     assert_eq!(next_state(&mut watching), json!({"/app": "0", "/app/a": "2"}));
-    expect_message("exit code 3");
+    watching.wait_for_message("exit code 3");
     watching.terminate();
     assert_eq!(check_exit(watching, 0, "").stdout, "");
 }
@@ -152,7 +145,7 @@ fn state_file_overwrites_nothing_else_and_need_not_be_writable() {
     fs::create_dir(file.with_extension("partial")).unwrap();
     cli.run_ok(&words("set /app 2"));
     assert_eq!(next_state(&mut watching), json!({"/app": "2"}));
-    messages(&mut watching)("cannot save the state");
+    watching.wait_for_message("cannot save the state");
     assert_eq!(fs::read(&file).unwrap(), saved);
 }
 
@@ -166,14 +159,13 @@ async fn service_is_registered_while_it_is_healthy() {
                   while :; do sleep 0.1; done";
     let arguments = ["register", INSTANCE, "--data", "a:80", "--check", &check, "--check-interval", "100ms"];
     let mut service = start_script(&cli, &arguments, script);
-    let mut expect_message = messages(&mut service);
     assert_eq!(service.next_line(), "up");
     for _ in 0..2 {
         let _ = fs::remove_file(&health);
-        expect_message("is not registered: the check ended with exit code 1");
+        service.wait_for_message("is not registered: the check ended with exit code 1");
         assert!(!is_registered(&cli));
         fs::write(&health, "").unwrap();
-        expect_message("quorate: registered");
+        service.wait_for_message("quorate: registered");
     }
     service.signal("USR1");
     assert_eq!(service.next_line(), "reloaded");
@@ -183,7 +175,7 @@ async fn service_is_registered_while_it_is_healthy() {
     let instance = instances.round_robin().unwrap();
     assert_eq!(instance.data, Some("a:80".into()));
     client.end_session(instance.stat.ephemeral_owner).await.unwrap();
-    expect_message("quorate: registered");
+    service.wait_for_message("quorate: registered");
     assert!(is_registered(&cli));
     service.terminate();
     assert_eq!(check_exit(service, 9, "").stdout, "", "the command gets the signal after the withdrawal");
@@ -191,18 +183,17 @@ async fn service_is_registered_while_it_is_healthy() {
 
 #[test]
 fn instance_returns_after_an_outage_and_after_its_session_has_expired() {
-    let mut server = start_restartable();
+    let mut server = Server::start();
     let cli = Cli::of(&server);
     server.kill();
     let mut sidecar = cli.start(&["register", INSTANCE, "--session-timeout", "2s"]);
-    let mut expect_message = messages(&mut sidecar);
-    expect_message("cannot register");
+    sidecar.wait_for_message("cannot register");
     server.restart();
-    expect_message("quorate: registered");
+    sidecar.wait_for_message("quorate: registered");
     sidecar.signal("STOP");
-    wait_for("the expiry", || !is_registered(&cli));
+    wait::until_blocking("the expiry", || !is_registered(&cli));
     sidecar.signal("CONT");
-    wait_for("the return", || is_registered(&cli));
+    wait::until_blocking("the return", || is_registered(&cli));
     sidecar.terminate();
     check_exit(sidecar, 0, "");
     assert!(!is_registered(&cli));
@@ -228,7 +219,7 @@ fn check_that_hangs_is_killed() {
     let mut sidecar = cli.start(&["register", INSTANCE, "--check", check, "--check-timeout", "500ms"]);
     let mut lines = BufReader::new(sidecar.child.stderr.take().unwrap()).lines();
     let pid = lines.find_map(|line| line.unwrap().parse().ok()).unwrap();
-    wait_for("the end of the check", || !is_running(pid));
+    wait::until_blocking("the end of the check", || !is_running(pid));
     assert!(!is_registered(&cli) && sidecar.child.try_wait().unwrap().is_none());
 }
 

@@ -3,9 +3,8 @@
 use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use quorate_tests::harness::server_binary;
+use quorate_tests::harness::{server_binary, wait};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
@@ -15,12 +14,8 @@ use super::{Cli, RunningCommand, program, run_to_end};
 fn nothing_stays_after_a_killed_test() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("quorate-temporary-abandoned/data")).unwrap();
-    let wait_for_entries = |count| {
-        let began = Instant::now();
-        while fs::read_dir(&dir).unwrap().count() != count {
-            assert!(began.elapsed() < Duration::from_secs(20), "not {count} entries");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+    let wait_for_entries = |count: usize| {
+        wait::until_blocking(&format!("{count} entries"), || fs::read_dir(&dir).unwrap().count() == count)
     };
     let mut test = Command::new("sh");
     test.args(["-c", r#""$0" serve --temporary --print-addresses json; exit"#]).arg(server_binary()).process_group(0);

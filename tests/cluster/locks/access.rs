@@ -3,7 +3,7 @@
 use quorate_client::Reason;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_proto::v1::{self, AcquireRequest};
-use quorate_tests::harness::{Server, quorate_command};
+use quorate_tests::harness::{Server, WAIT_MAX, quorate_command};
 use quorate_types::Perms;
 
 use super::{Caller, LOCK, attempt, failure, one_call};
@@ -64,7 +64,7 @@ async fn recipe_releases_its_lock_without_the_permission_to_delete() {
     let server = Server::start();
     let caller = Caller::at(&server);
     create(&caller, "/lock", acl(&[("world", "anyone", Perms::CREATE.union(Perms::READ).union(Perms::WRITE))])).await;
-    let session = caller.client.open_session(super::WAIT_MAX).await.unwrap();
+    let session = caller.client.open_session(WAIT_MAX).await.unwrap();
     let guard = quorate_client::recipes::Lock::new(&session, "/lock").acquire().await.unwrap();
     assert_eq!(caller.client.delete(guard.fence().path()).await.unwrap_err().reason(), Reason::NoAuth);
     guard.release().await.unwrap();

@@ -2,13 +2,13 @@
 
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::v1;
-use quorate_tests::harness::{Ensemble, FileKinds, Server, ServerOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, FileKinds, Server, ServerOptions, wait};
 
 use super::{Caller, LOCK, attempt, failure, keeping_place, one_call};
 
 /// Returns the leader and a follower.
-async fn start_ensemble() -> (Ensemble, u8, u8) {
-    let ensemble = Ensemble::start();
+async fn start_ensemble(options: EnsembleOptions) -> (Ensemble, u8, u8) {
+    let ensemble = Ensemble::start_with(options);
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let leader = ensemble.leader().await;
     let follower = ensemble.others(leader)[0];
@@ -17,7 +17,7 @@ async fn start_ensemble() -> (Ensemble, u8, u8) {
 
 #[tokio::test]
 async fn holds_and_places_outlast_the_leader_and_the_server_of_a_caller() {
-    let (mut ensemble, leader, follower) = start_ensemble().await;
+    let (mut ensemble, leader, follower) = start_ensemble(EnsembleOptions::default()).await;
     let [at_leader, caller] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
     let (first, second) = (at_leader.take().await, at_leader.new_hold().await);
     let broken = at_leader.enqueue(attempt(&second), 2).await;
@@ -36,7 +36,8 @@ async fn holds_and_places_outlast_the_leader_and_the_server_of_a_caller() {
 
 #[tokio::test]
 async fn server_that_is_cut_off_confirms_nothing_and_cleans_up_when_it_is_back() {
-    let (ensemble, leader, follower) = start_ensemble().await;
+    let (ensemble, leader, follower) =
+        start_ensemble(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() }).await;
     let [cut_off, other] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
     let (first, second) = (cut_off.take().await, cut_off.new_hold().await);
     let waiting = [cut_off.enqueue(attempt(&second), 2).await, cut_off.enqueue(one_call(), 3).await];
@@ -54,7 +55,7 @@ async fn server_that_is_cut_off_confirms_nothing_and_cleans_up_when_it_is_back()
 
 #[tokio::test]
 async fn server_that_stops_closes_the_sessions_that_only_it_knows() {
-    let (mut ensemble, leader, follower) = start_ensemble().await;
+    let (mut ensemble, leader, follower) = start_ensemble(EnsembleOptions::default()).await;
     let [stopping, other] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
     let (first, second) = (stopping.take().await, stopping.new_hold().await);
     let waiting = [stopping.enqueue(one_call(), 2).await, stopping.enqueue(attempt(&second), 3).await];
@@ -102,11 +103,17 @@ async fn caller_that_vanishes_keeps_its_place_only_with_a_session_of_its_own() {
     let server = Server::start();
     let caller = Caller::at(&server);
     let (_, second) = (caller.take().await, caller.new_hold().await);
+    let began = std::time::Instant::now();
     caller.enqueue(attempt(&second), 2).await.abort();
     caller.enqueue(one_call(), 3).await.abort();
     caller.wait_for_length(2).await;
-    let status = caller.client.status().await.unwrap();
-    assert_eq!((status.sessions, status.watches), (2, 0));
+    wait::until("the end of the session and the watches", async || {
+        let status = caller.client.status().await.unwrap();
+        (status.sessions, status.watches) == (2, 0)
+    })
+    .await;
+    // Otherwise, the calls could have ended because their waits ran out.
+    assert!(began.elapsed().as_millis() < u128::from(super::LONGEST_WAIT_MS));
     assert_eq!(failure(caller.acquire(keeping_place(&second)).await), "LOCK_HELD");
     caller.release(&second).await.unwrap();
     assert_eq!(caller.queue().await.len(), 1);

@@ -65,13 +65,16 @@ async fn observer_sees_each_leader_with_its_data() {
 async fn call_keeps_its_session_alive_while_it_waits() {
     let server = Server::start();
     let caller = Caller::at(&server);
-    // This hold is not renewed.
-    caller.acquire(AcquireRequest { timeout_ms: 5_000, ..one_call() }).await.unwrap();
+    let first = caller.take().await;
     let sent = std::time::Instant::now();
-    let held = caller.enqueue(AcquireRequest { timeout_ms: 2_000, ..one_call() }, 2).await.await.unwrap().unwrap();
-    assert!((4_000..=sent.elapsed().as_millis() + 2_000).contains(&held.valid_ms.into()), "{held:?}");
+    let waiting = caller.enqueue(AcquireRequest { timeout_ms: 5_000, ..one_call() }, 2).await;
+    let beyond_timeout = std::time::Duration::from_secs(7);
+    tokio::time::sleep(beyond_timeout).await;
+    caller.release(&first).await.unwrap();
+    let held = waiting.await.unwrap().unwrap();
+    assert!((7_000..=sent.elapsed().as_millis() + 5_000).contains(&held.valid_ms.into()), "{held:?}");
     let touch = v1::TouchRequest { session: held.hold.unwrap().session };
-    assert_eq!(caller.sessions().touch(touch).await.unwrap().get_ref().timeout_ms, 2_000);
+    assert_eq!(caller.sessions().touch(touch).await.unwrap().get_ref().timeout_ms, 5_000);
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_proto::v1::{self, AcquireRequest, Hold};
-use quorate_tests::harness::{Ensemble, Server};
+use quorate_tests::harness::{Ensemble, Server, wait};
 
 use super::{Caller, attempt, failure, keeping_place, one_call};
 
@@ -85,9 +85,7 @@ async fn copy_of_release_does_not_end_a_later_hold() {
 
 #[tokio::test]
 async fn copy_that_gives_up_does_not_take_the_lock_away() {
-    // The follower has to stay in the ensemble while it hears of everything late.
-    let arguments = ["--sync-limit-ms", "10000"].map(str::to_owned).into();
-    let ensemble = Ensemble::start_with(quorate_tests::harness::EnsembleOptions { arguments, ..Default::default() });
+    let ensemble = Ensemble::start();
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let leader = ensemble.leader().await;
     let follower = ensemble.others(leader)[0];
@@ -95,7 +93,7 @@ async fn copy_that_gives_up_does_not_take_the_lock_away() {
     let (blocker, hold) = (quick.take().await, quick.new_hold().await);
     let giving_up = slow.acquire(AcquireRequest { wait_ms: 2_000, ..attempt(&hold) });
     let holding = async {
-        ensemble.wait_for("the wait", async || (ensemble.status(follower).await?.watches > 0).then_some(())).await;
+        wait::until("the wait", async || slow.client.status().await.unwrap().watches > 0).await;
         ensemble.network().slow_down(leader, follower, Duration::from_millis(2_200));
         quick.release(&blocker).await.unwrap();
         quick.acquire(attempt(&hold)).await.unwrap()
@@ -113,8 +111,8 @@ async fn copy_that_gives_up_does_not_take_the_lock_away() {
 async fn retry_without_a_session_waits_for_the_timeout_of_the_orphan() {
     let server = Server::start();
     let caller = Caller::at(&server);
-    let orphan = caller.acquire(AcquireRequest { timeout_ms: 1_000, ..one_call() }).await.unwrap();
-    let retry = caller.acquire(AcquireRequest { wait_ms: 30_000, ..one_call() }).await.unwrap();
+    let orphan = caller.acquire(AcquireRequest { timeout_ms: 3_000, ..one_call() }).await.unwrap();
+    let retry = caller.acquire(AcquireRequest { wait_ms: super::LONGEST_WAIT_MS, ..one_call() }).await.unwrap();
     assert!(retry.token > orphan.token);
     assert_eq!(failure(caller.renew(&orphan.hold.unwrap()).await), "SESSION_EXPIRED");
 }

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use quorate_client::Client;
 use quorate_client::recipes::{BalancedChannel, PersistentEphemeral, Services};
-use quorate_tests::harness::free_address;
+use quorate_tests::harness::{free_address, wait};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::service::InterceptorLayer;
 use tonic::transport::server::{Server, TcpIncoming};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-use super::{WAIT_MAX, client, start_ensemble, start_server};
+use super::{client, start_ensemble, start_server};
 
-const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 
 struct Instance {
     calls: Arc<Notify>,
@@ -39,7 +39,7 @@ impl Instance {
         let serving = tokio::spawn(server.serve_with_incoming_shutdown(incoming, async { drop(stopped.await) }));
         let registration =
             Services::new(client, "/services").register("search", &address, address.clone(), SESSION_TIMEOUT);
-        timeout(WAIT_MAX, registration.present()).await.unwrap().unwrap();
+        wait::on("the registration", registration.present()).await.unwrap();
         Instance { calls, registration, stop, serving }
     }
 
@@ -68,7 +68,7 @@ async fn no_call_fails_while_instances_are_replaced_or_the_quorum_is_lost() {
     }));
     let all_get_calls = async |instances: &[Instance]| {
         for instance in instances {
-            timeout(WAIT_MAX, instance.calls.notified()).await.unwrap();
+            wait::on("a call", instance.calls.notified()).await;
         }
     };
     let changes = async {
@@ -98,12 +98,7 @@ async fn calls_say_why_there_is_no_instance() {
     let (_server, client) = start_server();
     let channel = BalancedChannel::start(&client, "/services/search");
     let until = async |part: &str| {
-        let is_seen = async {
-            while !format!("{:?}", call(&channel).await).contains(part) {
-                sleep(Duration::from_millis(20)).await;
-            }
-        };
-        timeout(WAIT_MAX, is_seen).await.expect(part);
+        wait::until(part, async || format!("{:?}", call(&channel).await).contains(part)).await;
     };
     until("no instances are registered").await;
     client.create("/services/search/x", "no address").parents().await.unwrap();

@@ -6,8 +6,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_client::recipes::{Barrier, DoubleBarrier};
 use quorate_client::{Acl, Perms};
+use quorate_tests::harness::wait;
 
-use super::{WAIT_MAX, open_sessions, start_ensemble};
+use super::{assert_waits, open_sessions, start_ensemble};
 
 const ROUNDS: usize = 6;
 
@@ -33,14 +34,15 @@ async fn double_barrier_synchronizes_enter_and_leave_in_every_round() {
         }
     };
     let all = join_all(barriers.enumerate().map(rounds));
-    tokio::time::timeout(WAIT_MAX, all).await.expect("all rounds end in time");
+    wait::on("all rounds", all).await;
     // A session that ends inside does not block the other clients.
     let [first, second, third] = <[_; 3]>::try_from(sessions).unwrap();
     let barriers = [&first, &second, &third].map(|session| DoubleBarrier::new(session, "/double", 3));
     let (one, two, three) = tokio::join!(barriers[0].enter(), barriers[1].enter(), barriers[2].enter());
     let (one, two, _three) = (one.unwrap(), two.unwrap(), three.unwrap());
     let mut leaving = Box::pin(async { tokio::join!(one.leave(), two.leave()) });
-    assert!(tokio::time::timeout(Duration::from_millis(100), &mut leaving).await.is_err());
+    // The znode of the third session is left, and `ready`.
+    assert_waits(&mut leaving, &first, "/double", 2).await;
     third.close().await.unwrap();
     let (one, two) = leaving.await;
     one.and(two).unwrap();
@@ -50,20 +52,20 @@ async fn double_barrier_synchronizes_enter_and_leave_in_every_round() {
 async fn barrier_blocks_until_it_is_lifted() {
     let (ensemble, _) = start_ensemble().await;
     // `raise` has no effect on a raised barrier, and `lift` none on a lifted barrier.
-    let barriers = [1, 2].map(|server| Barrier::new(&ensemble.client(&[server]).build(), "/gates/north"));
+    let clients = [0, 1].map(|number| super::client(&ensemble, number));
+    let barriers = clients.each_ref().map(|client| Barrier::new(client, "/gates/north"));
     barriers[1].wait().await.unwrap();
     barriers[0].raise().await.unwrap();
     barriers[0].raise().await.unwrap();
     let mut waiting = Box::pin(barriers[0].wait());
-    assert!(tokio::time::timeout(Duration::from_millis(100), &mut waiting).await.is_err());
+    assert_waits(&mut waiting, &clients[0], "/gates", 1).await;
     barriers[1].lift().await.unwrap();
     waiting.await.unwrap();
     barriers[1].lift().await.unwrap();
     // Clients also wait for a barrier that they may not read.
-    let client = ensemble.client(&[3]).build();
-    client.create("/gates/north", "").acl(Acl::world(Perms::WRITE)).await.unwrap();
+    clients[0].create("/gates/north", "").acl(Acl::world(Perms::WRITE)).await.unwrap();
     let mut waiting = Box::pin(barriers[0].wait());
-    assert!(tokio::time::timeout(Duration::from_millis(500), &mut waiting).await.is_err());
+    assert_waits(&mut waiting, &clients[0], "/gates", 1).await;
     barriers[1].lift().await.unwrap();
     waiting.await.unwrap();
 }
@@ -76,10 +78,10 @@ async fn leaving_a_double_barrier_ignores_clients_outside() {
     let (one, two, three) = tokio::join!(barriers[0].enter(), barriers[1].enter(), barriers[2].enter());
     let (one, two, three) = (one.unwrap(), two.unwrap(), three.unwrap());
     let mut leaving = Box::pin(async { tokio::join!(one.leave(), two.leave()) });
-    assert!(tokio::time::timeout(Duration::from_millis(200), &mut leaving).await.is_err());
+    assert_waits(&mut leaving, &sessions[0], "/double", 2).await;
     let mut entering = Box::pin(barriers[3].enter());
-    assert!(tokio::time::timeout(Duration::from_millis(200), &mut entering).await.is_err());
-    tokio::time::timeout(WAIT_MAX, three.leave()).await.expect("all three can leave").unwrap();
+    assert_waits(&mut entering, &sessions[3], "/double", 3).await;
+    wait::on("the last to leave", three.leave()).await.unwrap();
     let (one, two) = leaving.await;
     one.and(two).unwrap();
     // The fourth client enters in the next round.

@@ -1,7 +1,7 @@
 //! A client in a process of its own, which tests can pause. It acquires a lock again and again, and prints the changes
 //! that it would make to a resource protected by the lock.
 //!
-//! `recipes-client ADDRESSES PATH careful|careless`: only the careful client checks that it still holds the lock.
+//! `recipes-client ADDRESSES PATH careful|careless`: the careless client makes a last change after it has lost the lock.
 //! Without arguments, it prints who it is with the settings of its environment.
 
 use std::error::Error;
@@ -14,8 +14,7 @@ use quorate_client::{Client, Session};
 /// Session timeout, short enough for a test.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Number of changes for each acquired lock, and the time between them.
-const CHANGES: usize = 20;
+/// Time between changes.
 const PAUSE: Duration = Duration::from_millis(5);
 
 #[tokio::main(flavor = "current_thread")]
@@ -35,22 +34,19 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Acquires the lock and prints changes until an operation fails. Returns `Ok` when the test has ended.
+/// Acquires the lock and prints changes until it is lost. Returns `Ok` when the test has ended.
 async fn use_lock(session: &Session, path: &str, is_careful: bool) -> Result<(), quorate_client::Error> {
-    let lock = Lock::new(session, path);
+    let guard = Lock::new(session, path).acquire().await?;
     loop {
-        let guard = lock.acquire().await?;
-        for _ in 0..CHANGES {
-            if is_careful && !guard.is_held() {
-                return Err(guard.lost().await);
-            }
-            // Printing fails when the test has ended.
-            if print_line(&format!("change {}", guard.token())).is_err() {
-                return Ok(());
-            }
-            tokio::time::sleep(PAUSE).await;
+        let is_held = guard.is_held();
+        // Printing fails when the test has ended.
+        if (is_held || !is_careful) && print_line(&format!("change {}", guard.token())).is_err() {
+            return Ok(());
         }
-        guard.release().await?;
+        if !is_held {
+            return Err(guard.lost().await);
+        }
+        tokio::time::sleep(PAUSE).await;
     }
 }
 

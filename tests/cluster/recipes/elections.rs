@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use quorate_client::recipes::{LeaderElector, LeaderLatch, Leadership};
 use quorate_client::{CreateMode, Reason};
+use quorate_tests::harness::wait;
 
-use super::{WAIT_MAX, open_sessions, start_ensemble};
+use super::{open_sessions, start_ensemble};
 
 #[tokio::test]
 async fn latch_passes_leadership_on_in_order() {
@@ -18,8 +19,8 @@ async fn latch_passes_leadership_on_in_order() {
     let mut latches: Vec<LeaderLatch> = Vec::new();
     for (index, session) in sessions.iter().enumerate() {
         latches.push(LeaderLatch::start(session, "/latch", index.to_string()));
-        let has_joined = async || (latches[index].candidates().await.unwrap().len() == index + 2).then_some(());
-        ensemble.wait_for("the candidate to join", has_joined).await;
+        let has_joined = async || latches[index].candidates().await.unwrap().len() == index + 2;
+        wait::until("the candidate to join", has_joined).await;
     }
     let candidates = latches[2].candidates().await.unwrap();
     let names: Vec<_> = candidates.iter().map(|candidate| candidate.data.clone().unwrap()).collect();
@@ -42,8 +43,8 @@ async fn latch_passes_leadership_on_in_order() {
     let second = latches[1].wait().await.unwrap();
     assert!(second.token() > first.token());
     leaderships.wait_for(|leadership| matches!(leadership, Leadership::Waiting)).await.unwrap();
-    let has_rejoined = async || (latches[0].candidates().await.unwrap().len() == 3).then_some(());
-    ensemble.wait_for("the latch to join again", has_rejoined).await;
+    let has_rejoined = async || latches[0].candidates().await.unwrap().len() == 3;
+    wait::until("the latch to join again", has_rejoined).await;
 
     latches.remove(1).close().await;
     let [_, latch_of_third] = &latches[..] else { panic!("two latches are left") };
@@ -75,7 +76,7 @@ async fn elector_runs_one_task_at_a_time_and_drops_it_when_deposed() {
             }
         }
     });
-    tokio::time::timeout(WAIT_MAX, futures_util::future::join_all(terms)).await.expect("every client leads");
+    wait::on("all rounds", futures_util::future::join_all(terms)).await;
 
     let elector = LeaderElector::new(&sessions[0], "/elector");
     let (sender, path) = tokio::sync::oneshot::channel();

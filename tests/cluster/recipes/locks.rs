@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::recipes::{Lock, RwLock, Semaphore};
-use quorate_client::{Client, Consistency, Reason, Session};
-use quorate_tests::harness::Server;
+use quorate_client::{Client, Consistency, Reason};
+use quorate_tests::harness::{Server, wait};
 use tokio::sync::Mutex;
 
-use super::{WAIT_MAX, open_sessions, start_ensemble};
+use super::{TIMEOUT, assert_waits, open_sessions, start_ensemble, wait_for_children};
 
 /// Number of times that each client acquires the lock.
 const ROUNDS: usize = 12;
@@ -35,11 +35,6 @@ impl Holders {
         tokio::time::sleep(HOLD_TIME).await;
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
-}
-
-async fn count_children(session: &Session, path: &str) -> usize {
-    let stat = session.exists(path).consistency(Consistency::Linearizable).await.unwrap().stat;
-    stat.map_or(0, |stat| stat.num_children as usize)
 }
 
 #[tokio::test]
@@ -69,13 +64,11 @@ async fn lock_has_one_holder_at_a_time_with_increasing_tokens() {
         }
     };
     let killing = async {
-        while tokens.lock().await.len() < ROUNDS {
-            tokio::time::sleep(HOLD_TIME).await;
-        }
+        wait::until("some rounds", async || tokens.lock().await.len() >= ROUNDS).await;
         ensemble.kill(leader);
     };
     let all = async { tokio::join!(join_all(sessions.iter().map(rounds)), killing) };
-    tokio::time::timeout(WAIT_MAX, all).await.expect("every client gets the lock");
+    wait::on("all rounds", all).await;
     let count = sessions[1].get("/guarded").consistency(Consistency::Linearizable).await.unwrap().data.unwrap();
     assert_eq!(count.as_ref(), (4 * ROUNDS).to_string().as_bytes());
     let tokens = tokens.into_inner();
@@ -87,20 +80,16 @@ async fn lock_has_one_holder_at_a_time_with_increasing_tokens() {
         let waited = tokio::time::timeout(Duration::from_millis(timeout_ms), wanted.acquire()).await;
         assert!(waited.is_err(), "two clients hold the lock");
     }
-    ensemble
-        .wait_for("the znodes of abandoned waits to be deleted", async || {
-            (count_children(&sessions[2], "/lock").await == 1).then_some(())
-        })
-        .await;
+    wait_for_children(&sessions[1], "/lock", 1).await;
     held.release().await.unwrap();
-    assert!(wanted.try_acquire().await.unwrap().is_some());
+    wait::until("the lock to be free", async || wanted.try_acquire().await.unwrap().is_some()).await;
 }
 
 #[tokio::test]
 async fn fence_of_an_earlier_holder_refuses_changes() {
     let server = Server::start();
     let client = Client::builder().addresses([server.address("grpc")]).build();
-    let session = client.open_session(WAIT_MAX).await.unwrap();
+    let session = client.open_session(TIMEOUT).await.unwrap();
     let fence = Lock::new(&session, "/lock").acquire().await.unwrap().fence();
     let _next = Lock::new(&session, "/lock").acquire().await.unwrap();
     let late = client.multi().add(fence.check()).add(client.create("/late", "")).await.unwrap();
@@ -134,25 +123,17 @@ async fn readers_share_a_lock_that_writers_hold_exclusively() {
         ensemble.kill(leader);
     };
     let all = async { tokio::join!(join_all(locks.enumerate().map(rounds)), killing) };
-    tokio::time::timeout(WAIT_MAX, all).await.expect("every client gets the lock");
+    wait::on("all rounds", all).await;
     // Readers hold the lock together. Readers that arrive after a waiting writer wait for the writer.
     let [first, second, third] = [0, 1, 2].map(|index| RwLock::new(&sessions[index], "/rw"));
     let (one, two) = tokio::join!(first.read(), second.read());
     let mut writing = Box::pin(third.write());
-    assert!(tokio::time::timeout(20 * HOLD_TIME, &mut writing).await.is_err(), "readers and a writer hold the lock");
-    let is_waiting = async || {
-        let contenders = sessions[3].children("/rw").await.ok()?.children;
-        contenders.iter().any(|contender| contender.name.contains("__WRIT__")).then_some(())
-    };
-    tokio::select! {
-        _ = &mut writing => panic!("readers and a writer hold the lock"),
-        () = ensemble.wait_for("the writer to wait for the lock", is_waiting) => {}
-    }
+    assert_waits(&mut writing, &sessions[2], "/rw", 3).await;
     let mut late = Box::pin(first.read());
-    assert!(tokio::time::timeout(20 * HOLD_TIME, &mut late).await.is_err(), "a reader has overtaken a waiting writer");
+    assert_waits(&mut late, &sessions[0], "/rw", 4).await;
     drop((one.unwrap(), two.unwrap()));
     let written = writing.await.unwrap();
-    assert!(tokio::time::timeout(20 * HOLD_TIME, &mut late).await.is_err(), "a reader and a writer hold the lock");
+    assert_waits(&mut late, &sessions[0], "/rw", 2).await;
     written.release().await.unwrap();
     late.await.unwrap().release().await.unwrap();
 }
@@ -178,10 +159,10 @@ async fn semaphore_limits_the_number_of_permits() {
         ensemble.kill(leader);
     };
     let all = async { tokio::join!(join_all(sessions.iter().map(rounds)), killing) };
-    tokio::time::timeout(WAIT_MAX, all).await.expect("every client gets a permit");
+    wait::on("all rounds", all).await;
     let semaphore = Semaphore::new(&sessions[0], "/semaphore", 2);
     let (one, two) = tokio::join!(semaphore.acquire(), semaphore.acquire());
-    assert!(tokio::time::timeout(20 * HOLD_TIME, semaphore.acquire()).await.is_err());
+    assert_waits(semaphore.acquire(), &sessions[0], "/semaphore/leases", 3).await;
     drop(one.unwrap());
     semaphore.acquire().await.unwrap().release().await.unwrap();
     two.unwrap().release().await.unwrap();

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate_client::recipes::Partitioner;
 use quorate_client::{Reason, Session};
+use quorate_tests::harness::wait;
 
 use super::{open_sessions, start_ensemble};
 
@@ -61,18 +62,18 @@ async fn parts_are_divided_evenly_among_present_clients() {
     let mut tasks = Vec::new();
     for (client, expected) in [vec![7], vec![4, 3], vec![3, 2, 2]].into_iter().enumerate() {
         tasks.push(start((client, &sessions[client])));
-        ensemble.wait_for("equal shares", async || (working.shares() == Some(expected.clone())).then_some(())).await;
+        wait::until("equal shares", async || working.shares() == Some(expected.clone())).await;
     }
     ensemble.kill(leader);
     // One client closes its session, and another client drops its future.
     let [first, second, third] = <[_; 3]>::try_from(sessions).unwrap();
     first.close().await.unwrap();
-    ensemble.wait_for("shares of two clients", async || (working.shares() == Some(vec![4, 3])).then_some(())).await;
+    wait::until("shares of two clients", async || working.shares() == Some(vec![4, 3])).await;
     // The delete of the znode may be reported before the end of the session.
     let ended = tasks.remove(0).await.unwrap().reason();
     assert!(matches!(ended, Reason::Closed | Reason::NoNode), "{ended}");
     tasks.remove(0).abort();
-    ensemble.wait_for("one client to get all parts", async || (working.shares() == Some(vec![7])).then_some(())).await;
+    wait::until("one client to get all parts", async || working.shares() == Some(vec![7])).await;
     second.close().await.unwrap();
     third.close().await.unwrap();
     tasks.remove(0).await.unwrap();

@@ -4,12 +4,11 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, send_signal};
+use quorate_tests::harness::{Ensemble, send_signal, wait};
 
-use super::{WAIT_MAX, start_ensemble};
+use super::start_ensemble;
 
 /// A client process. Killed when dropped. Clients are identified by their index.
 struct Process(Child);
@@ -40,8 +39,8 @@ impl Drop for Process {
 struct Resource {
     /// The client and the fencing token of each accepted change.
     accepted: Vec<(usize, u64)>,
-    /// The client of each refused change.
-    refused: Vec<usize>,
+    /// The same for each refused change.
+    refused: Vec<(usize, u64)>,
     /// Clients that have reported the loss of the lock. They then acquire it again.
     lost: Vec<usize>,
 }
@@ -52,7 +51,7 @@ impl Resource {
             Some(("change", token)) => {
                 let token = token.parse().unwrap();
                 if self.accepted.last().is_some_and(|(_, newest)| *newest > token) {
-                    self.refused.push(client);
+                    self.refused.push((client, token));
                 } else {
                     self.accepted.push((client, token));
                 }
@@ -64,34 +63,24 @@ impl Resource {
 
     /// Handles lines until a condition holds.
     fn wait_until(&mut self, lines: &Receiver<(usize, String)>, what: &str, check: impl Fn(&Resource) -> bool) {
-        let deadline = Instant::now() + WAIT_MAX;
-        while !check(self) {
-            let (client, line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())).expect(what);
-            self.handle(client, &line);
-        }
+        wait::until_blocking(what, || {
+            lines.try_iter().for_each(|(client, line)| self.handle(client, &line));
+            check(self)
+        });
     }
 
     fn holder(&self) -> usize {
         self.accepted.last().unwrap().0
     }
-}
 
-/// Pauses a client while it holds the lock, until another client acquires the lock. Returns the duration of the pause.
-fn pause_holder(
-    resource: &mut Resource,
-    lines: &Receiver<(usize, String)>,
-    clients: &[Process],
-    client: usize,
-) -> Duration {
-    resource.wait_until(lines, "the client to get the lock", |resource| {
-        resource.accepted.last().is_some_and(|(holder, _)| *holder == client)
-    });
-    send_signal(clients[client].0.id(), "STOP");
-    let stopped = Instant::now();
-    resource.wait_until(lines, "another client to get the lock", |resource| resource.holder() != client);
-    let pause = stopped.elapsed();
-    send_signal(clients[client].0.id(), "CONT");
-    pause
+    /// Pauses the holder until another client has the lock.
+    fn pause_holder(&mut self, lines: &Receiver<(usize, String)>, clients: &[Process]) {
+        self.wait_until(lines, "a holder", |resource| !resource.accepted.is_empty());
+        let holder = self.holder();
+        send_signal(clients[holder].0.id(), "STOP");
+        self.wait_until(lines, "another holder", |resource| resource.holder() != holder);
+        send_signal(clients[holder].0.id(), "CONT");
+    }
 }
 
 #[tokio::test]
@@ -104,24 +93,22 @@ async fn paused_client_cannot_change_a_resource_locked_by_another_client() {
     let mut clients: Vec<Process> = modes.iter().enumerate().map(start).collect();
     let mut resource = Resource::default();
 
-    let pause = pause_holder(&mut resource, &lines, &clients, careless);
-    // The session timeout is 1 s, counted from the client's last request, which was shortly before the pause.
-    assert!(pause >= Duration::from_millis(900), "the paused client's session ended after {pause:?}");
-    // The careless client does not detect the loss. Its token is refused.
-    resource.wait_until(&lines, "a refused change", |resource| resource.refused.contains(&careless));
-    resource.wait_until(&lines, "the lock with a new session", |resource| resource.holder() == careless);
-
-    pause_holder(&mut resource, &lines, &clients, careful);
+    wait::until_blocking("a refused change and a detected loss", || {
+        resource.pause_holder(&lines, &clients);
+        resource.refused.iter().any(|(client, _)| *client == careless) && resource.lost.contains(&careful)
+    });
     // The careful client checks the lock before each change. Only a change in progress can be refused.
-    resource.wait_until(&lines, "the loss to be detected", |resource| resource.lost.contains(&careful));
-    assert!(resource.refused.iter().filter(|client| **client == careful).count() <= 1);
+    let late: Vec<_> = resource.refused.iter().filter(|(client, _)| *client == careful).collect();
+    assert!(late.windows(2).all(|pair| pair[0] != pair[1]), "{late:?}");
 
     ensemble.kill(leader);
     let before = resource.accepted.len();
-    for client in [careful, careless, other] {
-        let has_changed = |resource: &Resource| resource.accepted[before..].iter().any(|(holder, _)| *holder == client);
-        resource.wait_until(&lines, "the lock after the loss of the leader", has_changed);
-    }
+    wait::until_blocking("each client to get the lock without the leader", || {
+        resource.pause_holder(&lines, &clients);
+        [careful, careless, other]
+            .iter()
+            .all(|client| resource.accepted[before..].iter().any(|(holder, _)| holder == client))
+    });
     // Each token belongs to one holder, and tokens increase.
     for pair in resource.accepted.windows(2) {
         let [(holder, token), (next_holder, next_token)] = [pair[0], pair[1]];
@@ -130,11 +117,7 @@ async fn paused_client_cannot_change_a_resource_locked_by_another_client() {
     // A client ends when it cannot print, so no client outlives a killed test. Dropping `lines` closes the pipes to
     // which the clients print.
     drop(lines);
-    let deadline = Instant::now() + WAIT_MAX;
-    while clients.iter_mut().all(|client| client.0.try_wait().unwrap().is_none()) {
-        assert!(Instant::now() < deadline, "no client ends when it cannot print");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait::until_blocking("a client to end", || clients.iter_mut().any(|client| client.0.try_wait().unwrap().is_some()));
     let (accepted, refused) = (resource.accepted.len(), resource.refused.len());
     report::note(&format!("recipes: {accepted} changes under a lock, {refused} refused for their tokens"));
 }

@@ -7,9 +7,10 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use quorate_client::recipes::{LockingQueue, Queue};
 use quorate_client::{Acl, Consistency, CreateMode, Perms, Reason};
+use quorate_tests::harness::{WAIT_MAX, wait};
 use tokio::sync::watch;
 
-use super::{TIMEOUT, WAIT_MAX, client, open_sessions, start_ensemble, start_server};
+use super::{TIMEOUT, client, open_sessions, start_ensemble, start_server};
 
 const PRODUCERS: usize = 2;
 /// Number of entries from each producer.
@@ -84,11 +85,11 @@ async fn every_entry_is_taken_once() {
             killing
         )
     };
-    let in_time = tokio::time::timeout(WAIT_MAX, all).await.is_ok();
+    wait::on("all entries", all).await;
     let expected: BTreeSet<_> =
         (0..PRODUCERS).flat_map(|index| (0..ENTRIES).map(move |entry| format!("{index}-{entry:03}"))).collect();
     let missing: Vec<_> = expected.difference(&taken.distinct()).cloned().collect();
-    assert!(in_time && missing.is_empty(), "missing: {missing:?}");
+    assert!(missing.is_empty(), "missing: {missing:?}");
     assert_eq!(taken.count(), expected.len(), "an entry was delivered twice");
 }
 
@@ -151,7 +152,7 @@ async fn taken_entry_returns_to_the_queue_unless_completed() {
         session_of_third.close().await.unwrap();
     };
     let all = async { tokio::join!(work(first), work(second), failing) };
-    tokio::time::timeout(WAIT_MAX, all).await.expect("all entries are completed in time");
+    wait::on("all entries", all).await;
     assert_eq!((completed.count(), completed.distinct().len()), (left, left), "an entry was lost or completed twice");
     for entry in unfinished {
         assert!(entry.unwrap().complete().await.is_err(), "an entry was completed after the end of its session");
@@ -180,19 +181,19 @@ async fn entry_taken_in_a_timed_out_request_is_delivered() {
     const ENTRIES: usize = 10;
     let (ensemble, leader) = start_ensemble().await;
     let client = ensemble.client(&ensemble.others(leader)).request_timeout(REQUEST_TIMEOUT).build();
-    let session = client.open_session(TIMEOUT).await.unwrap();
+    let session = wait::until("a session", async || client.open_session(TIMEOUT).await).await;
+    let other = ensemble.client(&ensemble.others(leader)).request_timeout(WAIT_MAX).build();
     let queue = LockingQueue::new(&session, "/locking");
     for entry in 0..ENTRIES {
-        queue.put(entry.to_string()).await.unwrap();
+        Queue::new(&other, "/locking/entries").put(entry.to_string()).await.unwrap();
     }
     let taking = async {
         let mut taken = Vec::new();
         for _ in 0..ENTRIES {
-            taken.push(queue.take().await.unwrap());
+            taken.push(wait::on("an entry", queue.take()).await.unwrap());
         }
         taken
     };
-    let other = ensemble.client(&ensemble.others(leader)).build();
     let delaying = async {
         loop {
             ensemble.server(leader).pause();
@@ -207,7 +208,7 @@ async fn entry_taken_in_a_timed_out_request_is_delivered() {
         }
     };
     let taken = tokio::select! {
-        taken = tokio::time::timeout(WAIT_MAX, taking) => taken.expect("all entries are taken in time"),
+        taken = taking => taken,
         () = delaying => unreachable!("the delays continue"),
     };
     ensemble.server(leader).resume();

@@ -1,12 +1,11 @@
 //! Counters, caches, memberships, services and configurations, shared by several clients.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use quorate_client::Client;
 use quorate_client::recipes::{CachedChildren, CachedNode, CachedTree, Configuration, Counter, Membership, Services};
+use quorate_tests::harness::wait;
 
-use super::{TIMEOUT, WAIT_MAX, client, start_ensemble, start_server};
+use super::{TIMEOUT, client, start_ensemble, start_server};
 
 #[tokio::test]
 async fn counter_loses_no_increment_and_caches_follow() {
@@ -22,14 +21,13 @@ async fn counter_loses_no_increment_and_caches_follow() {
     });
     let killing = async {
         let counter = Counter::new(&clients[0], "/counters/a");
-        while counter.get().await.unwrap() < 25 {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        wait::until("some increments", async || counter.get().await.unwrap() >= 25).await;
         ensemble.kill(leader);
     };
     let all = async { tokio::join!(join_all(counting), killing) };
-    tokio::time::timeout(WAIT_MAX, all).await.expect("all increments succeed in time");
+    wait::on("all increments", all).await;
     let counter = Counter::new(&clients[2], "/counters/a");
+    clients[2].sync().await.unwrap();
     assert_eq!(counter.get().await.unwrap(), 75);
     let last = clients[2].set("/counters/a", "-1").await.unwrap();
     tree.up_to(last.zxid).await.unwrap();
@@ -66,38 +64,38 @@ async fn members_and_services_are_registered_again_until_they_leave() {
         let members = member.members();
         members.iter().map(|member| member.path.trim_start_matches("/group/").to_owned()).collect::<Vec<_>>()
     };
-    let have_both = async || group.iter().all(|member| names(member) == ["a", "b"]).then_some(());
-    ensemble.wait_for("both members to list each other", have_both).await;
+    let have_both = async || group.iter().all(|member| names(member) == ["a", "b"]);
+    wait::until("both members to list each other", have_both).await;
     // A deleted znode is created again.
     let deleted = clients[0].delete("/group/b").await.unwrap();
     let is_created_again = async || {
         let members = group[0].members();
-        members.iter().any(|member| member.path == "/group/b" && member.stat.czxid > deleted.zxid).then_some(())
+        members.iter().any(|member| member.path == "/group/b" && member.stat.czxid > deleted.zxid)
     };
-    ensemble.wait_for("the znode to be created again", is_created_again).await;
+    wait::until("the znode to be created again", is_created_again).await;
     ensemble.kill(leader);
     group[1].set("busy");
     let has_new_data = async || {
         let members = group[0].members();
-        members.iter().any(|member| member.data.as_deref() == Some(b"busy")).then_some(())
+        members.iter().any(|member| member.data.as_deref() == Some(b"busy"))
     };
-    ensemble.wait_for("the new data", has_new_data).await;
+    wait::until("the new data", has_new_data).await;
     let [stays, leaves] = group;
     leaves.leave().await;
-    ensemble.wait_for("the member to leave", async || (names(&stays) == ["a"]).then_some(())).await;
+    wait::until("the member to leave", async || names(&stays) == ["a"]).await;
 
     let services = Services::new(&clients[0], "/services");
     let instances = services.follow("search");
     instances.ready().await.unwrap();
     assert!(instances.random().is_none() && instances.round_robin().is_none());
     let offered = ["x", "y"].map(|name| services.register("search", name, name, TIMEOUT));
-    ensemble.wait_for("both instances", async || (instances.all().len() == 2).then_some(())).await;
+    wait::until("both instances", async || instances.all().len() == 2).await;
     let picked: Vec<_> = (0..4).map(|_| instances.round_robin().unwrap().data.clone().unwrap()).collect();
     assert!(picked[0] != picked[1] && picked[..2] == picked[2..]);
     assert!(instances.random().is_some());
     assert_eq!(services.names().await.unwrap(), ["search"]);
     drop(offered);
-    ensemble.wait_for("both instances to leave", async || instances.all().is_empty().then_some(())).await;
+    wait::until("both instances to leave", async || instances.all().is_empty()).await;
 }
 
 #[tokio::test]

@@ -3,10 +3,8 @@
 //! The modules of the APIs have a table each, which says what an entry point needs. The expected outcomes follow from
 //! this table. An entry point without a row fails the tests, and so does a row without an entry point.
 
-use quorate_tests::harness::Server;
-use tokio::time::timeout;
+use quorate_tests::harness::{Server, wait};
 
-use super::WAIT_MAX;
 use super::issuer::{Issuer, SCOPES};
 
 /// What an entry point needs, on a server that permits nothing to anonymous callers.
@@ -135,8 +133,7 @@ impl Callers {
 
     /// Checks the outcome of one request.
     pub(super) async fn check_outcome(&self, request: &str, expected: Outcome, answer: impl Future<Output = Answer>) {
-        let answer = timeout(WAIT_MAX, answer).await;
-        let (outcome, text) = answer.unwrap_or_else(|_| panic!("no answer to {request}"));
+        let (outcome, text) = wait::on(request, answer).await;
         assert_eq!(outcome, expected, "{request}: {text}");
         assert_eq!(Server::find_secret(text), None, "{request}");
     }

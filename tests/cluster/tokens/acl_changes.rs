@@ -1,10 +1,8 @@
 //! Who gains and loses access by `protect`, `access` and `import`, and what these commands say about it.
 
-use std::time::Duration;
-
 use quorate_client::recipes::Lock;
 use quorate_client::{Client, CreateMode};
-use quorate_tests::harness::Server;
+use quorate_tests::harness::{Server, WAIT_MAX};
 use serde_json::{Value, json};
 
 use super::protection::start_shop;
@@ -217,12 +215,8 @@ async fn held_lock_stays_held_and_read_only() {
         r#"curl -sSf -H "Authorization: Bearer $QUORATE_TOKEN" -X POST $URL/v1/locks/team/lock?timeout_ms=300000"#,
     );
     says(&owner, "quorate access add /team jwt:local/web:cdrwa", 0, &["1 znode of held locks"]);
-    let session = client_of(&web, &server).open_session(Duration::from_secs(60)).await.unwrap();
-    let waited = tokio::time::timeout(Duration::from_secs(1), async {
-        Lock::new(&session, "/team/lock").acquire().await.map(drop)
-    })
-    .await;
-    assert!(waited.is_err(), "{waited:?}");
+    let session = client_of(&web, &server).open_session(WAIT_MAX).await.unwrap();
+    assert!(Lock::new(&session, "/team/lock").try_acquire().await.unwrap().is_none());
     says(&owner, "quorate access remove /team jwt:local/member", 1, &["of held locks"]);
     let admin = User::new(&files, &server, "--subject admin --tenant shop --scope znode:read,znode:write,tenant:admin");
     owner.run("quorate protect /team");

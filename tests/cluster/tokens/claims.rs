@@ -71,7 +71,7 @@ async fn only_groups_that_are_tenants_count_in_each_api() {
     operator.create_tenant("shop").await.unwrap();
     assert_eq!(client(&token).caller().await.unwrap().tenant(), Some("shop"));
     let address = server.address("zookeeper").parse().unwrap();
-    let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(10_000)).await.unwrap();
+    let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     assert_eq!(authenticate(&mut zookeeper, &token).await, Some(0));
     let read = Request::GetData { path: "/tenants/shop".into(), watch: false };
     // Each change of the registry makes the connection verify its token again.

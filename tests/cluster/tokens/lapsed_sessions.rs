@@ -5,12 +5,11 @@ use std::time::Duration;
 use quorate_client::Client;
 use quorate_jute::{ConnectRequest, Create, OpCode, Request};
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, wait};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::issuer::{Issuer, SCOPES, now};
-use super::wait_until;
 use super::zookeeper::{authenticate, call};
 
 const TIMEOUT: Duration = Duration::from_secs(6);
@@ -21,10 +20,12 @@ async fn check(anonymous: &[&str], tenant: Option<&str>) {
     let ensemble = Ensemble::start_with(EnsembleOptions { arguments: issuer.server_arguments(), ..Default::default() });
     let operator =
         Client::builder().addresses([ensemble.server(1).address("grpc")]).token(issuer.token(&SCOPES)).build();
-    wait_until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
+    wait::until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
     let address = |turn: usize| ensemble.server((turn % 3) as u8 + 1).address("zookeeper").parse().unwrap();
     let valid = tenant.map_or(issuer.token(&SCOPES), |tenant| issuer.token_in(tenant));
     let expired = issuer.token_with(&json!({"exp": now() - 60}));
+    let owner = operator.with_token(&valid);
+    let exists = async |name: &str| owner.exists(name).await.unwrap().stat.is_some();
     let hold = async |name: &str, tokens: &[&str]| {
         let new = Connection::new_session(TIMEOUT.as_millis() as i32);
         let (mut first, session) = Connection::connect(address(0), &new).await.unwrap();
@@ -35,17 +36,18 @@ async fn check(anonymous: &[&str], tenant: Option<&str>) {
         assert_eq!([authenticate(&mut first, &valid).await, call(&mut first, 1, &create).await], [Some(0); 2]);
         let resume = ConnectRequest { session_id: session.session_id, password: Some(&session.password), ..new };
         let (start, mut turn, mut pongs) = (Instant::now(), 0, 0);
-        wait_until("twice the timeout", async || {
+        wait::until("twice the timeout", async || {
             turn += 1;
             let (mut connection, _) = Connection::connect(address(turn), &resume).await.unwrap();
             for token in tokens {
                 authenticate(&mut connection, token).await;
             }
             pongs += usize::from(call(&mut connection, 1, &Request::Ping).await.is_some());
-            start.elapsed() > 2 * TIMEOUT
+            // The lapsed session may expire late, so its holder goes on until then.
+            start.elapsed() > 2 * TIMEOUT && (pongs > 0 || !exists(name).await)
         })
         .await;
-        (pongs > 0, operator.with_token(&valid).exists(name).await.unwrap().stat.is_some())
+        (pongs > 0, exists(name).await)
     };
     let tokens = [expired.as_str(), &valid];
     assert_eq!(tokio::join!(hold("/lapsed", &tokens[..1]), hold("/renewed", &tokens)), ((false, false), (true, true)));

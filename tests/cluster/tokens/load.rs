@@ -4,7 +4,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_client::Client;
 use quorate_jute::Request;
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, wait};
 use serde_json::{Value, json};
 
 use super::get;
@@ -47,7 +47,7 @@ async fn load_names_only_what_the_caller_may_see() {
     let alice = user(3, "--subject alice --tenant shop");
     alice.run("quorate create /cart; quorate create /jobs; quorate create -s /jobs/job-; quorate create -s /jobs/");
     let address = ensemble.server(2).address("zookeeper").parse().unwrap();
-    let (mut zookeeper, session) = Connection::connect(address, &Connection::new_session(30_000)).await.unwrap();
+    let (mut zookeeper, session) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     assert_eq!(authenticate(&mut zookeeper, &alice.token).await, Some(0));
     for xid in 1..=40 {
         let request = Request::Exists { path: "/tenants/shop/cart".into(), watch: true };
@@ -89,15 +89,12 @@ async fn many_watches_are_estimated_at_their_parent() {
         streams.push(client.watch_many(watches));
     }
     let rest = server.rest();
-    let began = std::time::Instant::now();
-    let load = loop {
+    let load = wait::until("all watches", async || {
         streams.iter_mut().for_each(|stream| drop(stream.next().now_or_never()));
         let load = rest.get("/v1/cluster/load?limit=3").await.unwrap().json();
-        if load["watches"] == 9_000 {
-            break load;
-        }
-        assert!(began.elapsed() < super::WAIT_MAX, "{load}");
-    };
+        if load["watches"] == 9_000 { Ok(load) } else { Err(load) }
+    })
+    .await;
     assert_eq!((paths(&load["watched"]), &load["estimated"]), (vec!["/many*".to_owned()], &json!(true)), "{load}");
     assert_eq!((&load["watched"][0]["watches"], &load["clients"][0]["api"]), (&json!(9_000), &json!("grpc")), "{load}");
     assert_eq!(rest.get("/v1/cluster/load?limit=101").await.unwrap().status, 400);

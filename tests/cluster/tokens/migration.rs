@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use http::StatusCode;
-use quorate_tests::harness::{Ensemble, EnsembleOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, wait};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::issuer::{Issuer, SCOPES};
-use super::{WAIT_MAX, get, request_metrics, wait_for_status};
+use super::{get, request_metrics, wait_for_status};
 
 const SERVERS: [u8; 3] = [1, 2, 3];
 
@@ -44,11 +44,12 @@ impl Writer {
 
     /// Waits for some more writes.
     async fn wait_for_progress(&self) {
-        let (before, deadline) = (self.writes.load(Ordering::Relaxed), Instant::now() + WAIT_MAX);
-        while self.writes.load(Ordering::Relaxed) < before + 10 {
-            assert!(Instant::now() < deadline && !self.task.is_finished(), "the client makes no progress");
-            sleep(Duration::from_millis(5)).await;
-        }
+        let before = self.writes.load(Ordering::Relaxed);
+        wait::until("more writes", async || {
+            assert!(!self.task.is_finished(), "a write has failed");
+            self.writes.load(Ordering::Relaxed) >= before + 10
+        })
+        .await;
     }
 
     async fn stop(self) {
@@ -112,16 +113,12 @@ async fn no_request_fails_when_an_ensemble_starts_to_require_tokens() {
     without_token.stop().await;
 
     // 3. The metrics show that no caller without credentials is left.
-    let (mut before, deadline) = (count_anonymous(&ensemble, &operator).await, Instant::now() + WAIT_MAX);
-    loop {
+    wait::until("all callers to have a token", async || {
+        let [calls, _] = count_anonymous(&ensemble, &operator).await;
         replacement.wait_for_progress().await;
-        let now = count_anonymous(&ensemble, &operator).await;
-        if now == [before[0], 0] {
-            break;
-        }
-        assert!(Instant::now() < deadline, "some callers still have no token: {now:?}");
-        before = now;
-    }
+        count_anonymous(&ensemble, &operator).await == [calls, 0]
+    })
+    .await;
 
     // 4. Anonymous callers lose their scopes, without a restart. First, a request to each server opens a Channel for
     // anonymous callers, which must lose its scopes, too.

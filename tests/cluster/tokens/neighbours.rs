@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use quorate_client::{Acl, AclEntry, Client, CreateMode, Error, Perms};
-use quorate_tests::harness::{Server, ServerOptions};
-use tokio::time::{Instant, sleep};
+use quorate_tests::harness::{Server, ServerOptions, strict, wait};
+use tokio::time::Instant;
 
+use super::get;
 use super::tenants::User;
-use super::{WAIT_MAX, get};
 use crate::cluster::auth_files::AuthFiles;
 
 const OPERATOR: &str = "--subject operator --scope cluster:read,cluster:admin";
@@ -64,18 +64,16 @@ async fn names_and_acls_of_a_tenant_do_not_use_up_the_memory_of_others() {
         let shown = operator.run(&format!("quorate tenant show {tenant}"));
         assert!(shown.contains(&format!("overhead  {}KiB of {}KiB", overhead.bytes >> 10, limit >> 10)), "{shown}");
         let line = format!("quorate_tenant_overhead_limit_bytes{{tenant=\"{tenant}\"}} {limit}\n");
-        let deadline = Instant::now() + WAIT_MAX;
-        while let metrics = get(&server.rest(), "/metrics", Some(&operator.token)).await
-            && !String::from_utf8_lossy(&metrics.body).contains(&line)
-        {
-            assert!(Instant::now() < deadline, "the metrics lack {line}");
-            sleep(Duration::from_millis(50)).await;
-        }
+        wait::until(&line, async || {
+            let metrics = get(&server.rest(), "/metrics", Some(&operator.token)).await;
+            String::from_utf8_lossy(&metrics.body).contains(&line)
+        })
+        .await;
     }
 }
 
 #[tokio::test]
-async fn expiry_keeps_up_and_is_not_delayed_by_another_tenant() {
+async fn strict_expiry_keeps_up_and_is_not_delayed_by_another_tenant() {
     const TTL: Duration = Duration::from_secs(1);
     /// At 1,000 deletions a second, the znodes would stay twice as long.
     const LATE_MAX: Duration = Duration::from_secs(15);
@@ -88,13 +86,9 @@ async fn expiry_keeps_up_and_is_not_delayed_by_another_tenant() {
         (0..2_000).fold(shop.multi(), |multi, _| multi.add(create())).await.unwrap().into_result().unwrap();
     }
     bank.create("/t", "").mode(CreateMode::Ttl(TTL)).await.unwrap();
-    let deadline = Instant::now() + TTL + LATE_MAX;
+    let created = Instant::now();
     for client in [bank, shop] {
-        while let tenant = client.own_tenant().await.unwrap()
-            && tenant.usage.znodes > 1
-        {
-            assert!(Instant::now() < deadline, "znodes are left: {tenant:?}");
-            sleep(Duration::from_millis(50)).await;
-        }
+        wait::until("the expiry of all znodes", async || client.own_tenant().await.unwrap().usage.znodes <= 1).await;
     }
+    strict::at_most("time until 40,000 znodes have expired", created.elapsed(), TTL + LATE_MAX);
 }

@@ -1,14 +1,11 @@
 //! A server joins an ensemble with an auth file and with TLS between the servers.
 
-use std::time::Duration;
-
 use http::StatusCode;
-use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions, free_address};
+use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions, free_address, wait};
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
 
 use super::tenants::User;
-use super::{WAIT_MAX, get, wait_for_status};
+use super::{get, wait_for_status};
 use crate::cluster::auth_files::AuthFiles;
 
 const OPERATOR: &str = "--subject operator --scope znode:read,znode:write,cluster:read,cluster:admin";
@@ -42,16 +39,12 @@ async fn server_is_added_before_its_first_start_and_then_votes() {
     assert_eq!(get(&rest, "/v1/znodes/greeting", Some(&operator.token)).await.body, "hello");
     assert_eq!(get(&rest, "/v1/znodes/greeting", None).await.status, StatusCode::UNAUTHORIZED);
 
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    wait::until("the server to be up to date", async || {
         let members: Value = serde_json::from_str(&operator.run("quorate --output json members")).unwrap();
         let member = &members["members"][3];
-        if member["role"] == "observing" && member["behind"] == 0 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "the server is not up to date: {members}");
-        sleep(Duration::from_millis(20)).await;
-    }
+        if member["role"] == "observing" && member["behind"] == 0 { Ok(()) } else { Err(members) }
+    })
+    .await;
     operator.run("quorate reconfig --add 4=participant");
     // Only a voter can lead.
     assert_eq!(operator.run("quorate transfer-leadership 4"), "server 4 leads\n");

@@ -5,7 +5,6 @@
 //! attempts have to succeed on a znode that its creator has opened, which shows that they can.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use http::Method;
@@ -17,7 +16,7 @@ use quorate_jute::{Create, OpCode, Request};
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{RestClient, Server};
+use quorate_tests::harness::{RestClient, Server, WAIT_MAX};
 
 use super::tenants::User;
 use super::zookeeper::{authenticate, call};
@@ -92,7 +91,7 @@ impl<'a> Team<'a> {
         let user = User::new(files, server, &format!("--subject {name} --tenant shop"));
         let client = Client::builder().addresses([server.address("grpc")]).token(&user.token).build();
         let address = server.address("zookeeper").parse().unwrap();
-        let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(40_000)).await.unwrap();
+        let (mut zookeeper, _) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
         assert_eq!(authenticate(&mut zookeeper, &user.token).await, Some(0));
         Team { rest: server.rest().with_token(&user.token), user, client, zookeeper }
     }
@@ -188,14 +187,14 @@ async fn nothing_gets_out_of_a_protected_subtree() {
 
     billing.create_each(AFTER, "after");
     let at = |name: &str| format!("/billing/{SECRET}-{name}/znode");
-    let session = client.open_session(Duration::from_secs(60)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     session.create(at("ephemeral"), SECRET).mode(CreateMode::Ephemeral).parents().await.unwrap();
     let _lock = Lock::new(&session, at("lock")).acquire().await.unwrap();
     let _shared = RwLock::new(&session, at("shared")).try_read().await.unwrap().unwrap();
     let _permit = Semaphore::new(&session, at("semaphore"), 2).acquire().await.unwrap();
     let latch = LeaderLatch::start(&session, at("latch"), SECRET);
     latch.wait().await.unwrap();
-    let instance = PersistentEphemeral::start(&client, at("instance"), SECRET, Duration::from_secs(60));
+    let instance = PersistentEphemeral::start(&client, at("instance"), SECRET, WAIT_MAX);
     instance.present().await.unwrap();
     Queue::new(&client, at("queue")).put(SECRET).await.unwrap();
     LockingQueue::new(&session, at("tasks")).put(SECRET).await.unwrap();

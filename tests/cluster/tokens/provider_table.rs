@@ -14,21 +14,20 @@ use quorate_proto::v1::channel_item::Item;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{RestClient, Server, ServerOptions};
+use quorate_tests::harness::{RestClient, Server, ServerOptions, wait};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
+use super::get;
 use super::providers::{Kind, Mode, NEWER, OLDER, Provider};
 use super::streams::RawWatch;
 use super::zookeeper::{authenticate, call};
-use super::{WAIT_MAX, get};
 use crate::cluster::auth_files::server_arguments;
 
 /// Session timeout of the locks, longer than a restart of the server.
-const SESSION_MS: u32 = 30_000;
+const SESSION_MS: u32 = 300_000;
 
 const SCOPES: &str = "znode:read znode:write";
 
@@ -63,12 +62,8 @@ impl Setup {
 
     /// Waits until the server has stored the keys of all providers.
     async fn wait_for_kept_keys(&self) {
-        let deadline = Instant::now() + WAIT_MAX;
         let is_kept = |kind: &Kind| self.server.data_dir().join(format!("issuer-keys.{}.json", kind.name())).exists();
-        while !Kind::ALL.iter().all(is_kept) {
-            assert!(Instant::now() < deadline, "the server does not keep the keys");
-            tokio::task::yield_now().await;
-        }
+        wait::until("the stored keys", async || Kind::ALL.iter().all(is_kept)).await;
     }
 
     /// Runs a situation for all providers at once, and reports every cell of the table that is wrong.
@@ -126,7 +121,7 @@ impl Lock {
         let request = v1::ChannelRequest { attach: None, operations, token: token.map(str::to_owned) };
         self.requests.send(request).await.map_err(|_| "the Channel has ended".to_owned())?;
         loop {
-            let response = timeout(WAIT_MAX, self.responses.message()).await.map_err(|error| error.to_string())?;
+            let response = wait::on("a reply", self.responses.message()).await;
             let items = response.map_err(|error| error.to_string())?.ok_or("the Channel has ended")?.items;
             for item in items {
                 match item.item {
@@ -259,15 +254,12 @@ async fn send(rest: &RestClient, method: Method, path: &str, token: &str) -> Sta
 
 /// Repeats a call until the token is accepted. Until then, the server may only ask for a retry.
 async fn wait_until_accepted(rest: &RestClient, token: &str) -> Outcome {
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    let response = wait::until("a decision on a token", async || {
         let response = get(rest, "/v1/whoami", Some(token)).await;
-        match response.status {
-            StatusCode::OK => return Ok(()),
-            StatusCode::SERVICE_UNAVAILABLE if Instant::now() < deadline => tokio::task::yield_now().await,
-            _ => return Err(format!("a valid token is refused: {response:?}")),
-        }
-    }
+        if response.status == StatusCode::SERVICE_UNAVAILABLE { Err(response) } else { Ok(response) }
+    })
+    .await;
+    expect(&format!("a valid token gets {response:?}"), response.status, StatusCode::OK)
 }
 
 /// Checks that a token for `znode:read` cannot write, if the provider has such tokens.
@@ -316,16 +308,18 @@ async fn key_is_removed() {
         provider.publish(&[&NEWER]);
         // Unknown keys make the server fetch the keys.
         let mut strangers = 0;
-        while get(&application.rest, "/v1/whoami", Some(&older)).await.status == StatusCode::OK {
+        wait::until("the removal of the key", async || {
             strangers += 1;
             get(&application.rest, "/v1/whoami", Some(&provider.strange_token(&format!("stranger {strangers}")))).await;
-        }
+            get(&application.rest, "/v1/whoami", Some(&older)).await.status != StatusCode::OK
+        })
+        .await;
         let refused = get(&application.rest, "/v1/whoami", Some(&older)).await;
         expect("the token of a removed key", refused.status, StatusCode::UNAUTHORIZED)?;
         application.check(&newer, None).await?;
         expect("its watch ends", withdrawn.versions_until(1).await.is_err(), true)?;
         let request = Request::Exists { path: "/".into(), watch: false };
-        while call(&mut zookeeper.connection, 1, &request).await == Some(0) {}
+        wait::until("a refusal", async || call(&mut zookeeper.connection, 1, &request).await != Some(0)).await;
         Ok(())
     };
     setup.check(situation).await;

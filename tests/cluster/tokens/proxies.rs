@@ -2,19 +2,17 @@
 
 use std::fs;
 
-use quorate_tests::harness::{Server, ServerOptions};
+use quorate_tests::harness::{Server, ServerOptions, wait};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::timeout;
 
-use super::WAIT_MAX;
 use crate::cluster::auth_files::server_arguments;
 
 /// First byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 22;
 
 async fn accept(listener: &TcpListener) -> TcpStream {
-    timeout(WAIT_MAX, listener.accept()).await.expect("the server connects").unwrap().0
+    wait::on("a connection", listener.accept()).await.unwrap().0
 }
 
 #[tokio::test]

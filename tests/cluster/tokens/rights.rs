@@ -5,14 +5,14 @@ use std::fs;
 use http::StatusCode;
 use quorate_client::{Acl, Client, Error, Reason};
 use quorate_jute::Request;
-use quorate_tests::harness::{CertificateAuthority, Ensemble, EnsembleOptions, Server, ServerOptions};
+use quorate_tests::harness::{CertificateAuthority, Ensemble, EnsembleOptions, Server, ServerOptions, wait};
 use rcgen::{DistinguishedName, SanType};
 use serde_json::{Value, json};
 
+use super::get;
 use super::issuer::{Issuer, SCOPES};
 use super::site::{ALL_SCOPES, Site, TENANTS};
 use super::zookeeper::{NO_AUTH, call};
-use super::{get, wait_until};
 
 /// The exit code of a denied command.
 const DENIED: i32 = 5;
@@ -140,7 +140,7 @@ async fn quota_on_or_above_private_znodes_needs_the_right_to_administer_them() {
     let client =
         |id, token: String| Client::builder().addresses([ensemble.server(id).address("grpc")]).token(token).build();
     let operator = client(1, issuer.token(&SCOPES));
-    wait_until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
+    wait::until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
     let follower = operator.status().await.unwrap().leader_id as u8 % 3 + 1;
     let roles: Vec<String> = (1..=200).map(|number| number.to_string()).collect();
     let [owner, other, operator] =
@@ -283,6 +283,6 @@ async fn audit_log_has_new_acls_addresses_and_revoked_subjects() {
         let has_fields = |line: Value| fields.as_object().unwrap().iter().all(|(name, value)| line[name] == *value);
         let is_logged =
             async || fs::read_to_string(&log).unwrap().lines().flat_map(serde_json::from_str).any(has_fields);
-        wait_until(&fields.to_string(), is_logged).await;
+        wait::until(&fields.to_string(), is_logged).await;
     }
 }

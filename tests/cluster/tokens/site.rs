@@ -101,7 +101,7 @@ impl Site {
     /// A connection with ZooKeeper's protocol, which has sent a token for each of the claims.
     pub(super) async fn zookeeper(&self, claims: &[Value]) -> Connection {
         let address = self.server.address("zookeeper").parse().unwrap();
-        let (mut connection, _) = Connection::connect(address, &Connection::new_session(40_000)).await.unwrap();
+        let (mut connection, _) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
         for claims in claims {
             assert_eq!(authenticate(&mut connection, &self.issuer.token_with(claims)).await, Some(0), "{claims}");
         }

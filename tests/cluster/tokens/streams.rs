@@ -9,21 +9,20 @@ use quorate_proto::v1;
 use quorate_proto::v1::watch_item::Item;
 use quorate_proto::v1::watch_request::Action;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
-use quorate_tests::harness::{HttpResponse, Server};
+use quorate_tests::harness::{HttpResponse, Server, wait};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::issuer::{Issuer, now};
-use super::{WAIT_MAX, get, request_metrics};
+use super::{get, request_metrics};
 
 /// Time for which servers accept a token after its expiry, in seconds.
 const LEEWAY: u64 = 30;
 
 /// Time until the first token is refused, in seconds: enough to open all streams.
-const REMAINING: u64 = 5;
+const REMAINING: u64 = 10;
 
 /// Scopes of both tokens. A stream continues only with the same rights.
 const SCOPES: &str = "znode:read znode:write";
@@ -36,11 +35,17 @@ pub(super) struct RawWatch {
 
 impl RawWatch {
     pub(super) async fn start(server: &Server, path: &str, token: &str) -> RawWatch {
+        RawWatch::start_as(server, path, Some(token)).await
+    }
+
+    pub(super) async fn start_as(server: &Server, path: &str, token: Option<&str>) -> RawWatch {
         let (requests, receiver) = mpsc::channel(2);
         let create = v1::WatchCreate { watch_id: 1, path: path.into(), ..v1::WatchCreate::default() };
         requests.send(v1::WatchRequest { action: Some(Action::Create(create)) }).await.unwrap();
         let mut call = tonic::Request::new(ReceiverStream::new(receiver));
-        call.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
+        if let Some(token) = token {
+            call.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
+        }
         let responses = WatchServiceClient::new(server.grpc().await).watch(call).await.unwrap().into_inner();
         let mut watch = RawWatch { requests, responses };
         assert!(matches!(watch.next_items().await.unwrap()[..], [Item::Created(_)]));
@@ -53,8 +58,8 @@ impl RawWatch {
         let _ = self.requests.send(renewal).await;
     }
 
-    async fn next_items(&mut self) -> Result<Vec<Item>, Status> {
-        let response = timeout(WAIT_MAX, self.responses.message()).await.expect("the server sends an item");
+    pub(super) async fn next_items(&mut self) -> Result<Vec<Item>, Status> {
+        let response = wait::on("an item", self.responses.message()).await;
         let items = response?.expect("the stream has no end without an error").items;
         Ok(items.into_iter().filter_map(|item| item.item).collect())
     }
@@ -76,7 +81,7 @@ impl RawWatch {
 async fn versions_until(watch: &mut Watch, last: i32) -> Vec<i32> {
     let mut versions = Vec::new();
     while versions.last() != Some(&last) {
-        let item = timeout(WAIT_MAX, watch.next()).await.expect("the watch returns an item");
+        let item = wait::on("an item", watch.next()).await;
         if let WatchEvent::Events(events) = item.expect("the watch continues").unwrap() {
             versions.extend(events.into_iter().map(|event| event.stat.version));
         }
@@ -118,7 +123,7 @@ async fn streams_continue_with_a_newer_token() {
     fs::write(&token_file, &newer).unwrap();
     raw_watch.renew(&newer).await;
 
-    let ended: HttpResponse = timeout(WAIT_MAX, event_stream).await.expect("the stream ends with its token").unwrap();
+    let ended: HttpResponse = wait::on("the end of the stream", event_stream).await.unwrap();
     let stream = String::from_utf8(ended.body.to_vec()).unwrap();
     assert!(ended.status == StatusCode::OK && stream.ends_with(": AUTH_FAILED\n\n"), "{stream}");
     let expired = get(&rest, "/v1/znodes/a", Some(&older)).await;

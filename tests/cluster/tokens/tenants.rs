@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Output;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use http::StatusCode;
@@ -13,13 +13,12 @@ use quorate_jute::{ConnectRequest, Create, OpCode, Request};
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, FileKinds, Server, ServerOptions, WAIT_MAX, wait};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use super::zookeeper::{authenticate, call};
-use super::{WAIT_MAX, shell, wait_for_status};
+use super::{shell, wait_for_status};
 use crate::cluster::auth_files::AuthFiles;
 
 const OPERATOR: &str = "--subject operator --scope znode:read,cluster:read,cluster:admin";
@@ -109,7 +108,7 @@ async fn sessions_searches_and_histories_stay_in_their_tenant() {
     operator.run("quorate tenant create shop\nquorate tenant create bank");
     alice.run("quorate create /key needle");
     let client = Client::builder().addresses([server.address("grpc")]).token(alice.token.clone()).build();
-    let session = client.open_session(Duration::from_secs(60)).await.unwrap();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
     session.create("/lock", "").mode(CreateMode::Ephemeral).await.unwrap();
 
     assert_eq!(alice.run("quorate search needle"), "/key \"needle\"\n");
@@ -189,10 +188,7 @@ fn revoked_tokens_and_deleted_tenants_are_refused() {
     operator.run("quorate tenant delete shop --yes");
     carol.fail("quorate get /config", 5, "there is no tenant shop");
     // The server deletes the znodes after the response.
-    let deadline = Instant::now() + WAIT_MAX;
-    while !root.run("quorate ls /tenants").is_empty() {
-        assert!(Instant::now() < deadline, "the znodes of the tenant remain: {}", root.run("quorate tree /tenants"));
-    }
+    wait::until_blocking("the deletion of the znodes", || root.run("quorate ls /tenants").is_empty());
     assert!(operator.run("quorate tenant list").contains("deleted"));
 }
 
@@ -207,7 +203,7 @@ async fn next_data(watch: &mut Watch) -> Vec<String> {
 }
 
 async fn next_item(watch: &mut Watch) -> Result<WatchEvent, Error> {
-    let item = timeout(WAIT_MAX, watch.next()).await.expect("the watch returns an item");
+    let item = wait::on("an item", watch.next()).await;
     item.expect("the watch ends with an error")
 }
 
@@ -226,7 +222,7 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
     assert_eq!(next_data(&mut watch).await, ["green"]);
 
     let address = server.address("zookeeper").parse().unwrap();
-    let (mut zookeeper, session) = Connection::connect(address, &Connection::new_session(20_000)).await.unwrap();
+    let (mut zookeeper, session) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     let session = session.expect("the server opens a session");
     assert_eq!(authenticate(&mut zookeeper, &alice.token).await, Some(0));
     let (opcode, path, flags) = (OpCode::Create, "/tenants/shop/alice".into(), create_flags::EPHEMERAL);
@@ -240,7 +236,7 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
         }
     };
     assert_eq!(error.reason_name(), "TENANT_SUSPENDED");
-    assert_eq!(timeout(WAIT_MAX, zookeeper.message()).await.expect("the connection ends").unwrap(), None);
+    assert_eq!(wait::on("the end of the connection", zookeeper.message()).await.unwrap(), None);
     alice.fail("quorate get /config", 5, "tenant shop is suspended");
     root.run("quorate set /tenants/shop/config red");
 
@@ -249,7 +245,7 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
     let mut watch = client.watch("/config").from(zxid, None).with_data().start();
     assert_eq!([next_data(&mut watch).await, next_data(&mut watch).await].concat(), ["green", "red"]);
     let (session_id, password) = (session.session_id, Some(&session.password[..]));
-    let resume = ConnectRequest { session_id, password, ..Connection::new_session(20_000) };
+    let resume = ConnectRequest { session_id, password, ..Connection::new_session(300_000) };
     let (mut zookeeper, resumed) = Connection::connect(address, &resume).await.unwrap();
     assert_eq!(resumed.map(|resumed| resumed.session_id), Some(session_id));
     assert_eq!(authenticate(&mut zookeeper, &alice.token).await, Some(0));
@@ -269,18 +265,17 @@ async fn team_reads_while_its_writes_wait_for_a_slow_disk() {
     let (operator, client) = (connect(&operator).build(), connect(&alice).request_timeout(WAIT_MAX).build());
     let created = client.create("/config", "blue").await.unwrap().stat.czxid;
 
-    server.faults().slow_down(Duration::from_secs(3), Duration::ZERO);
+    server.faults().hang(FileKinds::LOG);
     let mut writes = JoinSet::new();
     for client in vec![client.clone(); 100] {
         writes.spawn(async move { client.set("/config", "green").await });
     }
     // Until the window of the tenant is full.
-    let is_logged = async { while operator.status().await.unwrap().logged_zxid == created {} };
-    timeout(WAIT_MAX, is_logged).await.expect("the server begins a write");
+    wait::until("a write to begin", async || operator.status().await.unwrap().logged_zxid != created).await;
     for _ in 0..10 {
         assert_eq!(client.get("/config").await.unwrap().stat.mzxid, created, "the read has waited for a write");
     }
-    server.faults().slow_down(Duration::ZERO, Duration::ZERO);
+    server.faults().repair_disk();
     assert!(writes.join_all().await.iter().all(Result::is_ok));
 }
 

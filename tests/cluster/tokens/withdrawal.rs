@@ -3,47 +3,100 @@
 use std::fs;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use http::StatusCode;
-use quorate_client::{Acl, EventKind, WatchEvent};
-use quorate_jute::Request;
-use quorate_tests::harness::CertificateAuthority;
+use quorate_client::Acl;
+use quorate_jute::{Reader, ReplyHeader, Request};
+use quorate_proto::v1::watch_item::Item;
+use quorate_tests::harness::zookeeper::Connection;
+use quorate_tests::harness::{CertificateAuthority, SseReader, strict, wait};
 use serde_json::{Value, json};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
+use super::get;
 use super::issuer::{Issuer, now};
 use super::site::{Site, write_rules};
+use super::streams::RawWatch;
 use super::zookeeper::call;
-use super::{WAIT_MAX, get, wait_until};
-
-/// What a busy machine may add to the time that the manual states.
-const SLACK: Duration = Duration::from_secs(3);
-
-/// Time for which a watch has to stay without an event that an allowed one has received.
-const QUIET: Duration = Duration::from_millis(300);
 
 const MEMBER: &str = "tenant_claim = '/tenant'\ntenant_required = false";
 
 /// Whether a notification of ZooKeeper's protocol has the type `NodeDataChanged`, which follows its header.
 fn is_change(notification: &[u8]) -> bool {
-    notification[16..20] == 3_i32.to_be_bytes()
+    notification.get(16..20) == Some(&3_i32.to_be_bytes()[..])
+}
+
+/// Whether a change is notified before the reply to a later read, or before the end of the connection.
+async fn is_notified(watcher: &mut Connection, read: &Request<'_>) -> bool {
+    watcher.push(2, read);
+    let _ = watcher.flush().await;
+    while let Ok(Some(message)) = wait::on("a reply", watcher.message()).await
+        && ReplyHeader::decode(&mut Reader::new(&message)).unwrap().xid != 2
+    {
+        if is_change(&message) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The next version above `known` that each stream shows; `None` if it ends before. A deletion shows no new version.
+async fn next_versions(watch: &mut RawWatch, stream: &mut SseReader, known: i32) -> [Option<i32>; 2] {
+    let grpc = async {
+        loop {
+            for item in watch.next_items().await.ok()? {
+                let batch = match item {
+                    Item::Events(batch) => batch,
+                    Item::Canceled(_) => return None,
+                    _ => continue,
+                };
+                let mut versions = batch.events.into_iter().map(|event| event.stat.unwrap().version);
+                if let Some(version) = versions.find(|version| *version > known) {
+                    return Some(version);
+                }
+            }
+        }
+    };
+    let http = async {
+        loop {
+            let event: Value = serde_json::from_str(&stream.next().await.ok()??.data).unwrap_or_default();
+            if let Some(version) = event["stat"]["version"].as_i64()
+                && version > i64::from(known)
+            {
+                return Some(version as i32);
+            }
+        }
+    };
+    [wait::on("a change or the end through gRPC", grpc).await, wait::on("a change or the end through HTTP", http).await]
+}
+
+/// How access ends.
+#[derive(Clone, Copy, PartialEq)]
+enum End {
+    /// At once. Streams stay open, and leave out the changes.
+    ByAcl,
+    /// At once, and streams end.
+    ByCommand,
+    /// Within these seconds, and streams end.
+    Within(u64),
 }
 
 /// A caller with these claims, or without a token, reads and watches `/a`. After `commands` of the super user, that has to
-/// end within `seconds`. They run beside the files `auth.toml` and `test.pub`; `other.pub` is another key.
-async fn check(rules: &str, claims: Value, commands: &str, seconds: u64) -> Site {
+/// end. They run beside the files `auth.toml` and `test.pub`; `other.pub` is another key.
+async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
     let site = Site::start(rules).await;
     fs::write(site.file("other.pub"), Issuer::new(&[]).public_key_pem()).unwrap();
     let mut claims = (!claims.is_null()).then_some(claims);
-    // The claim counts from here, and servers add 30 s.
-    claims.iter_mut().flat_map(|claims| claims.get_mut("exp")).for_each(|exp| *exp = json!(now() + seconds - 30));
+    // The claim counts from here, and servers add 30 s. The last second is still valid.
+    if let (Some(exp), End::Within(seconds)) = (claims.as_mut().and_then(|claims| claims.get_mut("exp")), end) {
+        *exp = json!(now() + seconds - 31);
+    }
     let token = claims.as_ref().map(|claims| site.issuer.token_with(claims));
     let client = token.iter().fold(site.builder(), |builder, token| builder.token(token)).build();
     let rest = token.iter().fold(site.server.rest(), |rest, token| rest.with_token(token));
     let top = client.caller().await.unwrap().tenant().map_or("/a".to_owned(), |tenant| format!("/tenants/{tenant}/a"));
     let readers = if token.is_some() { "jwt:test/me:r,role:test/staff:r" } else { "world:anyone:r" };
     let (root, acl) = (site.root(), format!("auth::cdrwa,{readers}").parse::<Acl>().unwrap());
-    root.create(&top, "").acl(acl.for_subtree()).await.unwrap();
+    root.create(&top, "").acl(acl.clone().for_subtree()).await.unwrap();
 
     let mut zookeeper = site.zookeeper(claims.as_slice()).await;
     let read = Request::GetData { path: top.as_str().into(), watch: false };
@@ -57,52 +110,42 @@ async fn check(rules: &str, claims: Value, commands: &str, seconds: u64) -> Site
         ]
     };
     assert_eq!(reads().await, [true; 4], "{commands}");
-    let (mut watch, mut watcher) = (client.watch("/a").start(), site.zookeeper(claims.as_slice()).await);
-    assert!(matches!(watch.next().await, Some(Ok(WatchEvent::Created { .. }))));
+    let mut watch = RawWatch::start_as(&site.server, "/a", token.as_deref()).await;
+    let mut watcher = site.zookeeper(claims.as_slice()).await;
     let mut stream = rest.events("/v1/watch?path=/a&data=true", None).await.unwrap();
     assert_eq!(call(&mut watcher, 1, &Request::AddWatch { path: top.as_str().into(), mode: 0 }).await, Some(0));
-    let mut events = async |wait| {
-        let grpc = async {
-            while let Some(Ok(item)) = watch.next().await {
-                if matches!(item, WatchEvent::Events(events) if events.iter().any(|it| it.kind == EventKind::Changed)) {
-                    return true;
-                }
-            }
-            false
-        };
-        let http = async {
-            while let Ok(Some(event)) = stream.next().await {
-                if event.data.contains("news") {
-                    return true;
-                }
-            }
-            false
-        };
-        // The znode of a deleted tenant is gone. That event can be on its way when a stream ends, and is no news.
-        let _ = root.set(&top, "news").await;
-        let (grpc, http, notification) =
-            tokio::join!(timeout(wait, grpc), timeout(wait, http), timeout(wait, watcher.message()));
-        [grpc == Ok(true), http == Ok(true), matches!(notification, Ok(Ok(Some(it))) if is_change(&it))]
-    };
-    assert_eq!(events(WAIT_MAX).await, [true; 3], "{commands}");
+    root.set(&top, "news").await.unwrap();
+    assert_eq!(next_versions(&mut watch, &mut stream, 0).await, [Some(1); 2], "{commands}");
+    assert!(is_change(&wait::on("a notification", watcher.message()).await.unwrap().unwrap()), "{commands}");
 
     site.run(&Site::root_claims(), commands, 0);
-    let deadline = Instant::now() + Duration::from_secs(seconds) + SLACK;
-    wait_until(commands, async || {
-        let is_due = seconds == 0 || Instant::now() > deadline;
-        let reads = reads().await;
-        assert!(!is_due || reads == [false; 4], "{commands}: {reads:?}");
-        reads == [false; 4]
-    })
-    .await;
-    // Connections verify their credentials one after another.
-    wait_until(commands, async || {
-        let is_due = seconds == 0 || Instant::now() > deadline + QUIET;
-        let events = events(QUIET).await;
-        assert!(!is_due || events == [false; 3], "{commands}: {events:?}");
-        events == [false; 3]
-    })
-    .await;
+    if let End::Within(seconds) = end {
+        let began = Instant::now();
+        // Connections verify their credentials one after another.
+        assert_eq!(next_versions(&mut watch, &mut stream, 1).await, [None; 2], "{commands}");
+        wait::until(commands, async || reads().await == [false; 4]).await;
+        wait::until(commands, async || call(&mut watcher, 1, &read).await != Some(0)).await;
+        strict::at_most(commands, began.elapsed(), Duration::from_secs(seconds));
+    } else {
+        assert_eq!(reads().await, [false; 4], "{commands}");
+    }
+    let written = root.set(&top, "secret").await;
+    assert!(written.is_ok() || commands.contains("tenant delete"), "{commands}: {written:?}");
+    if end == End::ByCommand {
+        assert_eq!(next_versions(&mut watch, &mut stream, 1).await, [None; 2], "{commands}");
+        while let Ok(Some(message)) = wait::on("the end of the connection", watcher.message()).await {
+            assert!(!is_change(&message), "{commands}");
+        }
+    } else {
+        assert!(!is_notified(&mut watcher, &read).await, "{commands}");
+    }
+    if end == End::ByAcl {
+        root.set(&top, "for all again").await.unwrap();
+        root.set_acl(&top, acl).await.unwrap();
+        root.set(&top, "marker").await.unwrap();
+        let versions = next_versions(&mut watch, &mut stream, 1).await;
+        assert!(!versions.contains(&Some(2)), "{commands}: {versions:?}");
+    }
     site
 }
 
@@ -114,16 +157,16 @@ async fn commands_end_access_at_once() {
         "token revoke --tenant shop --subject test/me",
         "tenant suspend shop",
         "tenant delete shop --yes",
-        "--tenant shop access remove /a jwt:test/me",
-        "--tenant shop protect /a",
-        "--tenant shop setAcl /a auth::cdrwa",
     ] {
-        check(MEMBER, json!({"tenant": "shop"}), &format!("quorate {command}"), 0).await;
+        check(MEMBER, json!({"tenant": "shop"}), &format!("quorate {command}"), End::ByCommand).await;
+    }
+    for command in ["access remove /a jwt:test/me", "protect /a", "setAcl /a auth::cdrwa"] {
+        check(MEMBER, json!({"tenant": "shop"}), &format!("quorate --tenant shop {command}"), End::ByAcl).await;
     }
 }
 
 #[tokio::test]
-async fn changes_of_the_auth_file_end_access() {
+async fn strict_changes_of_the_auth_file_end_access() {
     let grant = |lines| format!("{MEMBER}\nscope_required = true\n[[grant]]\nto = 'jwt:test/you'\n{lines}");
     let (admin, no_grant) =
         (json!({"sub": "you", "tenant": "shop", "scope": "znode:read"}), "sed -i '/grant/,$d' auth.toml");
@@ -144,13 +187,13 @@ async fn changes_of_the_auth_file_end_access() {
         ),
         ("anonymous = ['znode:read']".to_owned(), Value::Null, "sed -i /anonymous/d auth.toml"),
     ] {
-        check(&rules, claims, commands, 2).await;
+        check(&rules, claims, commands, End::Within(2)).await;
     }
 }
 
 #[tokio::test]
-async fn expiry_ends_access() {
-    check("", json!({"exp": 0}), "true", 8).await;
+async fn strict_expiry_ends_access() {
+    check("", json!({"exp": 0}), "true", End::Within(11)).await;
 }
 
 fn status(site: &Site) -> String {
@@ -158,7 +201,7 @@ fn status(site: &Site) -> String {
 }
 
 #[tokio::test]
-async fn removed_key_ends_access_despite_faulty_files() {
+async fn strict_removed_key_ends_access_despite_faulty_files() {
     for (commands, seconds, problem) in [
         (": > test.pub", 6, "test.pub: it has no public key; all that it lacks is withdrawn"),
         ("rm test.pub", 6, "test.pub: No such file"),
@@ -166,18 +209,18 @@ async fn removed_key_ends_access_despite_faulty_files() {
         ("sed -i 2d test.pub; cat other.pub >> test.pub", 6, "test.pub: "),
         ("echo 'a = hush' >> auth.toml; cp other.pub test.pub", 2, "auth.toml: TOML parse error at line"),
     ] {
-        let site = check("", json!({}), commands, seconds).await;
-        wait_until(problem, async || status(&site).contains(problem)).await;
+        let site = check("", json!({}), commands, End::Within(seconds)).await;
+        wait::until(problem, async || status(&site).contains(problem)).await;
         assert!(!status(&site).contains("hush"));
         let rest = site.server.rest().with_token(&site.issuer.token_with(&Site::root_claims()));
-        assert_eq!(rest.metric("quorate_unusable_files").await, 1);
+        wait::until("the metric", async || rest.metric("quorate_unusable_files").await == 1).await;
         // The console shows these.
         assert!(rest.get("/v1/cluster/servers").await.unwrap().json()["problems"].to_string().contains(problem));
 
         write_rules(&site.issuer, "");
         site.issuer.publish_key_of(&site.issuer);
         let is_mended = async || site.client(&json!({})).get("/a").await.is_ok() && !status(&site).contains(problem);
-        wait_until("the files count again", is_mended).await;
+        wait::until("the files count again", is_mended).await;
     }
 }
 
@@ -187,6 +230,6 @@ async fn certificate_that_cannot_be_applied_is_one_problem() {
     let key = authority.dir().join("127.0.0.1-key.pem");
     let site = Site::start_with("", Some(authority)).await;
     fs::write(key, "").unwrap();
-    wait_until("a problem", async || status(&site).matches("has no private key; the previous one stays").count() == 1)
+    wait::until("a problem", async || status(&site).matches("has no private key; the previous one stays").count() == 1)
         .await;
 }

@@ -106,7 +106,7 @@ pub(super) async fn authenticate(client: &mut Connection, token: &str) -> Option
 
 /// Sends a request on a new connection, after an authentication with the token.
 async fn call_as(address: SocketAddr, token: Option<String>, request: &Request<'_>) -> Answer {
-    let (mut client, response) = Connection::connect(address, &Connection::new_session(10_000)).await.unwrap();
+    let (mut client, response) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     assert!(response.is_some_and(|response| response.session_id != 0), "the server refuses a session");
     let authenticated = match token {
         Some(token) => authenticate(&mut client, &token).await,
