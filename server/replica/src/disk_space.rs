@@ -124,7 +124,7 @@ impl DiskSpace {
     /// Lets the state be ahead of the disk only by what the log has room for. Otherwise the log might never reach the
     /// applied state, and the snapshot that frees space would wait for it.
     pub(crate) fn limit_lead(&self, cx: &mut Context) {
-        cx.agreement.zab.set_lead_bytes_max(if self.level() == SpaceLevel::Ample { self.room_bytes } else { 0 });
+        cx.agreement.zab.set_bytes_ahead_max(if self.level() == SpaceLevel::Ample { self.room_bytes } else { 0 });
     }
 
     pub(crate) fn set_room(&mut self, bytes: u64, cx: &mut Context) {

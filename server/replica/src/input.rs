@@ -53,7 +53,7 @@ pub enum Control {
     /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so that
     /// the writes of the others wait less.
     Shared(bool),
-    Room(crate::Room),
+    SpareMemory(crate::SpareMemory),
     /// Gives each watch a progress marker at the next flush, because this server is about to stop.
     MarkProgress,
     /// Postpones the reads of these outboxes. Their clients first have to read earlier replies. Otherwise the outboxes

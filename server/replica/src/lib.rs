@@ -92,7 +92,7 @@ pub use config::Config;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
 pub use input::{ClientInput, Control, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;
-pub use memory::{Footprint, Room};
+pub use memory::{Footprint, SpareMemory};
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
 pub use replica::{Replica, Workload};

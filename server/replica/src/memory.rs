@@ -2,8 +2,8 @@
 //! of memory, and kills it again each time it has replayed its log. So the leader rejects writes that make the state
 //! grow beyond the limit. Deletes, reads and sessions continue.
 //!
-//! A snapshot keeps the old versions of the znodes that change while it is written. They have to fit into the [`Room`]
-//! of the process, so the leader refuses changes for that time, and a learner acts as if its disk were slow.
+//! A snapshot keeps the old versions of the znodes that change while it is written. They have to fit into the
+//! [`SpareMemory`], so the leader refuses changes for that time, and a learner acts as if its disk were slow.
 
 use alloc::format;
 
@@ -27,7 +27,7 @@ const SNAPSHOT_RETRY_AFTER_MS: u32 = 100;
 
 /// The memory that the process has left for the work of its replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct SpareMemory {
     /// For the old versions of znodes, and as much for the unread parts of initial states and trees.
     pub share_bytes: usize,
     /// Whether outboxes may get more of initial states, trees and past changes now.
@@ -35,9 +35,9 @@ pub struct Room {
     pub may_add_watches: bool,
 }
 
-impl Default for Room {
-    fn default() -> Room {
-        Room { share_bytes: usize::MAX, may_stream: true, may_add_watches: true }
+impl Default for SpareMemory {
+    fn default() -> SpareMemory {
+        SpareMemory { share_bytes: usize::MAX, may_stream: true, may_add_watches: true }
     }
 }
 
@@ -54,7 +54,7 @@ pub struct Footprint {
 pub(crate) struct MemoryUsage {
     /// Of the state at the last measurement.
     used_bytes: u64,
-    pub(crate) room: Room,
+    pub(crate) spare: SpareMemory,
     /// The last report of the disk, while agreement must not learn of it.
     pub(crate) withheld_sync: Option<u64>,
 }
@@ -70,7 +70,7 @@ impl MemoryUsage {
 
     /// Rejects operations that would make a snapshot keep more than the `pinned_bytes` that it has, if they are many.
     pub(crate) fn check_snapshot(self, op: &Update, pinned_bytes: usize, tree: &Tree) -> Result<(), Error> {
-        let is_full = pinned_bytes > self.room.share_bytes;
+        let is_full = pinned_bytes > self.spare.share_bytes;
         let pins = |write: &WriteOp| {
             let has_old_version = !matches!(write, WriteOp::Create { .. } | WriteOp::Check { .. });
             let stat = tree.stat(write.path().as_str()).filter(|_| has_old_version);
@@ -78,7 +78,7 @@ impl MemoryUsage {
                 stat.data_length as usize > LARGE_DATA_BYTES || is_full && stat.ephemeral_owner == SessionId::NONE
             })
         };
-        let is_refused = pinned_bytes > self.room.share_bytes / 2
+        let is_refused = pinned_bytes > self.spare.share_bytes / 2
             && match op {
                 Update::Write(write) => pins(write),
                 Update::Multi(writes) => writes.iter().any(pins),

@@ -245,7 +245,7 @@ impl Replica {
     fn control(&mut self, control: Control) {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
-            Control::Room(room) => (self.memory.room, self.watches.room) = (room, room),
+            Control::SpareMemory(spare) => (self.memory.spare, self.watches.spare_memory) = (spare, spare),
             Control::MarkProgress => self.watches.mark_all(),
             Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
             Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
@@ -355,7 +355,7 @@ impl Replica {
     fn report_sync(&mut self) {
         let must_wait = self.installation.is_none()
             && matches!(self.cx.agreement.zab.role(), Role::Following | Role::Observing)
-            && self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.room.share_bytes;
+            && self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.spare.share_bytes;
         if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
             self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
             self.snapshots.finish_if_logged(&mut self.cx);

@@ -46,7 +46,7 @@ use quorate_types::{
 };
 
 use crate::history::{ChangeHistory, Changes};
-use crate::{Effects, Map, Room, limits};
+use crate::{Effects, Map, SpareMemory, limits};
 
 mod access;
 mod catchup;
@@ -131,7 +131,7 @@ impl Default for WatchConfig {
 #[derive(Debug)]
 pub(crate) struct Watches {
     config: WatchConfig,
-    pub(crate) room: Room,
+    pub(crate) spare_memory: SpareMemory,
     history: ChangeHistory,
     live: LiveWatches,
     zookeeper: ZooKeeperWatches,
@@ -162,7 +162,7 @@ impl Watches {
         let seed = config.hash_seed;
         Watches {
             config,
-            room: Room::default(),
+            spare_memory: SpareMemory::default(),
             history,
             live: LiveWatches::new(seed),
             zookeeper: ZooKeeperWatches::new(seed, config.zookeeper_max),
@@ -243,7 +243,7 @@ impl Watches {
     /// The number of watches that the caller may add before its tenant reaches its limit.
     fn allowance(&self, tree: &Tree, caller: &Caller, path: Option<&Path>) -> WatchAllowance {
         // The wait for a lock is a watch of the contender before it.
-        if !self.room.may_add_watches && path.is_none_or(|path| Contender::parse(path.name()).is_none()) {
+        if !self.spare_memory.may_add_watches && path.is_none_or(|path| Contender::parse(path.name()).is_none()) {
             return WatchAllowance::NO_MEMORY;
         }
         let Some(tenant) = &caller.tenant else { return WatchAllowance::default() };

@@ -17,7 +17,7 @@ use quorate_auth::Authenticator;
 use quorate_net::memory::{PROCESS, Use};
 use quorate_peers::Peers;
 use quorate_peers::relocation::Relocation;
-use quorate_replica::{Control, Footprint, Halted, Input, Replica, Room};
+use quorate_replica::{Control, Footprint, Halted, Input, Replica, SpareMemory};
 use quorate_tree::Tenants;
 use quorate_types::{Code, Error, Now, Role, TenantState, TimelineId};
 use tokio::task::JoinHandle;
@@ -174,8 +174,8 @@ impl Driver {
         let now = self.handles.clock.now();
         self.handles.published.set_now(now.monotonic_ms);
         let [may_stream, may_add_watches] = [Use::Queued, Use::Watches].map(|kind| PROCESS.has_room(kind));
-        let room = Room { share_bytes: PROCESS.share(), may_stream, may_add_watches };
-        self.replica.step(Input::Control(Control::Room(room)), now);
+        let spare = SpareMemory { share_bytes: PROCESS.share(), may_stream, may_add_watches };
+        self.replica.step(Input::Control(Control::SpareMemory(spare)), now);
         if self.handles.inbox.shared().is_progress_due.swap(false, Ordering::Relaxed) {
             self.replica.step(Input::Control(Control::MarkProgress), now);
         }

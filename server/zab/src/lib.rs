@@ -57,6 +57,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod ahead_of_disk;
 pub mod config;
 mod disk_queue;
 mod election;
@@ -64,7 +65,6 @@ mod expansion;
 mod following;
 pub mod history;
 pub mod input;
-mod lead;
 mod leading;
 mod links;
 mod local;

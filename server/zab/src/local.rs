@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{Epoch, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid};
 
+use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
 use crate::disk_queue::{DiskOp, DiskQueue};
 use crate::history::History;
 use crate::input::SnapshotBase;
-use crate::lead::Lead;
 use crate::links::Links;
 use crate::message::{ConnectionId, Digest, Message, Notification, Vote, VotingStatus};
 use crate::output::{Output, PeerOutput, Promise};
@@ -41,8 +41,7 @@ pub(crate) struct Local {
     pub(crate) disk_queue: DiskQueue,
     /// How long this server's disk takes.
     pub(crate) disk_pace: Pace,
-    /// How far delivery is ahead of the disk.
-    pub(crate) lead: Lead,
+    pub(crate) ahead_of_disk: AheadOfDisk,
     /// The last durable record.
     pub(crate) durable: Zxid,
     /// The last record known to be committed.
@@ -263,11 +262,11 @@ impl Local {
         while let Some(frame) = self.history.deliver(through) {
             out.push(Output::Deliver(frame));
         }
-        self.lead.shorten(self.durable, self.history.delivered());
-        while self.lead.has_room()
+        self.ahead_of_disk.shorten(self.durable, self.history.delivered());
+        while self.ahead_of_disk.has_room()
             && let Some(frame) = self.history.deliver(self.commit)
         {
-            self.lead.add(frame.bytes().len());
+            self.ahead_of_disk.add(frame.bytes().len());
             out.push(Output::Deliver(frame));
         }
         if has_undelivered_config {

@@ -154,8 +154,8 @@ impl Zab {
     /// Limits the size of the committed records that are delivered before they are durable on this server's own disk; the
     /// last of them can exceed the limit. By default there is none. The log must have room for these records: only a
     /// snapshot frees space on a full disk, and a snapshot of a later state than the end of the log is of no use.
-    pub fn set_lead_bytes_max(&mut self, bytes_max: u64) {
-        self.local.lead.bytes_max = bytes_max;
+    pub fn set_bytes_ahead_max(&mut self, bytes_max: u64) {
+        self.local.ahead_of_disk.bytes_max = bytes_max;
     }
 
     /// Sets the digest of this server's state. A leader sends the digest to its learners.

@@ -5,13 +5,13 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use quorate_types::{LogPosition, Role, ServerId, Zxid};
 
+use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
 use crate::disk_queue::DiskQueue;
 use crate::election::Election;
 use crate::following::Follower;
 use crate::history::History;
 use crate::input::{Input, Origin};
-use crate::lead::Lead;
 use crate::leading::Leader;
 use crate::links::{FollowerInfo, Links};
 use crate::local::{LeaderView, Local};
@@ -104,7 +104,7 @@ impl Zab {
             reported_members: BTreeMap::new(),
             disk_queue: DiskQueue::new(),
             disk_pace: Pace::default(),
-            lead: Lead::new(u64::MAX),
+            ahead_of_disk: AheadOfDisk::new(u64::MAX),
             durable: last,
             commit: commit.min(last).max(history.delivered()),
             log_start,

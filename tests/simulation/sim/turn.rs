@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_replica::{AddressCheck, Control, Delivery, DiskOp, Input, Replica, Room};
+use quorate_replica::{AddressCheck, Control, Delivery, DiskOp, Input, Replica, SpareMemory};
 use quorate_runtime::inbox::Drained;
 use quorate_runtime::scheduler::{Cost, Host, Ticked};
 use quorate_types::{LocalOp, Now, Op, OutboxId, Request, Role, ServerId, Status, Tag, TenantName, TimelineId};
@@ -163,8 +163,8 @@ impl World {
         // Servers with the shortest history also lack memory: for snapshots half of the time, and briefly for streams.
         if self.swarm.history_bytes <= 2_000 {
             let share_bytes = if now.monotonic_ms % 2_000 < 1_000 { 200 } else { usize::MAX };
-            let room = Room { share_bytes, may_stream: now.monotonic_ms % 500 >= 50, may_add_watches: true };
-            replica.step(Input::Control(Control::Room(room)), now);
+            let spare = SpareMemory { share_bytes, may_stream: now.monotonic_ms % 500 >= 50, may_add_watches: true };
+            replica.step(Input::Control(Control::SpareMemory(spare)), now);
         }
         let has_ticked = scheduler.step(&mut drained, replica, &mut host, now) > Ticked::No;
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;

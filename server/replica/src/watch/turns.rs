@@ -27,7 +27,7 @@ const VIEWS_MIN: usize = 4;
 
 impl Watches {
     fn views_max(&self) -> usize {
-        let affordable = (self.room.share_bytes / SLICES_PER_VIEW / self.config.slice_bytes).max(VIEWS_MIN);
+        let affordable = (self.spare_memory.share_bytes / SLICES_PER_VIEW / self.config.slice_bytes).max(VIEWS_MIN);
         (self.config.views_max + self.slow_viewers).min(SLOW_FACTOR * self.config.views_max).min(affordable)
     }
 
@@ -50,7 +50,7 @@ impl Watches {
 
     /// Aborts jobs whose views pin too many old versions of znodes, because their clients read too slowly.
     pub(super) fn abort_pinning_jobs(&mut self, tree: &Tree, out: &mut Effects) {
-        let bytes_max = self.config.pinned_bytes_max.min(self.room.share_bytes);
+        let bytes_max = self.config.pinned_bytes_max.min(self.spare_memory.share_bytes);
         if self.viewing.is_empty() || tree.memory().views <= bytes_max {
             return;
         }

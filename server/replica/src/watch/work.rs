@@ -41,7 +41,7 @@ impl Watches {
         let mut shares = self.view_shares(tree.tenants(), self.viewing.iter());
         let mut slice =
             Slice { items: self.config.slice_items, bytes: self.config.slice_bytes, outbox_bytes: usize::MAX };
-        while slice.has_budget() && self.room.may_stream {
+        while slice.has_budget() && self.spare_memory.may_stream {
             let Some(outbox) = self.runnable.pop_front() else { break };
             self.woken.remove(&outbox);
             self.check_lagging_access(outbox, tree, out);
@@ -56,7 +56,7 @@ impl Watches {
         }
         self.close_abandoned_views(tree);
         self.wake_waiting(tree.tenants());
-        !self.runnable.is_empty() && self.room.may_stream || has_closed || self.live.has_unmarked()
+        !self.runnable.is_empty() && self.spare_memory.may_stream || has_closed || self.live.has_unmarked()
     }
 
     /// Interleaves the outboxes of tenants in the queue for the next slices.

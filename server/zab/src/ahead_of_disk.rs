@@ -1,12 +1,12 @@
-//! `Lead`: the size of the records that are delivered, but not yet durable on this server's disk.
+//! `AheadOfDisk`: the size of the records that are delivered, but not yet durable on this server's disk.
 
 use quorate_types::Zxid;
 
-/// An upper bound of the lead, in constant memory. Delivered bytes are counted in two groups, and a group is forgotten
+/// An upper bound of that size, in constant memory. Delivered bytes are counted in two groups, and a group is forgotten
 /// when all its records are durable.
 #[derive(Clone, Debug)]
-pub(crate) struct Lead {
-    /// See [`crate::Zab::set_lead_bytes_max`].
+pub(crate) struct AheadOfDisk {
+    /// See [`crate::Zab::set_bytes_ahead_max`].
     pub(crate) bytes_max: u64,
     /// The last record of the older group.
     older_end: Zxid,
@@ -14,9 +14,9 @@ pub(crate) struct Lead {
     newer_bytes: u64,
 }
 
-impl Lead {
-    pub(crate) fn new(bytes_max: u64) -> Lead {
-        Lead { bytes_max, older_end: Zxid::ZERO, older_bytes: 0, newer_bytes: 0 }
+impl AheadOfDisk {
+    pub(crate) fn new(bytes_max: u64) -> AheadOfDisk {
+        AheadOfDisk { bytes_max, older_end: Zxid::ZERO, older_bytes: 0, newer_bytes: 0 }
     }
 
     /// Whether another record may be delivered before it is durable.
@@ -47,14 +47,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lead_stays_below_its_maximum_and_advances_with_the_disk() {
+    fn size_stays_below_its_maximum_and_advances_with_the_disk() {
         let zxid = |counter| Zxid::new(Epoch(1), counter);
-        let (mut lead, mut delivered) = (Lead::new(100), 0);
+        let (mut ahead, mut delivered) = (AheadOfDisk::new(100), 0);
         for durable in 0..50 {
             delivered = delivered.max(durable);
-            lead.shorten(zxid(durable), zxid(delivered));
-            while lead.has_room() {
-                lead.add(10);
+            ahead.shorten(zxid(durable), zxid(delivered));
+            while ahead.has_room() {
+                ahead.add(10);
                 delivered += 1;
             }
             assert!((1..=10).contains(&(delivered - durable)), "{delivered} delivered, {durable} durable");
