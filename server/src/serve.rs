@@ -69,11 +69,7 @@ pub(crate) fn serve(mut settings: Settings) -> ExitCode {
             print_settings(&config).context("cannot print the settings")?;
             return Ok(Server::check_certificates(&config)?);
         }
-        let is_temporary = config.is_temporary;
-        tokio::select! {
-            result = run(config, service_manager) => result,
-            () = parent_ended(parent), if is_temporary => anyhow::bail!("the process that started this server has ended"),
-        }
+        run(config, parent, service_manager).await
     })
 }
 
@@ -126,9 +122,9 @@ fn print_settings(config: &Config) -> std::io::Result<()> {
 
 /// Runs a server until a signal or the end of standard input stops it. If its state has diverged from the leader's,
 /// starts the server again with an empty data directory.
-async fn run(mut config: Config, mut service_manager: ServiceManager) -> anyhow::Result<()> {
+async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManager) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
-    while let Some(Diverged(addresses)) = run_once(&config, &mut signals, &mut service_manager).await? {
+    while let Some(Diverged(addresses)) = run_once(&config, parent, &mut signals, &mut service_manager).await? {
         Server::start_over(&config)?;
         tracing::warn!("state has diverged: data set aside, copying the state of the other servers");
         // The addresses stay the same, because clients use them, and they are already printed.
@@ -150,6 +146,7 @@ struct Diverged(Addresses);
 /// Runs a server until it is stopped, fails, or its state has diverged.
 async fn run_once(
     config: &Config,
+    parent: u32,
     signals: &mut Signals,
     service_manager: &mut ServiceManager,
 ) -> anyhow::Result<Option<Diverged>> {
@@ -210,6 +207,10 @@ async fn run_once(
             tracing::info!("stopping: standard input was closed");
             None
         }
+        () = parent_ended(parent), if config.is_temporary => {
+            server.stop_replica().await;
+            anyhow::bail!("the process that started this server has ended");
+        }
         failure = server.wait_for_failure() => {
             tracing::error!(error = %failure, "server failed");
             Some(failure)
@@ -218,6 +219,7 @@ async fn run_once(
     };
     // The test that waits for the end may have clients that it no longer runs.
     if config.is_temporary && failure.is_none() {
+        server.stop_replica().await;
         return Ok(None);
     }
     // A server whose state has diverged starts again in the same process.

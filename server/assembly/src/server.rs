@@ -247,20 +247,25 @@ impl Server {
     }
 
     /// Stops listening, completes pending requests, closes all streams, and closes the log and the audit log.
-    pub async fn stop(self) {
+    pub async fn stop(mut self) {
         self.tasks.stop.cancel();
         self.grpc.api.end_waits().await;
-        self.stop_driver.cancel();
-        if !self.has_ended
-            && let Err(error) = self.driver.await
-        {
-            tracing::error!(error = %error, "driver failed");
-        }
+        self.stop_replica().await;
         self.tasks.finish().await;
         // Before the audit log, to which their tasks write.
         self.threads.stop().await;
         if let Some(audit) = &self.handles.audit {
             audit.stop().await;
+        }
+    }
+
+    /// The part of [`Server::stop`] after which no thread uses the data directory. It does not wait for clients.
+    pub async fn stop_replica(&mut self) {
+        self.stop_driver.cancel();
+        if !std::mem::replace(&mut self.has_ended, true)
+            && let Err(error) = (&mut self.driver).await
+        {
+            tracing::error!(error = %error, "driver failed");
         }
     }
 }

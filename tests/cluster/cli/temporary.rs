@@ -33,3 +33,12 @@ fn nothing_stays_after_a_killed_test() {
     let refused = run_to_end(program(&["serve", "--temporary", "--data-dir", "data"]), b"");
     assert!(refused.code == 2 && refused.stderr.contains("cannot be used with"), "{refused:?}");
 }
+
+/// The threads of the disk prepare files right after the start, and have to end before their directory goes.
+#[test]
+fn stop_right_after_the_start_logs_no_error() {
+    for _ in 0..20 {
+        let stopped = run_to_end(program(&["serve", "--temporary", "--segment-bytes=64MiB", "--stop-with-stdin"]), b"");
+        assert!(stopped.code == 0 && !stopped.stderr.contains("ERROR"), "{stopped:?}");
+    }
+}
