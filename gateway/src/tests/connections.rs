@@ -312,11 +312,14 @@ async fn connections_of_one_address_are_limited() {
     first.read_to("hello").await;
     let second = gateway.connect().await;
     assert_eq!(tokio::time::timeout(TIME_LIMIT, second.read_to_end()).await.expect("the connection is closed"), "");
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
-    let mut other = Connection { stream: socket.connect(gateway.address).await.unwrap(), text: String::new() };
-    other.write(GET).await;
-    other.read_to("hello").await;
+    // Other systems have only one address on loopback.
+    if cfg!(target_os = "linux") {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
+        let mut other = Connection { stream: socket.connect(gateway.address).await.unwrap(), text: String::new() };
+        other.write(GET).await;
+        other.read_to("hello").await;
+    }
     drop(first);
     gateway.connect_when_free().await;
 }

@@ -273,7 +273,7 @@ impl DiskFile for RealFile {
         if self.is_durable { self.file.sync_data() } else { Ok(()) }
     }
 
-    #[cfg(any(target_os = "linux", target_os = "macos"))]
+    #[cfg(target_os = "linux")]
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         use rustix::fs::{FallocateFlags, fallocate};
         // On tmpfs, a signal interrupts the call, for example at a shutdown. This is no error of the device.
@@ -285,7 +285,9 @@ impl DiskFile for RealFile {
         }
     }
 
-    #[cfg(not(any(target_os = "linux", target_os = "macos")))]
+    /// Reserves nothing, so writes report a full disk. On macOS, `fallocate` would add `len` to the space that the file
+    /// has already.
+    #[cfg(not(target_os = "linux"))]
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
     }

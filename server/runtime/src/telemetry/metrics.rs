@@ -376,6 +376,7 @@ mod tests {
             "quorate_log_batch_bytes_sum 300.0",
             "quorate_znodes 42",
             "quorate_serving 1",
+            #[cfg(target_os = "linux")]
             "# TYPE process_cpu_seconds counter",
         ] {
             assert!(text.lines().any(|found| found == line), "{line} is missing in\n{text}");

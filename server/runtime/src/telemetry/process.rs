@@ -120,6 +120,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn standard_metrics_name_the_counter_by_the_format() {
         let usage = usage().unwrap();
         let [open_metrics, prometheus] =
