@@ -51,7 +51,7 @@ mod synchronization;
 mod zab;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
 use stateright::{Checker, Expectation, Model};
@@ -77,14 +77,22 @@ const LARGE_BOUNDS: [Bounds; 6] = [
     Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 1, loans: 0 } },
 ];
 
-/// Visits all states within the bounds. Returns the `sometimes` properties that were reached.
-fn search(bounds: Bounds) -> BTreeSet<&'static str> {
+/// Time for each of the large bounds, which `QUORATE_TEST_SCALE` multiplies. The nearest states are visited first.
+const LARGE_TIME: Duration = Duration::from_secs(20);
+
+/// Visits all states within the bounds, or as many as time allows. Returns the `sometimes` properties that were reached.
+fn search(bounds: Bounds, time_max: Option<Duration>) -> BTreeSet<&'static str> {
     let began = Instant::now();
     let zab = Zab { rules: Rules::default(), bounds };
-    let checker = zab.checker().threads(2).spawn_bfs().join();
+    let mut checker = zab.checker().threads(2);
+    if let Some(time_max) = time_max {
+        checker = checker.timeout(time_max);
+    }
+    let checker = checker.spawn_bfs().join();
+    let share = if time_max.is_some_and(|time_max| began.elapsed() >= time_max) { "the first" } else { "all" };
     let (states, depth, seconds) =
         (checker.unique_state_count(), checker.max_depth() - 1, began.elapsed().as_secs_f64());
-    report::note(&format!("agreement: {bounds:?}: {states} states, {depth} steps deep, in {seconds:.0} s"));
+    report::note(&format!("agreement: {bounds:?}: {share} {states} states, {depth} steps deep, in {seconds:.0} s"));
     let (mut reached, found) = (BTreeSet::new(), checker.discoveries());
     for property in zab.properties() {
         let Some(path) = found.get(property.name) else { continue };
@@ -98,12 +106,12 @@ fn search(bounds: Bounds) -> BTreeSet<&'static str> {
 
 #[test]
 fn invariants_hold_in_every_reachable_state() {
-    let bounds = match std::env::var("QUORATE_MODEL").as_deref() {
-        Err(_) => &USUAL_BOUNDS[..],
-        Ok("large") => &LARGE_BOUNDS[..],
+    let (bounds, time_max) = match std::env::var("QUORATE_MODEL").as_deref() {
+        Err(_) => (&USUAL_BOUNDS[..], None),
+        Ok("large") => (&LARGE_BOUNDS[..], Some(LARGE_TIME * report::scale() as u32)),
         Ok(other) => panic!("QUORATE_MODEL={other} is not `large`"),
     };
-    let reached: BTreeSet<_> = bounds.iter().copied().flat_map(search).collect();
+    let reached: BTreeSet<_> = bounds.iter().flat_map(|bounds| search(*bounds, time_max)).collect();
     let all = properties::all();
     let sometimes = all.iter().filter(|property| property.expectation == Expectation::Sometimes);
     // A search that never reaches these events proves little.

@@ -31,6 +31,7 @@
 //! | `slow_disks` | ensembles whose only fault are slow disks |
 //! | `pipelines` | clients that send many requests without waiting |
 //! | `progress` | ensembles on slow links and in partial partitions, which have to keep serving |
+//! | `deposed_leader` | a leader that does not know yet that it was replaced |
 //! | `takeover` | ensembles that take over a model of ZooKeeper, and give it back |
 //! | `quiescence` | checks that the ensemble recovers when faults stop |
 //! | `invariants` | the invariants, and where each is checked |
@@ -50,6 +51,7 @@ mod confirmations;
 mod connections;
 mod contender;
 mod coverage;
+mod deposed_leader;
 mod driver;
 mod faults;
 mod invariants;
@@ -81,7 +83,7 @@ use quorate_simulation::report;
 use self::world::{RunSummary, World};
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
-const SEEDS: u64 = 250;
+const SEEDS: u64 = 500;
 
 /// Seeds that are multiples of this number run twice, to check that both runs are equal.
 const REPEAT_INTERVAL: u64 = 10;
@@ -240,9 +242,6 @@ fn ensemble_survives_random_faults() {
     ));
     report::note(&format!("simulator: {counts:?}"));
     for name in REQUIRED_EVENTS {
-        assert!(
-            seeds < 2 * SEEDS || counts.get(*name).is_some_and(|count| *count > 0),
-            "{name}: never in {seeds} seeds"
-        );
+        assert!(seeds < SEEDS || counts.get(*name).is_some_and(|count| *count > 0), "{name}: never in {seeds} seeds");
     }
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, failure_summary, progress, resumption, takeover};
+use super::{THREADS, deposed_leader, failure_summary, progress, resumption, takeover};
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found.
@@ -101,8 +101,8 @@ const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
 const RESUMPTION_MUTATIONS: &[(&str, &str)] =
     &[("quiet-despite-deletion", "a subtree counts as unchanged if none of its remaining znodes has new data")];
 
-/// Errors that no run has found yet. They are enabled only if `QUORATE_MUTATION` names them.
-const RARE: &[(&str, &str)] =
+/// Errors that the test of deposed leaders finds.
+const DEPOSED_LEADER_MUTATIONS: &[(&str, &str)] =
     &[("error-unconfirmed", "a leader returns an error without confirming that it still leads")];
 
 /// The failure of a seed, if it fails.
@@ -137,7 +137,6 @@ fn each_is_found() {
     let wanted = std::env::var("QUORATE_MUTATION").unwrap_or_default();
     // Do not print the hundreds of expected panics.
     std::panic::set_hook(Box::new(|_| ()));
-    let rare: &[_] = if wanted.is_empty() { &[] } else { RARE };
     let find = |mutations: &[(&str, &str)], failure: fn(u64) -> Option<String>| {
         let mutations = mutations.iter().filter(|(name, _)| name.contains(&wanted));
         let lucky = || LUCKY_SEEDS.into_iter().find_map(|seed| Some((seed, failure(seed)?)));
@@ -145,7 +144,7 @@ fn each_is_found() {
     };
     let wrong = [
         find(MUTATIONS, failure),
-        find(rare, failure),
+        find(DEPOSED_LEADER_MUTATIONS, deposed_leader::failure),
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),
         find(PROGRESS_MUTATIONS, progress::failure),

@@ -31,7 +31,7 @@ use super::world::{Event, World};
 use super::{failure_summary, number_from_env};
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
-const SEEDS: u64 = 100;
+const SEEDS: u64 = 150;
 
 /// Duration of the faults.
 const CHAOS_US: u64 = 12_000_000;
