@@ -2,15 +2,16 @@ import os
 import random
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
+import limits
 import pytest
 from ensemble import Ensemble
 from fake_server import FakeServer
 from raw_server import RawServer
-from waits import PATIENCE
 
+from quorate_client import session, session_state
 from quorate_client.testing import Server, find_program
-from quorate_client.transport import lane
 
 pytest_plugins = ["quorate_client.pytest_plugin"]
 
@@ -23,11 +24,30 @@ def no_client_variables(monkeypatch):
 
 @pytest.fixture(autouse=True)
 def no_proxies(monkeypatch):
-    """No proxy of the environment is used, and no slow machine is taken for one."""
     for name in ("HTTPS_PROXY", "ALL_PROXY", "NO_PROXY"):
         monkeypatch.delenv(name, raising=False)
         monkeypatch.delenv(name.lower(), raising=False)
-    monkeypatch.setattr(lane, "PROBE_TIMEOUT", PATIENCE)
+
+
+@pytest.fixture(autouse=True)
+def long_limits():
+    limits.lengthen()
+
+
+@pytest.fixture
+def advance(monkeypatch):
+    """Returns a function that advances the clock of sessions by some seconds."""
+    now, steps = session_state.now, []
+    for module in (session, session_state):
+        monkeypatch.setattr(module, "now", lambda: now() + sum(steps))
+    return steps.append
+
+
+@pytest.fixture
+def pool():
+    pool = ThreadPoolExecutor()
+    yield pool
+    pool.shutdown(wait=False)
 
 
 def run_servers(kind):
@@ -89,6 +109,7 @@ def pems(tmp_path_factory):
 def program():
     if "QUORATE_BIN" not in os.environ:
         pytest.skip("needs the server: set QUORATE_BIN to the path of the program `quorate`")
+    os.environ["QUORATE_SYNC_LIMIT_MS"] = "10000"  # so that a busy machine causes no election
     return find_program()
 
 
@@ -111,8 +132,6 @@ def client(shared_server):
 
 
 @pytest.fixture
-def ensemble(program, tmp_path):
-    """An ensemble for one test, which may kill its servers."""
-    ensemble = Ensemble(program, tmp_path)
-    yield ensemble
-    ensemble.stop()
+def start_ensemble(program, tmp_path):
+    """Returns a function that starts an `Ensemble` for one test, which may kill its servers."""
+    yield from run_servers(lambda: Ensemble(program, tmp_path))

@@ -2,15 +2,31 @@
 
 import json
 import os
+import random
 import signal
+import socket
 import subprocess
+from contextlib import ExitStack, suppress
 from pathlib import Path
+
+
+def reserve_ports(count):
+    """Returns the first of consecutive ports, and the UDP sockets that reserve them, as in `tests/harness/ports.rs`."""
+    for first in random.choices(range(20_000, 25_000 - count), k=1000):
+        with suppress(OSError), ExitStack() as reservations:
+            for port in range(first, first + count):
+                reservations.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
+                socket.create_server(("127.0.0.1", port)).close()
+            return first, reservations.pop_all()
+    raise OSError("no ports are free")
 
 
 class Ensemble:
     def __init__(self, program: str, directory: Path):
         self._program = program
-        options = ["--data-dir", directory, "--base-port", "0", "--print-addresses", "json"]
+        port, self._reservations = reserve_ports(30)
+        ports = ["--base-port", str(port), "--zookeeper-port", str(port + 3)]
+        options = ["--data-dir", directory, *ports, "--print-addresses", "json"]
         with (directory / "log").open("w") as log:
             command = [self._program, "dev-cluster", *options]
             self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log)
@@ -36,3 +52,4 @@ class Ensemble:
         self._process.terminate()
         self._process.wait()
         self._process.stdout.close()
+        self._reservations.close()

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from queue import Queue
 
+import limits
 import pytest
-from waits import PATIENCE, eventually
+from waits import WAIT_MAX, eventually
 
 from quorate_client import AclEntry, NoNode, Permission, QuorateError, aio
 from quorate_client.recipes import candidate as module
@@ -22,7 +23,7 @@ def short_pause(monkeypatch):
 class Service:
     """A candidate in another thread. It leads until it is told to stop, and returns when `may_return` is set."""
 
-    def __init__(self, server, loop, pool, path="/leader", session_timeout=10, **options):
+    def __init__(self, server, loop, pool, path="/leader", session_timeout=limits.LONG, **options):
         self.loop, self.events, self.may_return = loop, Queue(), threading.Event()
         self.may_return.set()
         self.client = aio.Client(server.grpc, **options) if loop else server.client(**options)
@@ -46,15 +47,15 @@ class Service:
 
     def stop(self):
         self.events.put("stopping")
-        assert self.may_return.wait(PATIENCE)
+        assert self.may_return.wait(WAIT_MAX)
 
     def next(self):
-        return self.events.get(timeout=PATIENCE)
+        return self.events.get(timeout=WAIT_MAX)
 
     def close(self, resource):
         closing = resource.close()
         if self.loop:
-            asyncio.run_coroutine_threadsafe(closing, self.loop).result(PATIENCE)
+            asyncio.run_coroutine_threadsafe(closing, self.loop).result(WAIT_MAX)
 
 
 @pytest.fixture(params=["threads", "asyncio"])
@@ -98,29 +99,29 @@ def test_close_releases_when_the_work_has_returned(quorate, start, monkeypatch, 
     leadership, waiter = leader.next(), start()
     eventually(lambda: client.count("/leader") == 2)
     waiter.close(waiter.candidate)
-    assert (waiter.running.result(PATIENCE), client.count("/leader")) == (None, 1)
+    assert (waiter.running.result(WAIT_MAX), client.count("/leader")) == (None, 1)
     monkeypatch.setattr(module, "CLOSE_TIMEOUT", 0.1)
     leader.may_return.clear()
     leader.close(leader.candidate)
     assert (leader.next(), leadership.is_held) == ("stopping", False)
     assert client.leader("/leader").token == leadership.token
     leader.may_return.set()
-    assert (leader.running.result(PATIENCE), client.leader("/leader"), quorate.end_sessions()) == (None, None, 0)
+    assert (leader.running.result(WAIT_MAX), client.leader("/leader"), quorate.end_sessions()) == (None, None, 0)
     assert not caplog.records
 
 
 def test_ends_when_waiting_cannot_help(quorate, start):
     client = quorate.client()
     client.create("/private", acl=[AclEntry(Permission.READ, "world", "anyone")])
-    assert start(path="/private").running.exception(PATIENCE).reason == "NO_AUTH"
-    assert start(path="relative").running.exception(PATIENCE).reason == "INVALID_PATH"
+    assert start(path="/private").running.exception(WAIT_MAX).reason == "NO_AUTH"
+    assert start(path="relative").running.exception(WAIT_MAX).reason == "INVALID_PATH"
     leader = start()
     leader.next()
     waiter = start()
     eventually(lambda: client.count("/leader") == 2)
     for service in (waiter, leader):
         service.close(service.client)
-        assert service.running.exception(PATIENCE).reason == "CLOSED"
+        assert service.running.exception(WAIT_MAX).reason == "CLOSED"
     assert quorate.end_sessions() == 0
 
 
@@ -199,7 +200,8 @@ def test_repeated_cancellation_waits_for_the_work(quorate):
             for _ in range(2):
                 await events.get()
                 running.cancel()
-            await asyncio.wait({running}, timeout=0.1)
+            await client.sync()
+            await client.create("/after-any-release")
             leader = await client.leader("/leader")
             may_return.set()
             await asyncio.wait({running})

@@ -11,7 +11,7 @@ import grpc
 import pytest
 from fake_server import HEADER, PROBE_REPLY, SESSION_HANDLERS, abort, hang, reply
 from raw_server import Peer
-from waits import PATIENCE, eventually
+from waits import WAIT_MAX, eventually
 
 from quorate_client import Client, QuorateError, Timeout, aio, calls, connections, credentials, messages, retry
 from quorate_client.transport import frames, lane
@@ -81,13 +81,13 @@ def test_slow_write_delays_no_read(start):
 
     def set_slowly(request, context):
         has_arrived.set()
-        may_reply.wait(PATIENCE)
+        may_reply.wait(WAIT_MAX)
         return reply(messages.SET_DATA)
 
     server = start(handlers={messages.SET_DATA: set_slowly})
     with Client(server.address) as client, ThreadPoolExecutor() as executor:
         writing = executor.submit(client.set, "/a", b"")
-        assert has_arrived.wait(PATIENCE)
+        assert has_arrived.wait(WAIT_MAX)
         assert client.get("/a").data == b"/a"
         assert not writing.done()
         may_reply.set()
@@ -101,15 +101,15 @@ def test_waiting_calls_share_messages(start_fake, path, counts):
 
     def serve(requests, context):
         next(requests)
-        have_started.wait(PATIENCE)
+        have_started.wait(WAIT_MAX)
         yield PROBE_REPLY
         for request in requests:
             sizes.append(len(request.operations))
             yield reply(messages.CHANNEL, items=[{"reply": {"id": sent.id, "get": {}}} for sent in request.operations])
 
     async def read():
-        async with aio.Client(start_fake({messages.CHANNEL: serve}).address, timeout=PATIENCE) as client:
-            await client._calls.context.connections.get(PATIENCE)
+        async with aio.Client(start_fake({messages.CHANNEL: serve}).address) as client:
+            await client._calls.context.connections.get(WAIT_MAX)
             reads = asyncio.gather(*(client.get(path) for _ in range(sum(counts))))
             await asyncio.sleep(0)
             client._calls.context.connections._reactor.submit(have_started.set)
@@ -145,7 +145,7 @@ def test_late_reply_is_dropped(start):
 
     def get(request, context):
         if request.path == "/late":
-            has_timed_out.wait(PATIENCE)
+            has_timed_out.wait(WAIT_MAX)
         return reply(messages.GET, data=request.path.encode())
 
     server = start(handlers={messages.GET: get})
@@ -181,7 +181,7 @@ def test_write_that_waited_for_the_probe_is_never_sent(start):
     has_timed_out = threading.Event()
 
     def serve_late(requests, context):
-        has_timed_out.wait(PATIENCE)
+        has_timed_out.wait(WAIT_MAX)
         yield from server.serve_channel(requests, context)
 
     server = start(None, serve_late)
@@ -242,7 +242,7 @@ def test_client_stays_with_a_server_that_still_answers_earlier_calls(start, monk
         return looks[-1][1]
 
     def get(request, context):
-        may_reply.acquire(timeout=PATIENCE)
+        may_reply.acquire(timeout=WAIT_MAX)
         return reply(messages.GET)
 
     for module in (calls, lane):
@@ -250,9 +250,9 @@ def test_client_stays_with_a_server_that_still_answers_earlier_calls(start, monk
     monkeypatch.setattr(calls, "STALL_TIMEOUT_MIN", 0)
     server = start(handlers={messages.GET: get})
     with ThreadPoolExecutor() as executor, Client(server.address, timeout=0.05) as client:
-        client.sync(timeout=PATIENCE)
+        client.sync(timeout=WAIT_MAX)
         connection = client._core._calls.context.connections.usable()
-        reads = [executor.submit(client.get, "/a", timeout=PATIENCE) for _ in range(3)]
+        reads = [executor.submit(client.get, "/a", timeout=WAIT_MAX) for _ in range(3)]
         eventually(lambda: len(connection._lanes["read"]._channel._calls) == 3)
         for waiting in (3, 2, 1):
             clock[0] += 0.04
@@ -270,11 +270,11 @@ def test_client_stays_with_a_server_that_still_answers_earlier_calls(start, monk
 def test_errors_of_a_stuck_server_do_not_restart_the_stall_timeout(start, monkeypatch, reason, is_progress):
     monkeypatch.setattr(retry, "LAST_ATTEMPT_MIN", math.inf)
     server = start(handlers={messages.SET_DATA: lambda request, context: abort(context, None, reason)})
-    with Client(server.address, timeout=2 * PATIENCE) as client:
+    with Client(server.address, timeout=2 * WAIT_MAX) as client:
         client.get("/connects")
         connection = client._core._calls.context.connections.usable()
         with pytest.raises(QuorateError):
-            client.set("/a", b"", timeout=PATIENCE)
+            client.set("/a", b"", timeout=WAIT_MAX)
         client.get("/after-the-reactor-has-finished-with-the-error")
         assert math.isfinite(connection.replied_at("write")) == is_progress
 
@@ -283,7 +283,7 @@ def test_server_that_keeps_replying_unavailable_is_left(start, in_order, monkeyp
     monkeypatch.setattr(connections, "LOOKING_MAX", 0)
     failing = start(handlers={messages.GET: lambda request, context: abort(context, None, "UNAVAILABLE", zxid="0x69")})
     working = start()
-    with Client([failing.address, working.address], timeout=PATIENCE) as client:
+    with Client([failing.address, working.address]) as client:
         client.get("/a")
     assert (len(failing.requests), working.requests[0].options.min_zxid.zxid) == (2, 0x69)
 
@@ -306,7 +306,7 @@ def test_channel_with_an_old_token_is_retired_after_its_replies(start, monkeypat
 
     def get(request, context):
         seen.append(dict(context.invocation_metadata())["authorization"])
-        may_reply.wait(PATIENCE)
+        may_reply.wait(WAIT_MAX)
         return reply(messages.GET)
 
     server = start(handlers={messages.GET: get})
@@ -334,10 +334,12 @@ def test_idle_channel_is_closed(start, monkeypatch):
 
     monkeypatch.setattr(lane, "PROBE_TIMEOUT", 0.1)
     monkeypatch.setattr(lane, "IDLE_MAX", 0.2)
-    server = start(serve)
+    server, began = start(serve), time.monotonic()
+    # The clock stands until the Channel has reached the server.
+    monkeypatch.setattr(lane, "time", SimpleNamespace(monotonic=lambda: time.monotonic() if server.channels else began))
     with Client(server.address) as client:
         client.get("/a")
-        assert has_ended.wait(PATIENCE)
+        assert has_ended.wait(WAIT_MAX)
         client.get("/a")
 
 
@@ -354,6 +356,7 @@ def test_calls_are_unary_if_the_channel_does_not_pass(start, monkeypatch, script
         for _ in range(3):
             client.get("/a")
             client.set("/a", b"")
+        eventually(lambda: server.opened)
     assert (server.unary_count, server.opened) == (6, 1)
 
 
@@ -361,7 +364,7 @@ def test_later_probe_ends_unary_calls_and_delays_none(start, monkeypatch):
     may_pass = threading.Event()
 
     def pass_late(requests, context):
-        may_pass.wait(PATIENCE)
+        may_pass.wait(WAIT_MAX)
         yield from server.serve_channel(requests, context)
 
     server = start(refuse_as_proxy, pass_late)
@@ -392,11 +395,11 @@ def test_call_above_256_kib_has_a_message_of_its_own(start):
     have_started = threading.Event()
 
     def serve_late(requests, context):
-        have_started.wait(PATIENCE)
+        have_started.wait(WAIT_MAX)
         yield from server.serve_channel(requests, context)
 
     async def write():
-        async with aio.Client(server.address, timeout=PATIENCE) as client:
+        async with aio.Client(server.address) as client:
             await client.get("/connects")
             writes = asyncio.gather(*(client.set("/a", bytes(size)) for size in (1, 256 * 1024, 1)))
             await asyncio.sleep(0)
@@ -416,15 +419,15 @@ def test_calls_wait_for_the_reply_to_a_cancelled_large_call(start, is_rejected):
     def set_data(request, context):
         if request.path == "/large":
             has_arrived.set()
-            may_reply.wait(PATIENCE)
+            may_reply.wait(WAIT_MAX)
             if is_rejected:
                 abort(context.channel, grpc.StatusCode.OUT_OF_RANGE, "TOO_LARGE")
         return reply(messages.SET_DATA)
 
     async def write():
-        async with aio.Client(server.address, timeout=PATIENCE) as client:
+        async with aio.Client(server.address) as client:
             large = asyncio.ensure_future(client.set("/large", bytes(256 * 1024)))
-            assert await asyncio.to_thread(has_arrived.wait, PATIENCE)
+            assert await asyncio.to_thread(has_arrived.wait, WAIT_MAX)
             large.cancel()
             small = asyncio.ensure_future(client.set("/small", b""))
             await asyncio.sleep(0)
@@ -439,7 +442,7 @@ def test_calls_wait_for_the_reply_to_a_cancelled_large_call(start, is_rejected):
 
 def test_too_large_call_fails_no_other_one(shared_server):
     async def write():
-        async with aio.Client(shared_server.grpc, timeout=PATIENCE) as client:
+        async with aio.Client(shared_server.grpc) as client:
             await client.create("/beside-large")
             writes = [client.set("/beside-large", bytes(size)) for size in (1, 1, 9_000_000, 1, 1)]
             return await asyncio.gather(*writes, return_exceptions=True)
@@ -449,7 +452,7 @@ def test_too_large_call_fails_no_other_one(shared_server):
 
 def test_transaction_with_too_many_operations_fails_no_other_call(shared_server):
     async def write():
-        async with aio.Client(shared_server.grpc, timeout=PATIENCE) as client:
+        async with aio.Client(shared_server.grpc) as client:
             await client.create("/beside-long")
             change = client.transaction()
             for _ in range(66_000):

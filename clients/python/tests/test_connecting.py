@@ -8,6 +8,7 @@ import subprocess
 from contextlib import ExitStack
 
 import grpc
+import limits
 import pytest
 from fake_server import reply
 
@@ -117,7 +118,9 @@ def test_next_ip_address_is_tried_while_the_first_drops_packets(
 
 
 def test_next_server_is_tried_if_the_first_drops_packets(start_fake, dropping_address, in_order):
-    assert read([dropping_address, start_fake(HANDLERS).address]) == b"x"
+    limits.change(CONNECT_TIMEOUT=1)
+    with Client([dropping_address, start_fake(HANDLERS).address]) as client:
+        assert client.get("/a").data == b"x"
 
 
 def test_certificates_are_files_or_bytes(start_tls, pems, monkeypatch):

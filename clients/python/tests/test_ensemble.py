@@ -5,11 +5,11 @@ import os
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
+import limits
 import pytest
-from waits import eventually
+from waits import WAIT_MAX, eventually, is_strict
 
 from quorate_client import (
     AclEntry,
@@ -47,7 +47,7 @@ def test_many_znodes_are_read_together(client):
         client.get_many(["/many", "/many/hidden"])
 
 
-def test_lock_has_one_holder_at_a_time(client):
+def test_lock_has_one_holder_at_a_time(client, pool):
     with client.session() as first, client.session() as second:
         lock = first.lock("/lock")
         assert lock.is_held
@@ -55,8 +55,10 @@ def test_lock_has_one_holder_at_a_time(client):
             with pytest.raises(Timeout):
                 second.lock("/lock", timeout=timeout)
         assert len(list(client.children("/lock"))) == 1, "the others have left the queue"
-        threading.Timer(0.2, lock.release).start()
-        with second.lock("/lock") as next_lock:
+        waiting = pool.submit(second.lock, "/lock")
+        eventually(lambda: client.count("/lock") == 2)
+        lock.release()
+        with waiting.result(WAIT_MAX) as next_lock:
             assert next_lock.token > lock.token
             assert not lock.is_held
 
@@ -74,16 +76,16 @@ def test_deleted_znode_loses_the_lock(client):
             lock.release()
 
 
-def test_cancelled_contender_leaves_the_queue(shared_server):
+def test_cancelled_contender_leaves_the_queue(shared_server, client):
     async def cancel():
-        async with aio.Client(shared_server.grpc) as client, client.session() as session:
+        async with aio.Client(shared_server.grpc) as other, other.session() as session:
             async with session.lock("/cancelled"):
                 waiting = asyncio.ensure_future(wait_for_lock(session))
-                await asyncio.sleep(0.2)
+                await asyncio.to_thread(eventually, lambda: client.count("/cancelled") == 2)
                 waiting.cancel()
                 with pytest.raises(asyncio.CancelledError):
                     await waiting
-            async with session.lock("/cancelled", timeout=5):
+            async with session.lock("/cancelled", timeout=WAIT_MAX):
                 pass
 
     async def wait_for_lock(session):
@@ -96,14 +98,14 @@ def test_cancelled_release_continues_in_the_background(shared_server):
     async def cancel():
         async with aio.Client(shared_server.grpc) as client, client.session() as session:
             lock = await session.lock("/released")
-            delete, session.delete = session.delete, lambda *_, **__: asyncio.sleep(60)
+            delete, session.delete = session.delete, lambda *_, **__: asyncio.sleep(WAIT_MAX)
             releasing = asyncio.ensure_future(lock.release())
             await asyncio.sleep(0)
             session.delete = delete
             releasing.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await releasing
-            async with session.lock("/released", timeout=5):
+            async with session.lock("/released", timeout=WAIT_MAX):
                 pass
 
     asyncio.run(cancel())
@@ -132,7 +134,7 @@ def test_contender_keeps_its_znode_after_failures(shared_server):
             await client.create("/kept", mode="container")
             fail_once(session, "create", before=False)
             fail_once(session, "get", before=True)
-            async with session.lock("/kept", timeout=5) as lock:
+            async with session.lock("/kept", timeout=WAIT_MAX) as lock:
                 assert [f"/kept/{child.name}" async for child in client.children("/kept")] == [lock.path]
 
     asyncio.run(lock())
@@ -162,7 +164,8 @@ def test_lost_leadership_cancels_the_work(shared_server):
             async def work(leadership):
                 try:
                     await client.delete(leadership.path)
-                    await asyncio.sleep(60)
+                    await asyncio.sleep(WAIT_MAX)
+                    steps.append("not cancelled")
                 finally:
                     steps.append("cleaned up")
 
@@ -277,8 +280,10 @@ def test_threads_end_with_the_client(shared_server):
         assert client.exists("/ephemeral") is None, "the session was closed with its client"
 
 
-def test_lost_leader_causes_no_error(ensemble):
-    with Client(ensemble.addresses) as client, client.session(timeout=4) as session:
+def test_strict_lost_leader_causes_no_error(start_ensemble, advance):
+    limits.change(CLOSE_TIMEOUT=0.1)  # no server is left at the end
+    ensemble = start_ensemble()
+    with Client(ensemble.addresses) as client, client.session(4 if is_strict() else limits.LONG) as session:
         client.create("/counter", b"0")
         states = session.states()
         assert next(states) == "CONNECTED"
@@ -289,11 +294,11 @@ def test_lost_leader_causes_no_error(ensemble):
                 client.set("/counter", b"%d" % number)
             assert [int(next(watch).data) for _ in range(100)] == list(range(1, 101))
             assert lock.is_held
-            assert 0 < session.remaining <= 4
+            assert 0 < session.remaining <= session.timeout
             ensemble.kill_all()
-            began = time.monotonic()
-            while next(states) != "LOST":
-                assert time.monotonic() - began < 4
+            eventually(lambda: session.state == "SUSPENDED")
+            advance(session.timeout)
+            assert next(states) == "LOST"
             assert not lock.is_held
             assert session.remaining == 0
             assert isinstance(lock.wait_until_lost(), SessionExpired)

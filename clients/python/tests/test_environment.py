@@ -11,10 +11,11 @@ import traceback
 from threading import Thread
 
 import pytest
-from waits import PATIENCE, eventually
+from waits import WAIT_MAX, eventually
 
 from quorate_client import AclEntry, Client, NoAuth, Permission, QuorateError, aio, credentials
 from quorate_client.environment import complete
+from quorate_client.runtime.threads import run
 from quorate_client.testing import Server
 from quorate_client.token_file import TokenFile
 
@@ -130,15 +131,18 @@ def test_lock_and_watch_outlive_the_first_token(export, program, pems, tmp_path,
     async def outlive(server):
         rotate(4)
         client, unrotated = server.client(token_file=file), server.client(token=file.read_text())
-        lock = client.session().lock("/threads")
-        async with aio.Client.from_env() as other, other.session() as session, other.watch("/a") as events:
-            with lock, client.watch("/a") as watch, unrotated.watch("/a") as expiring:
+        other = aio.Client.from_env()
+        # Both read the first token. No later step needs it to be still valid.
+        run(client._core._calls.context.credentials.token(WAIT_MAX))
+        await other._calls.context.credentials.token(WAIT_MAX)
+        rotate(600)
+        async with other, other.session() as session, other.watch("/a") as events:
+            with client.session().lock("/threads") as lock, client.watch("/a") as watch:
                 async with session.lock("/asyncio") as other_lock:
-                    rotate(600)
                     with pytest.raises(QuorateError, match="TOKEN_EXPIRED"):
-                        await asyncio.to_thread(next, expiring)
+                        await asyncio.to_thread(next, unrotated.watch("/a"))
                     client.create("/a")
-                    assert next(watch) == await asyncio.wait_for(anext(events), PATIENCE)
+                    assert next(watch) == await asyncio.wait_for(anext(events), WAIT_MAX)
                     assert (lock.is_held, other_lock.is_held) == (True, True)
         return client
 
@@ -155,18 +159,18 @@ def test_lock_and_watch_outlive_the_first_token(export, program, pems, tmp_path,
         assert client.get("/a")
 
 
-def test_candidate_waits_for_a_token_that_is_renewed_late(program, pems, tmp_path):
+def test_candidate_waits_for_a_token_that_is_renewed_late(program, pems, tmp_path, monkeypatch):
+    """Its work returns at once, so it keeps opening sessions."""
+    monkeypatch.setattr(credentials, "REREAD_INTERVAL", 0)
     file, auth, terms = tmp_path / "token", tmp_path / "auth.toml", []
     auth.write_text(f'[issuer.local]\nkeys = "{pems[0]}"\n')
 
-    def lead(leadership):
-        terms.append(leadership.token)
-        leadership.wait_until_lost()
-
     with Server("--auth", str(auth)) as server:
-        file.write_bytes(mint(pems[1], 4))
+        file.write_bytes(mint(pems[1], 600))
         with server.client(token_file=file).candidate("/leader", timeout=2) as candidate:
-            Thread(target=candidate.run, args=[lead]).start()
+            Thread(target=candidate.run, args=[terms.append]).start()
+            eventually(lambda: terms)
+            file.write_bytes(mint(pems[1], -10))
             eventually(lambda: candidate.last_error and candidate.last_error.reason == "AUTH_FAILED")
             before = len(terms)
             file.write_bytes(mint(pems[1], 600))

@@ -5,6 +5,7 @@ import pickle
 import time
 
 import pytest
+from waits import WAIT_MAX, eventually, strictly_within
 
 from quorate_client import Client, NoNode, QuorateError, Timeout, messages
 from quorate_client.address import Address
@@ -77,9 +78,9 @@ def test_token_function_is_called_again_after_a_rejection():
     credentials = Credentials(Threads(), lambda: next(tokens))
 
     def try_replace(token, reason):
-        return run(credentials.try_replace(token, QuorateError(reason, "text"), 5))
+        return run(credentials.try_replace(token, QuorateError(reason, "text"), WAIT_MAX))
 
-    assert [run(credentials.token(5)), run(credentials.token(5))] == ["old", "old"]
+    assert [run(credentials.token(WAIT_MAX)), run(credentials.token(WAIT_MAX))] == ["old", "old"]
     assert not try_replace("old", "NO_AUTH")
     assert try_replace("old", "AUTH_FAILED")
     assert credentials.latest() == "new"
@@ -87,7 +88,7 @@ def test_token_function_is_called_again_after_a_rejection():
     assert credentials.latest() == "new"
 
 
-def test_wait_for_another_token_ends_at_its_timeout(monkeypatch):
+def test_strict_wait_for_another_token_ends_at_its_timeout(monkeypatch):
     monkeypatch.setattr("quorate_client.credentials.REREAD_INTERVAL", 0)
     durations = [5, 0.5, 0]  # of the calls of the function, in reverse order
 
@@ -96,10 +97,8 @@ def test_wait_for_another_token_ends_at_its_timeout(monkeypatch):
         return "old"
 
     credentials = Credentials(Threads(), read)
-    assert run(credentials.token(5)) == "old"
+    assert run(credentials.token(WAIT_MAX)) == "old"
     credentials.latest()  # starts the second call of the function
-    while len(durations) > 1:  # the second call has to begin before the rejection
-        time.sleep(0.01)
-    began = time.monotonic()
-    assert not run(credentials.try_replace("old", QuorateError("AUTH_FAILED", "text"), 0.6))
-    assert time.monotonic() - began < 1
+    eventually(lambda: len(durations) == 1)  # the second call has to begin before the rejection
+    with strictly_within(1):
+        assert not run(credentials.try_replace("old", QuorateError("AUTH_FAILED", "text"), 0.6))

@@ -13,7 +13,7 @@ from fake_server import reply
 from h2 import events
 from h2.settings import SettingCodes
 from raw_server import Peer
-from waits import PATIENCE, eventually
+from waits import WAIT_MAX, eventually
 
 from quorate_client import Client, QuorateError, Timeout, messages, retry
 from quorate_client.transport import frames, link
@@ -55,7 +55,7 @@ def test_large_messages_pass_in_both_directions(start_fake, transport):
         messages.GET: lambda request, context: reply(messages.GET, data=server.requests[0].data * 3),
     }
     server = start_fake({**handlers, **transport})
-    with Client(server.address, timeout=PATIENCE) as client:
+    with Client(server.address) as client:
         client.set("/a", data)
         assert client.get("/a").data == data * 3
 
@@ -68,7 +68,7 @@ def test_idle_client_answers_pings(start_raw):
         for event in peer.events():
             if isinstance(event, tuple):
                 answer(peer, *event)
-                is_idle.wait(PATIENCE)
+                is_idle.wait(WAIT_MAX)
                 peer.http2.ping(b"12345678")
             elif isinstance(event, events.PingAckReceived) and event.ping_data == b"12345678":
                 is_answered.set()
@@ -76,7 +76,7 @@ def test_idle_client_answers_pings(start_raw):
     with Client(start_raw(serve).address) as client:
         client.get("/a")
         is_idle.set()
-        assert is_answered.wait(PATIENCE)
+        assert is_answered.wait(WAIT_MAX)
 
 
 def test_call_finishes_after_goaway_and_the_next_one_connects_again(start_raw):
@@ -146,7 +146,7 @@ def test_peer_that_never_answers_leaves_no_growing_state(start_raw, peer_reads):
         answer(peer, *next(peer.operations()))
         while peer_reads and accepted.recv(65_536):
             pass
-        is_over.wait(PATIENCE)
+        is_over.wait()
 
     server = start_raw(serve)
     with Client(server.address) as client:
@@ -179,7 +179,7 @@ def test_peer_that_pings_and_reads_nothing_is_left(start_raw, monkeypatch):
     is_left = threading.Event()
     with Client(start_raw(serve).address) as client:
         client.get("/a")
-        assert is_left.wait(PATIENCE)
+        assert is_left.wait(WAIT_MAX)
 
 
 @needs_proc
@@ -230,7 +230,7 @@ def test_memory_and_connections_are_constant_over_many_calls(start_raw):
         for _ in range(500 * SCALE):
             client.get("/a")
             client.set("/a", b"")
-        assert object_count() < objects + 200
+        eventually(lambda: object_count() < objects + 200)
     assert server.connection_count == 1
 
 

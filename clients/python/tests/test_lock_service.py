@@ -3,23 +3,17 @@
 import asyncio
 import signal
 import threading
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import wait
 
 import grpc
+import limits
 import pytest
 from fake_server import HEADER, SESSION_HANDLERS, abort, hang, reply, reply_class
-from waits import PATIENCE, eventually
+from waits import WAIT_MAX, eventually
 
 from quorate_client import AclEntry, Client, Leader, NoNode, Permission, QuorateError, Timeout, aio, request_ids
 from quorate_client.messages import ACQUIRE, GET, OBSERVE, RELEASE
 from quorate_client.recipes import leader, reader
-
-
-@pytest.fixture
-def pool():
-    pool = ThreadPoolExecutor()
-    yield pool
-    pool.shutdown(wait=False)
 
 
 def test_readers_share_and_do_not_overtake(client, pool):
@@ -37,7 +31,7 @@ def test_readers_share_and_do_not_overtake(client, pool):
                 with pytest.raises(Timeout):
                     session.shared_lock("/shared", timeout=timeout)
             eventually(lambda: client.count("/shared") == 3)
-        assert first.token < second.token < writer.result(PATIENCE).token
+        assert first.token < second.token < writer.result(WAIT_MAX).token
 
 
 def test_wait_keeps_its_place_and_delays_no_write(client, pool, monkeypatch):
@@ -50,8 +44,8 @@ def test_wait_keeps_its_place_and_delays_no_write(client, pool, monkeypatch):
             written = session.create("/written", mode="ephemeral")
             for _ in range(request_ids.SPAN_MAX):
                 session.set("/written", b"")
-            assert not wait([waiting], timeout=0.3).done
-        lock = waiting.result(PATIENCE)
+            assert not wait([waiting], timeout=0.3).done, "it outlasts several calls"
+        lock = waiting.result(WAIT_MAX)
         assert lock.token < written.stat.czxid
         client.delete(lock.path)
         assert isinstance(lock.wait_until_lost(), NoNode)
@@ -62,7 +56,7 @@ def test_wait_ends_with_the_session(client, pool):
         with client.session() as session:
             waiting = pool.submit(session.shared_lock, "/ended")
             eventually(lambda: client.count("/ended") == 2)
-        assert waiting.exception(PATIENCE).reason == "CLOSED"
+        assert waiting.exception(WAIT_MAX).reason == "CLOSED"
 
 
 def test_refused_reader_leaves_nothing_behind(client):
@@ -94,15 +88,22 @@ def test_asyncio_cancels_readers_and_follows_leaders(shared_server):
             async with session.shared_lock("/elected", data=b"reader"):
                 assert (await anext(leaders)).data == b"reader"
 
-    asyncio.run(asyncio.wait_for(main(), PATIENCE))
+    asyncio.run(asyncio.wait_for(main(), WAIT_MAX))
 
 
 @pytest.mark.usefixtures("in_order")
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP], ids=["dies", "hangs"])
-def test_waiting_and_following_move_to_another_server(ensemble, pool, monkeypatch, failure):
+def test_waiting_and_following_move_to_another_server(start_ensemble, pool, monkeypatch, failure):
     monkeypatch.setattr(leader, "SILENCE_MAX", 0.2)
+    monkeypatch.setattr(reader, "WAIT_MS", 1000)
+    if failure == signal.SIGSTOP:
+        monkeypatch.delenv("QUORATE_SYNC_LIMIT_MS")
+        limits.change(CONNECT_TIMEOUT=2)
+    ensemble = start_ensemble()
     addresses = ensemble.addresses
     with Client(addresses[1:]) as other, Client(addresses) as waiter, Client(addresses) as observer:
+        for client in (waiter, observer):
+            limits.leave_silent_servers_soon(client)
         lock = other.session().lock("/lock", data=b"first")
         leaders = observer.follow_leader("/lock")
         assert next(leaders).data == b"first"
@@ -112,7 +113,7 @@ def test_waiting_and_following_move_to_another_server(ensemble, pool, monkeypatc
         ensemble.send_signal(1, failure)
         try:
             lock.release()
-            assert following.result(PATIENCE).token == waiting.result(PATIENCE).token
+            assert following.result(WAIT_MAX).token == waiting.result(WAIT_MAX).token
             assert other.count("/lock") == 1
         finally:
             if failure == signal.SIGSTOP:
@@ -124,7 +125,7 @@ def test_following_repeats_no_leader_and_ends_with_the_client(client, pool, monk
     leaders = client.follow_leader("/nobody")
     assert next(leaders) is None
     threading.Timer(0.5, client.close).start()
-    assert pool.submit(next, leaders).exception(PATIENCE).reason == "CLOSED"
+    assert pool.submit(next, leaders).exception(WAIT_MAX).reason == "CLOSED"
 
 
 def test_question_has_a_time_limit(start_fake):

@@ -1,26 +1,27 @@
 """The client in programs that fork, handle signals, use gevent, or have several event loops."""
 
 import asyncio
+import os
 import signal
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
+import limits
 import pytest
 from fake_server import SESSION_HANDLERS, hang, reply
-from waits import PATIENCE
+from waits import WAIT_MAX, strictly_within
 
-from quorate_client import Client, QuorateError, aio, calls, messages
-from quorate_client.recipes import lock
+from quorate_client import Client, QuorateError, aio, messages
 
 PROGRAMS = Path(__file__).parent / "programs"
 
 
 def run_program(name, *arguments, is_quiet=True):
     command = [sys.executable, PROGRAMS / name, *arguments]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=10 * PATIENCE)
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=WAIT_MAX)
     assert result.returncode == 0, result.stderr
     assert not (is_quiet and result.stderr)
 
@@ -49,18 +50,17 @@ def test_sessions_are_closed_at_exit(start_fake):
     assert [request.DESCRIPTOR.name for request in server.requests].count("CloseRequest") == 2
 
 
-def test_handler_that_interrupts_a_wait_ends_in_time_without_replies(start_fake, monkeypatch):
+def test_strict_handler_that_interrupts_a_wait_ends_in_time_without_replies(start_fake):
     def get(request, context):
         signal.pthread_kill(main_thread, signal.SIGUSR1)
         hang(request, context)
 
     def shut_down(*_):
-        began = time.monotonic()
-        held.release()
-        client.close()
-        durations.append(time.monotonic() - began)
+        with strictly_within(1.5):  # all sessions share one time limit
+            held.release()
+            client.close()
 
-    main_thread, durations = threading.get_ident(), []
+    main_thread = threading.get_ident()
     handlers = {
         messages.CREATE: lambda request, context: reply(messages.CREATE, path=f"{request.path}0000000001"),
         messages.LIST_CHILDREN: lambda request, context: reply(
@@ -70,10 +70,9 @@ def test_handler_that_interrupts_a_wait_ends_in_time_without_replies(start_fake,
         messages.DELETE: hang,
     }
     server = start_fake({**SESSION_HANDLERS, **handlers}, threads=32)
-    monkeypatch.setattr(calls, "CLOSE_TIMEOUT", 0.5)
-    monkeypatch.setattr(lock, "RELEASE_TIMEOUT", 0.5)
-    client = Client(server.address, timeout=PATIENCE)
-    sessions = [client.session(60) for _ in range(20)]
+    limits.change(CLOSE_TIMEOUT=0.5, RELEASE_TIMEOUT=0.5)
+    client = Client(server.address)
+    sessions = [client.session() for _ in range(20)]
     held = sessions[0].lock("/lock")
     previous = signal.signal(signal.SIGUSR1, shut_down)
     try:
@@ -81,7 +80,6 @@ def test_handler_that_interrupts_a_wait_ends_in_time_without_replies(start_fake,
             client.get("/a")
     finally:
         signal.signal(signal.SIGUSR1, previous)
-    assert durations[0] < 8, "all sessions share one time limit"
 
 
 def test_asyncio_client_outlives_its_event_loop(shared_server):

@@ -2,13 +2,13 @@
 
 import asyncio
 import threading
-import time
 from types import SimpleNamespace
 
 import grpc
+import limits
 import pytest
 from fake_server import SESSION_HANDLERS, abort, hang, open_session, reply
-from waits import PATIENCE
+from waits import WAIT_MAX, eventually, strictly_within
 
 from quorate_client import Client, NoAuth, QuorateError, aio, credentials, messages, retry, session_state
 from quorate_client import session as session_module
@@ -32,14 +32,25 @@ def test_session_reports_its_end(start_fake, state, reason):
         assert raised.value.reason == reason
 
 
-def test_unknown_state_is_not_final(start_fake):
-    def keep_alive(requests, context):
-        for _ in requests:
-            yield reply(messages.KEEP_ALIVE, state=99)
+def outlast_timeout(advance, state="SESSION_STATE_ALIVE"):
+    """Returns handlers under which each keep-alive is due at once, and an event for when the timeout has passed."""
+    has_passed = threading.Event()
 
-    server = start_fake({**SESSION_HANDLERS, messages.KEEP_ALIVE: keep_alive})
-    with Client(server.address) as client, client.session(timeout=0.3) as session:
-        time.sleep(0.4)
+    def keep_alive(requests, context):
+        for number, _ in enumerate(requests):
+            if number < 4:
+                advance(limits.LONG / 3)
+            else:
+                has_passed.set()
+            yield reply(messages.KEEP_ALIVE, state=state)
+
+    return {**SESSION_HANDLERS, messages.KEEP_ALIVE: keep_alive}, has_passed
+
+
+def test_unknown_state_is_not_final(start_fake, advance):
+    handlers, has_passed = outlast_timeout(advance, state=99)
+    with Client(start_fake(handlers).address) as client, client.session() as session:
+        assert has_passed.wait(WAIT_MAX)
         assert session.state == "CONNECTED"
 
 
@@ -67,17 +78,18 @@ def test_rejected_contender_sends_no_further_requests(start_fake):
 
     server = start_fake({**SESSION_HANDLERS, messages.CREATE: reject})
     with Client(server.address) as client, client.session() as session:
+        before = threading.enumerate()
         with pytest.raises(NoAuth):
             session.lock("/lock")
-        time.sleep(0.2)
+        eventually(lambda: all(thread in before for thread in threading.enumerate() if thread.name == "quorate"))
     assert len([request for request in server.requests if hasattr(request, "path")]) == 1
 
 
 def test_cancelled_close_still_closes(start_fake):
-    closed = threading.Event()
+    is_cancelled, closed = threading.Event(), threading.Event()
 
     def close(request, context):
-        time.sleep(0.1)
+        is_cancelled.wait(WAIT_MAX)
         closed.set()
         return reply(messages.CLOSE_SESSION)
 
@@ -88,6 +100,7 @@ def test_cancelled_close_still_closes(start_fake):
             session = await client.session()
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(session.close(), 0.05)
+            is_cancelled.set()
             assert [state async for state in session.states()] == ["LOST"]
 
     asyncio.run(run())
@@ -108,7 +121,7 @@ def test_next_stream_opens_at_once_if_the_broken_one_had_a_reply(start_fake, mon
 
     server = start_fake({**SESSION_HANDLERS, messages.KEEP_ALIVE: keep_alive})
     with Client(server.address) as client, client.session():
-        assert has_reopened.wait(5)
+        assert has_reopened.wait(WAIT_MAX)
     assert failures == [0, 0, 0]
 
 
@@ -125,7 +138,7 @@ def test_server_that_cannot_confirm_a_keep_alive_is_left_at_once(start_fake, in_
 
     servers = [start_fake({**SESSION_HANDLERS, messages.KEEP_ALIVE: handler}) for handler in (refuse, confirm)]
     with Client([server.address for server in servers]) as client, client.session():
-        assert has_moved.wait(PATIENCE)
+        assert has_moved.wait(WAIT_MAX)
     assert len(refusals) == 1
 
 
@@ -136,7 +149,7 @@ def test_timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive(start_
 
     def confirm_late(requests, context):
         next(requests)
-        clock[0] = 20
+        clock[0] = 200
         yield reply(messages.KEEP_ALIVE, state="SESSION_STATE_ALIVE")
         next(requests)
         is_confirmed.set()
@@ -144,11 +157,11 @@ def test_timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive(start_
 
     handlers = {messages.KEEP_ALIVE: confirm_late, messages.SYNC: lambda request, context: reply(messages.SYNC)}
     server = start_fake({**SESSION_HANDLERS, **handlers})
-    with Client(server.address) as client, client.session(timeout=30) as session:
-        assert is_confirmed.wait(PATIENCE)
+    with Client(server.address) as client, client.session(timeout=300) as session:
+        assert is_confirmed.wait(WAIT_MAX)
         session.sync()
         assert session.state == "CONNECTED"
-        clock[0] = 30
+        clock[0] = 300
         assert session.state == "LOST"
 
 
@@ -170,16 +183,16 @@ def test_registration_waits_longer_before_each_attempt_while_its_watches_are_rej
     monkeypatch.setattr(retry, "REJECTED", SimpleNamespace(random_wait=wait))
     server = start_fake({**SESSION_HANDLERS, messages.CREATE: create, messages.WATCH: reject})
     with Client(server.address) as client, client.services("/services").register("search", "host-7"):
-        assert has_repeated.wait(10)
+        assert has_repeated.wait(WAIT_MAX)
     assert failures[:4] == [1, 2, 3, 4]
 
 
-def open_slowly(request, context):
-    time.sleep(0.4)
-    return open_session(request, context)
+@pytest.fixture
+def open_slowly(advance):
+    return lambda request, context: advance(limits.LONG) or open_session(request, context)
 
 
-def test_session_that_expires_while_opening_is_opened_again(start_fake):
+def test_session_that_expires_while_opening_is_opened_again(start_fake, open_slowly):
     states = iter(["EXPIRED"])
 
     def keep_alive(requests, context):
@@ -187,67 +200,56 @@ def test_session_that_expires_while_opening_is_opened_again(start_fake):
             yield reply(messages.KEEP_ALIVE, state=f"SESSION_STATE_{next(states, 'ALIVE')}")
 
     server = start_fake({**SESSION_HANDLERS, messages.OPEN_SESSION: open_slowly, messages.KEEP_ALIVE: keep_alive})
-    with Client(server.address) as client, client.session(timeout=0.3) as session:
+    with Client(server.address) as client, client.session() as session:
         assert session.state == "CONNECTED"
     assert len([request for request in server.requests if hasattr(request, "timeout_ms")]) == 2
 
 
-def test_opening_ends_at_the_deadline(start_fake):
+def test_strict_opening_ends_at_the_deadline(start_fake, open_slowly):
     def refuse(requests, context):
         abort(context, grpc.StatusCode.UNAVAILABLE, "UNAVAILABLE")
 
     server = start_fake({**SESSION_HANDLERS, messages.OPEN_SESSION: open_slowly, messages.KEEP_ALIVE: refuse})
-    began = time.monotonic()
-    with Client(server.address, timeout=1) as client, pytest.raises(QuorateError) as raised:
-        client.session(timeout=1)
+    with Client(server.address, timeout=1) as client, strictly_within(1.5), pytest.raises(QuorateError) as raised:
+        client.session()
     # The deadline can pass during the last attempt.
     assert raised.value.reason in {"UNAVAILABLE", "TIMEOUT"}
-    assert time.monotonic() - began < 2
 
 
 @pytest.mark.parametrize("is_asyncio", [False, True])
-def test_slow_token_function_does_not_end_a_session(start_fake, monkeypatch, is_asyncio):
-    monkeypatch.setattr(credentials, "REREAD_INTERVAL", 0.1)
-    server = start_fake({**SESSION_HANDLERS, messages.GET: lambda request, context: reply(messages.GET)})
+def test_slow_token_function_does_not_end_a_session(start_fake, monkeypatch, advance, is_asyncio):
+    monkeypatch.setattr(credentials, "REREAD_INTERVAL", 0)
+    handlers, has_passed = outlast_timeout(advance)
+    server = start_fake({**handlers, messages.GET: lambda request, context: reply(messages.GET)})
     calls, returning = [], threading.Event()
 
     def token():
         calls.append(None)
         if len(calls) > 1:
-            returning.wait(5)
+            returning.wait(limits.LONG)
         return "secret"
 
     async def run():
-        async with aio.Client(server.address, token=token) as client, client.session(timeout=0.5) as session:
-            for _ in range(8):
-                await asyncio.sleep(0.1)
-                await client.get("/a")
-            return session.state
+        async with aio.Client(server.address, token=token) as client, client.session() as session:
+            assert await asyncio.to_thread(has_passed.wait, WAIT_MAX)
+            await client.get("/a")
+            assert session.state == "CONNECTED"
 
-    try:
-        if is_asyncio:
-            assert asyncio.run(run()) == "CONNECTED"
-        else:
-            with Client(server.address, token=token) as client, client.session(timeout=0.5) as session:
-                for _ in range(8):
-                    time.sleep(0.1)
-                    client.get("/a")
-                assert session.state == "CONNECTED"
-    finally:
-        returning.set()
-    assert len(calls) == 2
+    if is_asyncio:
+        asyncio.run(run())
+    else:
+        with Client(server.address, token=token) as client, client.session() as session:
+            assert has_passed.wait(WAIT_MAX)
+            client.get("/a")
+            assert session.state == "CONNECTED"
+    eventually(lambda: len(calls) == 2)
+    returning.set()
 
 
-def test_suspension_of_the_machine_is_noticed(start_fake, monkeypatch):
-    offset = [0]
-    clock = time.monotonic
-    for module in (session_state, session_module):
-        monkeypatch.setattr(module, "now", lambda: clock() + offset[0])
-    server = start_fake(SESSION_HANDLERS)
-    with Client(server.address) as client, client.session(timeout=30) as session:
+def test_strict_suspension_of_the_machine_is_noticed(start_fake, advance):
+    with Client(start_fake(SESSION_HANDLERS).address) as client, client.session() as session:
         states = session.states()
         assert next(states) == "CONNECTED"
-        threading.Timer(0.1, offset.__setitem__, (0, 60)).start()
-        began = clock()
-        assert next(states) in ("LOST", "RECONNECTED")
-        assert clock() - began < 2
+        threading.Timer(0.1, advance, [session.timeout]).start()
+        with strictly_within(0.1 + session_module.RESUME_DELAY_MAX):
+            assert next(states) in ("LOST", "RECONNECTED")

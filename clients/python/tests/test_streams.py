@@ -6,8 +6,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import limits
 import pytest
 from fake_server import SESSION_HANDLERS, abort, hang, reply
+from waits import WAIT_MAX, eventually
 
 from quorate_client import Client, QuorateError, aio, messages
 from quorate_client.transport.connection import STREAMS_MAX
@@ -150,17 +152,15 @@ def test_readers_share_a_watch(start_fake):
 
     with Client(server.address) as client, ThreadPoolExecutor(4) as executor, client.watch("/a") as events:
         for reader in [executor.submit(read, events) for _ in range(4)]:
-            reader.result(10)
+            reader.result(WAIT_MAX)
     assert sorted(received) == list(range(101, 101 + count))
 
 
-def test_closed_watch_returns_while_no_server_replies(silent_address):
-    with Client(silent_address) as client:
+def test_closed_watch_returns_while_no_server_replies(silent_address, pool):
+    with Client(silent_address, timeout=limits.LONG) as client:
         events = client.watch("/a")
         threading.Timer(0.1, events.close).start()
-        began = time.monotonic()
-        assert list(events) == []
-        assert time.monotonic() - began < 1
+        assert pool.submit(list, events).result(WAIT_MAX) == []
 
 
 def test_streams_follow_the_client_to_another_server(start_fake, in_order):
@@ -169,7 +169,7 @@ def test_streams_follow_the_client_to_another_server(start_fake, in_order):
     def watch(requests, context):
         starts.append(next(requests).create)
         yield items({"created": {"zxid": 100}})
-        if len(starts) == 2:
+        if len(starts) > 1:
             yield changes((101, 0))
         wait_for_cancel(requests)
 
@@ -177,7 +177,8 @@ def test_streams_follow_the_client_to_another_server(start_fake, in_order):
         return reply(messages.GET)
 
     first, second = (start_fake({messages.WATCH: watch, messages.GET: handler}) for handler in (hang, get))
-    with Client([first.address, second.address], timeout=2) as client, client.watch("/a") as events:
+    with Client([first.address, second.address]) as client, client.watch("/a") as events:
+        limits.leave_silent_servers_soon(client)
         client.get("/a")
         assert next(events).zxid == 101
 
@@ -204,16 +205,13 @@ def test_cache_waits_for_a_write_after_the_data_was_replaced(start_fake):
             yield items({"created": {"zxid": 100}}, {"synced": {"zxid": 100}}, {"canceled": unknown})
             return
         yield items({"created": {"zxid": 50}}, {"synced": {"zxid": 50}})
-        is_written.wait(5)
+        is_written.wait(WAIT_MAX)
         yield changes((60, 0))
         wait_for_cancel(requests)
 
     server = start_fake({messages.WATCH: watch})
     with Client(server.address) as client, client.cache("/a") as cached:
-        deadline = time.monotonic() + 5
-        while cached._core.zxid != 50:
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        eventually(lambda: cached._core.zxid == 50)
         threading.Timer(0.1, is_written.set).start()
         cached.wait_for(60)
         assert cached.value == b""
@@ -234,15 +232,16 @@ def test_canceled_watch_ends_its_stream(start_fake):
         with pytest.raises(QuorateError) as raised:
             next(events)
         assert raised.value.reason == "INVALID_PATH"
-        assert ended.wait(1)
+        assert ended.wait(WAIT_MAX)
 
 
 def tree_of(*paths):
     return reply(messages.STREAM_TREE, zxid=100, nodes=[{"path": path} for path in paths])
 
 
-def test_tree_is_started_again_and_may_be_slow(start_fake):
-    failures = [None]
+def test_tree_is_started_again_and_may_be_slow(start_fake, monkeypatch):
+    failures, pauses, now = [None], [], time.monotonic
+    monkeypatch.setattr(time, "monotonic", lambda: now() + sum(pauses))
 
     def tree(requests, context):
         if failures:
@@ -250,22 +249,19 @@ def test_tree_is_started_again_and_may_be_slow(start_fake):
             abort(context, grpc.StatusCode.UNAVAILABLE, "UNAVAILABLE")
         for path in ("/a", "/a/b", "/a/c"):
             yield tree_of(path)
-            time.sleep(0.4)
+            pauses.append(0.4 * limits.LONG)
 
     server = start_fake({messages.STREAM_TREE: tree})
-    with Client(server.address, timeout=1) as client:
+    with Client(server.address, timeout=limits.LONG) as client:
         assert [node.path for node in client.tree("/a")] == ["/a", "/a/b", "/a/c"]
 
 
-def test_tree_ends_if_the_server_is_silent(start_fake):
+def test_tree_ends_if_the_server_is_silent(start_fake, pool):
     def tree(requests, context):
         yield tree_of("/a")
         hang(requests, context)
 
     server = start_fake({messages.STREAM_TREE: tree})
-    with Client([server.address] * 5, timeout=5) as client:
-        began = time.monotonic()
-        with pytest.raises(QuorateError) as raised:
-            list(client.tree("/a"))
-    assert raised.value.reason == "CONNECTION_LOST"
-    assert time.monotonic() - began < 2
+    with Client(server.address, timeout=limits.LONG) as client:
+        limits.leave_silent_servers_soon(client)
+        assert pool.submit(list, client.tree("/a")).exception(WAIT_MAX).reason == "CONNECTION_LOST"

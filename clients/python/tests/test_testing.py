@@ -26,7 +26,7 @@ def test_server_has_three_apis_and_closes_its_clients(quorate):
 
 def test_more_than_a_page_of_sessions_is_ended(quorate):
     client = quorate.client()
-    sessions = [client.session(timeout=60) for _ in range(101)]
+    sessions = [client.session() for _ in range(101)]
     assert quorate.end_sessions() == 101
     eventually(lambda: all(session.has_ended for session in sessions))
     assert quorate.end_sessions() == 0

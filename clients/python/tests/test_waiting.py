@@ -3,33 +3,33 @@
 import asyncio
 import threading
 import time
+from types import SimpleNamespace
 
 import pytest
+from waits import WAIT_MAX
 
-from quorate_client import Timeout
+from quorate_client import Timeout, request_ids
 from quorate_client.messages import RequestId
 from quorate_client.request_ids import SPAN_MAX, RequestIds
-from quorate_client.runtime.event_loop import EventLoop
 from quorate_client.runtime.threads import Threads, run
 from quorate_client.signals import Turns
 
 
-def test_finished_writes_do_not_extend_the_wait_for_a_request_id():
-    async def wait():
-        ids = RequestIds(EventLoop(), bytes(16))
-        writes = [await ids.begin(RequestId(), time.monotonic() + 1) for _ in range(SPAN_MAX)]
-        began = time.monotonic()
-        waiting = asyncio.ensure_future(ids.begin(RequestId(), began + 0.2))
-        for write in writes[1:]:  # the first one stays in flight, so the next id has to wait
-            ids.finish(write)
-            await asyncio.sleep(0.01)
-            if waiting.done():
-                break
-        with pytest.raises(Timeout):
-            await waiting
-        assert time.monotonic() - began < 0.5
+def test_finished_writes_do_not_extend_the_wait_for_a_request_id(monkeypatch):
+    timeouts = []
 
-    asyncio.run(wait())
+    async def finish_a_write_after_a_second(finished, **options):
+        timeouts.append(options["timeout"])
+        if options["timeout"] > 0:
+            ids.finish(writes.pop())  # the first one stays in flight, so the next id has to wait
+        return finished.is_done
+
+    monkeypatch.setattr(request_ids, "time", SimpleNamespace(monotonic=lambda: len(timeouts)))
+    ids = RequestIds(SimpleNamespace(wait_any=finish_a_write_after_a_second), bytes(16))
+    writes = [run(ids.begin(RequestId(), deadline=3)) for _ in range(SPAN_MAX)]
+    with pytest.raises(Timeout):
+        run(ids.begin(RequestId(), deadline=3))
+    assert timeouts == [3, 2, 1, 0]
 
 
 def test_many_callers_that_gave_up_do_not_block_later_ones():
@@ -40,7 +40,7 @@ def test_many_callers_that_gave_up_do_not_block_later_ones():
             pass
 
     async def take_turn():
-        async with turns.next(time.monotonic() + 5):
+        async with turns.next(time.monotonic() + WAIT_MAX):
             return True
 
     first = turns.next()
@@ -59,7 +59,7 @@ def test_cancelled_task_makes_no_further_call():
     is_cancelled = threading.Event()
 
     async def work():
-        is_cancelled.wait(5)  # code outside of the runtime cannot be interrupted
+        is_cancelled.wait(WAIT_MAX)  # code outside of the runtime cannot be interrupted
         steps.append("first call")
         runtime.ensure_open()  # a client does this before each call
         steps.append("second call")
@@ -67,7 +67,7 @@ def test_cancelled_task_makes_no_further_call():
     task = runtime.spawn(work())
     task.cancel()
     is_cancelled.set()
-    assert run(runtime.wait_any(task, timeout=5))
+    assert run(runtime.wait_any(task, timeout=WAIT_MAX))
     with pytest.raises(asyncio.CancelledError):
         task.result()
     assert steps == ["first call"]

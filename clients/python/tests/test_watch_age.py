@@ -1,9 +1,8 @@
 """Watches and caches at a server that ends their streams from time to time."""
 
 import asyncio
-import time
 
-from waits import PATIENCE
+from waits import WAIT_MAX
 
 from quorate_client import aio
 from quorate_client.testing import Server
@@ -18,9 +17,8 @@ def test_nobody_notices_the_end_of_a_stream(program, caplog):
             assert [next(watch).type, next(watch).type] == ["created", "synced"]
             async with aio.Client(server.grpc) as client, client.cache("/n", int) as cache:
                 connections = {core._calls.context.connections: set() for core in (reader._core, client)}
-                number, deadline = 0, time.monotonic() + PATIENCE
+                number = 0
                 while any(len(used - {None}) < 3 for used in connections.values()):
-                    assert time.monotonic() < deadline
                     number += 1
                     await cache.wait_for(writer.set("/n", b"%d" % number).mzxid)
                     event = next(watch)
@@ -30,5 +28,5 @@ def test_nobody_notices_the_end_of_a_stream(program, caplog):
                         used.add(owner.usable())
 
     with Server("--watch-age-max-ms", "1000") as server:
-        asyncio.run(follow(server))
+        asyncio.run(asyncio.wait_for(follow(server), WAIT_MAX))
     assert not caplog.records

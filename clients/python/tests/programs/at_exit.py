@@ -4,17 +4,19 @@ import atexit
 import sys
 import threading
 
-from quorate_client import Client, calls, credentials
+import limits
+
+from quorate_client import Client, credentials
 
 
 def refuse(thread):
     raise RuntimeError("can't create new thread at interpreter shutdown")
 
 
-calls.CLOSE_TIMEOUT = 20  # for slow machines
+limits.lengthen()
 credentials.REREAD_INTERVAL = 0
 client = Client(sys.argv[1], token=lambda: "secret")
 atexit.register(client.close)
 atexit.register(setattr, threading.Thread, "start", refuse)
 for _ in range(2):
-    client.session(300)
+    client.session()

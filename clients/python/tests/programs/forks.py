@@ -12,14 +12,17 @@ import os
 import threading
 import warnings
 
+import limits
+
 from quorate_client import Client, QuorateError
 
+limits.lengthen()
 warnings.filterwarnings("ignore", ".*use of fork.*")
 ADDRESSES, ROOT = sys.argv[1], f"/forks-{os.getpid()}"
 
 client = Client(ADDRESSES)
 client.create(ROOT, b"0")
-session, value, tree = client.session(30), client.cache(ROOT), client.cache_tree(ROOT)
+session, value, tree = client.session(), client.cache(ROOT), client.cache_tree(ROOT)
 watch = client.watch(ROOT, recursive=True, initial=True)
 next(watch)
 is_over = threading.Event()

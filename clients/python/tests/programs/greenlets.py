@@ -3,11 +3,13 @@
 import sys
 
 import gevent
+import limits
 from gevent import monkey
 
 from quorate_client import Client
 
 monkey.patch_all(ssl=False)
+limits.lengthen()
 
 
 def increment(client):

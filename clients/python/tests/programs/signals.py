@@ -6,9 +6,11 @@ import sys
 from contextlib import suppress
 from itertools import count
 
-from quorate_client import Client, QuorateError, calls, recipes
+import limits
 
-calls.CLOSE_TIMEOUT = recipes.lock.RELEASE_TIMEOUT = 20  # a slow machine is not a blocked handler
+from quorate_client import Client, QuorateError
+
+limits.lengthen()
 ADDRESSES, OPERATION = sys.argv[1:]
 ROOT = f"/signals-{os.getpid()}"
 
@@ -19,7 +21,7 @@ observer.create(ROOT)
 def interrupt(point):
     """Sends the signal at the n-th call of a function. Returns whether the operation has that many."""
     client, points, handled = Client(ADDRESSES), count(), []
-    session = client.session(60)
+    session = client.session()
     lock = session.lock(f"{ROOT}/lock")
     marker = session.create(f"{ROOT}/marker", mode="ephemeral")
 
