@@ -104,11 +104,11 @@ func TestCandidateEnds(t *testing.T) {
 func TestCandidateOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	// The other server has no quorum, but keeps dev-cluster running.
-	only := startEnsemble(t, 2)[0]
+	only := startEnsemble(t, 2, patient)[0]
 	client, err := quorate.NewWithConfig(quorate.Config{Addresses: []string{only.Address}, FailFast: true})
 	check(t, err)
 	defer client.Close()
-	candidate := client.Candidate("/early")
+	candidate := client.Patient().Candidate("/early")
 	candidate.SessionTimeout = 2 * time.Second
 	early := startCampaign(t.Context(), candidate)
 	term := receive(t, early.terms)

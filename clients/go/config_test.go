@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -79,28 +80,29 @@ func TestTokenIsNotSentWithoutTLS(t *testing.T) {
 
 // If the server rejects a token, and the function returns another one, the call is made once more.
 func TestRejectedTokenIsReplaced(t *testing.T) {
-	var received []string
-	server := &fakeServer{get: func(ctx context.Context, _ *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		sent, _ := metadata.FromIncomingContext(ctx)
-		received = append(received, sent.Get("authorization")...)
-		if len(received) == 1 {
-			return nil, serverError(16, ErrAuthFailed, map[string]string{"name": "TOKEN_EXPIRED"})
+	synctest.Test(t, func(t *testing.T) {
+		var received []string
+		server := &fakeServer{get: func(ctx context.Context, _ *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
+			sent, _ := metadata.FromIncomingContext(ctx)
+			received = append(received, sent.Get("authorization")...)
+			if len(received) == 1 {
+				return nil, rejectToken()
+			}
+			return &quoratepb.GetResponse{Header: header(1)}, nil
+		}}
+		tokens := []string{"old", "new", "unused"}
+		client := connectTo(t, Config{TokenFunc: func(context.Context) (string, error) {
+			next := tokens[0]
+			tokens = tokens[1:]
+			return next, nil
+		}}, server)
+		if _, err := client.Get(t.Context(), "/a"); err != nil {
+			t.Error(err)
 		}
-		return &quoratepb.GetResponse{Header: header(1)}, nil
-	}}
-	server.start(t)
-	tokens := []string{"old", "new", "unused"}
-	client := connect(t, Config{Addresses: []string{server.address}, TokenFunc: func(context.Context) (string, error) {
-		next := tokens[0]
-		tokens = tokens[1:]
-		return next, nil
-	}})
-	if _, err := client.Get(t.Context(), "/a"); err != nil {
-		t.Error(err)
-	}
-	if strings.Join(received, ", ") != "Bearer old, Bearer new" || len(tokens) != 1 {
-		t.Errorf("%v, then %v", received, tokens)
-	}
+		if strings.Join(received, ", ") != "Bearer old, Bearer new" || len(tokens) != 1 {
+			t.Errorf("%v, then %v", received, tokens)
+		}
+	})
 }
 
 func TestTLSErrorsNameTheFile(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -24,7 +25,7 @@ type fakeQueue struct {
 	creations    int
 }
 
-func startQueue(t *testing.T) *fakeQueue {
+func newQueue() *fakeQueue {
 	q := &fakeQueue{}
 	q.create = func(_ context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
 		q.acknowledged = r.Options.RequestId.AcknowledgedThrough
@@ -52,82 +53,83 @@ func startQueue(t *testing.T) *fakeQueue {
 		}
 		return reply, nil
 	}
-	q.start(t)
 	return q
 }
 
 func (q *fakeQueue) contender(t *testing.T) *contender {
-	client := connect(t, Config{Addresses: []string{q.address}})
+	client := connectTo(t, Config{}, &q.fakeServer)
 	session := client.sessionOf(&quoratepb.SessionCredential{SessionId: 1}, 0)
 	return &contender{session: session, directory: "/lock", prefix: newContenderPrefix()}
 }
 
 func TestContenderFindsItsZnode(t *testing.T) {
-	q := startQueue(t)
-	c := q.contender(t)
-	if err := c.join(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	if len(q.znodes) != 1 || c.fence != (Fence{q.znodes[0], 7}) {
-		t.Errorf("%v, but the queue has %v", c.fence, q.znodes)
-	}
-	if q.acknowledged != 1 {
-		t.Error("the search does not mark the creation as finished, so a delayed copy could take effect")
-	}
-	if blocker, err := c.blocker(t.Context()); blocker != "" || err != nil {
-		t.Errorf("%s, %v", blocker, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue()
+		c := q.contender(t)
+		if err := c.join(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if len(q.znodes) != 1 || c.fence != (Fence{q.znodes[0], 7}) {
+			t.Errorf("%v, but the queue has %v", c.fence, q.znodes)
+		}
+		if q.acknowledged != 1 {
+			t.Error("the search does not mark the creation as finished, so a delayed copy could take effect")
+		}
+		if blocker, err := c.blocker(t.Context()); blocker != "" || err != nil {
+			t.Errorf("%s, %v", blocker, err)
+		}
+	})
 }
 
 func TestContenderLeavesWithoutKnowingItsZnode(t *testing.T) {
-	q := startQueue(t)
-	c := q.contender(t)
-	_, err := c.session.Create(t.Context(), "/lock/"+c.prefix+lockMarker, nil, EphemeralSequential)
-	if reasonOf(err) != ErrDeadlineExceeded || len(q.znodes) != 1 {
-		t.Fatalf("%v, %v", err, q.znodes)
-	}
-	if err := c.leave(t.Context()); err != nil || len(q.znodes) != 0 {
-		t.Errorf("%v, and the queue has %v", err, q.znodes)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue()
+		c := q.contender(t)
+		_, err := c.session.Create(t.Context(), "/lock/"+c.prefix+lockMarker, nil, EphemeralSequential)
+		if reasonOf(err) != ErrDeadlineExceeded || len(q.znodes) != 1 {
+			t.Fatalf("%v, %v", err, q.znodes)
+		}
+		if err := c.leave(t.Context()); err != nil || len(q.znodes) != 0 {
+			t.Errorf("%v, and the queue has %v", err, q.znodes)
+		}
+	})
 }
 
 // Without a znode, there is nothing to delete in the background.
 func TestRejectedContenderSendsNoFurtherRequests(t *testing.T) {
-	var creations atomic.Int32
-	server := &fakeServer{create: func(context.Context, *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
-		creations.Add(1)
-		return nil, serverError(codes.PermissionDenied, ErrNoAuth, nil)
-	}}
-	server.start(t)
-	session := openTestSession(t, connect(t, Config{Addresses: []string{server.address}}))
-	if _, err := session.Lock(t.Context(), "/lock"); !errors.Is(err, ErrNoAuth) {
-		t.Errorf("%v", err)
-	}
-	time.Sleep(200 * time.Millisecond)
-	if creations.Load() != 1 {
-		t.Errorf("%d creations", creations.Load())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var creations atomic.Int32
+		server := &fakeServer{}
+		server.create = func(ctx context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+			creations.Add(1)
+			return forbidCreation(ctx, r)
+		}
+		session := openTestSession(t, connectTo(t, Config{}, server))
+		if _, err := session.Lock(t.Context(), "/lock"); !errors.Is(err, ErrNoAuth) {
+			t.Errorf("%v", err)
+		}
+		time.Sleep(time.Minute)
+		if creations.Load() != 1 {
+			t.Errorf("%d creations", creations.Load())
+		}
+	})
 }
 
 // Without a server, the lock is released in the background.
 func TestUnlockReturnsWithoutServer(t *testing.T) {
-	q := startQueue(t)
-	c := q.contender(t)
-	c.session.core.timeout = 100 * time.Millisecond
-	c.session.running, c.session.stop = context.WithCancel(t.Context())
-	defer c.session.stop()
-	c.fence = Fence{"/lock/a", 7}
-	lock := &Lock{Fence: c.fence, contender: c}
-	lock.ctx, lock.cancel = context.WithCancelCause(t.Context())
-	q.grpc.Stop()
-	result := make(chan error)
-	go func() { result <- lock.Unlock(t.Context()) }()
-	select {
-	case err := <-result:
-		if err == nil {
-			t.Error("the lock was released without a server")
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue()
+		c := q.contender(t)
+		c.session.core.timeout = 100 * time.Millisecond
+		c.session.running, c.session.stop = context.WithCancel(t.Context())
+		defer c.session.stop()
+		c.fence = Fence{"/lock/a", 7}
+		lock := &Lock{Fence: c.fence, contender: c}
+		lock.ctx, lock.cancel = context.WithCancelCause(t.Context())
+		q.grpc.Stop()
+		var err error
+		if took := timeOf(func() { err = lock.Unlock(t.Context()) }); err == nil || took > c.session.core.timeout {
+			t.Errorf("%v after %v", err, took)
 		}
-	case <-time.After(5 * time.Second):
-		t.Error("Unlock does not return")
-	}
+	})
 }

@@ -6,14 +6,13 @@ import (
 	"context"
 	"strconv"
 	"testing"
-	"time"
 
 	quorate "github.com/quorate/quorate/clients/go"
 )
 
 // expectNoInterruption writes under a lock until shortly after isOver, while a watch and a cache follow.
 func expectNoInterruption(t *testing.T, holder, watcher *quorate.Client, isOver func() bool) {
-	ctx, session := within(t, 30*time.Second), openSession(t, holder)
+	ctx, session := patiently(t), openSession(t, holder)
 	lock, err := session.Lock(ctx, "/lock")
 	check(t, err)
 	cache, err := watcher.CacheTree(ctx, "/counter")

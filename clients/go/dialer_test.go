@@ -10,31 +10,23 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
-
-	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 // The client checks each server, even if the server replaces another one at the same address.
 func TestReplacedServerIsChecked(t *testing.T) {
-	get := func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		return &quoratepb.GetResponse{Header: header(1)}, nil
-	}
-	current, old := &fakeServer{get: get}, &fakeServer{get: get, ignoresTenants: true}
-	current.start(t)
-	client := connect(t, Config{Addresses: []string{current.address}, Tenant: "shop", FailFast: true})
-	if _, err := client.Get(t.Context(), "/a"); err != nil {
-		t.Fatal(err)
-	}
-	channel := client.pool.calls.current.grpc
-	current.grpc.Stop()
-	channel.WaitForStateChange(t.Context(), connectivity.Ready)
-	old.startAt(t, current.address)
-	if _, err := client.Get(t.Context(), "/a"); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("%v", err)
-	}
+	current, old := &fakeServer{get: echoPath}, &fakeServer{get: echoPath, ignoresTenants: true}
+	config := Config{Tenant: "shop", FailFast: true}
+	inMemory(t, current, config, func(t *testing.T, client *Client, network *fakeNetwork) {
+		mustGet(t, client, "/a")
+		current.grpc.Stop()
+		synctest.Wait()
+		old.serve(t, network.listen(t, testAddress))
+		if _, err := client.Get(t.Context(), "/a"); !errors.Is(err, ErrUnreachable) {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
@@ -71,8 +63,8 @@ func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
 			server.serve(t, listener, options...)
 			_, port, _ := net.SplitHostPort(server.address)
 			client := connect(t, Config{Addresses: []string{fmt.Sprintf(test.address, port)}, TLS: test.tls})
-			mustGet(t, client, "/a")
-			await(t, "a Channel", func() bool { return server.channels.Load() > 0 })
+			mustGet(t, client.Patient(), "/a")
+			WaitUntil(t, func() bool { return server.channels.Load() > 0 })
 		})
 	}
 }

@@ -3,9 +3,14 @@ package quorate_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,21 +45,63 @@ func program(t *testing.T) string {
 	return path
 }
 
-func startServer(t *testing.T, flags ...string) *quoratetest.Server {
+// singleServer is a server whose clients are patient.
+type singleServer struct{ *quoratetest.Server }
+
+func (s singleServer) Client(t *testing.T) *quorate.Client { return s.Server.Client(t).Patient() }
+
+func startServer(t *testing.T, flags ...string) singleServer {
 	t.Helper()
 	program(t)
-	return quoratetest.Start(t, flags...)
+	server := quoratetest.Start(t, flags...)
+	server.Config.Timeout = quorate.WaitMax
+	return singleServer{server}
 }
 
-// startEnsemble starts servers, which end with the test.
-func startEnsemble(t *testing.T, servers int) ensemble {
-	t.Helper()
-	command := exec.Command(program(t), "dev-cluster", "--servers", strconv.Itoa(servers), "--base-port", "0",
-		"--data-dir", t.TempDir(), "--print-addresses", "json")
-	output, err := command.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
+// reservePorts returns the first of consecutive ports that no other test gets. As in tests/harness/ports.rs, the UDP
+// port of the same number reserves a TCP port.
+func reservePorts(t *testing.T, count int) int {
+	start, free := rand.N(5_000), 0
+	for i := range 5_000 {
+		port := 20_000 + (start+i)%5_000
+		if !reservePort(t, port) || port == 20_000 {
+			free = 0
+		} else if free++; free == count {
+			return port - count + 1
+		}
 	}
+	panic("no ports are free")
+}
+
+func reservePort(t *testing.T, port int) bool {
+	reservation, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port))
+	if err != nil {
+		return false
+	}
+	t.Cleanup(func() { reservation.Close() })
+	// Binds without listening: a process that is being started would inherit a listener, and keep the server out.
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	check(t, err)
+	defer syscall.Close(socket)
+	check(t, syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	return syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
+}
+
+// Limits of silence, after which servers elect another leader. They notice a killed one at once.
+const (
+	patient   = "QUORATE_SYNC_LIMIT_MS=10000"
+	impatient = "QUORATE_SYNC_LIMIT_MS=500"
+)
+
+// startEnsemble starts servers, which end with the test.
+func startEnsemble(t *testing.T, servers int, silenceLimit string) ensemble {
+	t.Helper()
+	port := reservePorts(t, 10*servers)
+	command := exec.Command(program(t), "dev-cluster", "--servers", strconv.Itoa(servers), "--data-dir", t.TempDir(),
+		"--base-port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(port+3), "--print-addresses", "json")
+	command.Env = append(os.Environ(), silenceLimit)
+	output, err := command.StdoutPipe()
+	check(t, err)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -80,32 +127,24 @@ func (e ensemble) connect(t *testing.T) *quorate.Client {
 		addresses = append(addresses, server.Address)
 	}
 	client, err := quorate.New(addresses...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	t.Cleanup(func() { client.Close() })
-	return client
+	return client.Patient()
 }
 
 // leader returns the server that leads.
 func (e ensemble) leader(t *testing.T) server {
 	t.Helper()
 	channel, err := grpc.NewClient(e[0].Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	defer channel.Close()
-	status, err := quoratepb.NewClusterServiceClient(channel).Status(t.Context(), &quoratepb.StatusRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, server := range e {
-		if server.ID == status.LeaderId {
-			return server
-		}
-	}
-	t.Fatalf("no server leads: %v", status)
-	return server{}
+	var index int
+	waitUntil(t, func() bool {
+		status, _ := quoratepb.NewClusterServiceClient(channel).Status(patiently(t), &quoratepb.StatusRequest{})
+		index = slices.IndexFunc(e, func(s server) bool { return s.ID == status.GetLeaderId() })
+		return index >= 0
+	})
+	return e[index]
 }
 
 // connectToLeader returns the leader, and a client that uses it.
@@ -126,7 +165,9 @@ func (s server) signal(t *testing.T, signal syscall.Signal) {
 	}
 }
 
-// within returns a context that ends before a test hangs.
+// patiently returns a context that ends before a test hangs.
+func patiently(t *testing.T) context.Context { return within(t, quorate.WaitMax) }
+
 func within(t *testing.T, limit time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
@@ -138,18 +179,23 @@ func receive[T any](t *testing.T, values <-chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-values:
-	case <-time.After(30 * time.Second):
+	case <-time.After(quorate.WaitMax):
 		t.Fatal("nothing was received")
 	}
 	return value
 }
 
-// waitUntil is for conditions whose change nothing signals.
-func waitUntil(t *testing.T, condition func() bool) {
-	t.Helper()
-	for ctx := within(t, 30*time.Second); !condition(); time.Sleep(10 * time.Millisecond) {
-		check(t, ctx.Err())
+var waitUntil = quorate.WaitUntil
+
+// strictly returns the first duration on an idle machine (tests/run --long strict), and otherwise the second one.
+func strictly(t *testing.T, strict, usual time.Duration) time.Duration {
+	if !strings.HasPrefix(t.Name(), "TestStrict") {
+		t.Fatal("strict tests are selected by their names")
 	}
+	if os.Getenv("QUORATE_TEST_STRICT") == "" {
+		return usual
+	}
+	return strict
 }
 
 func check(t *testing.T, err error) {

@@ -40,7 +40,7 @@ func fromEnv(t *testing.T, config quorate.Config) *quorate.Client {
 	client, err := quorate.FromEnvWithConfig(config)
 	check(t, err)
 	t.Cleanup(func() { client.Close() })
-	return client
+	return client.Patient()
 }
 
 func (s *secureServer) mint(t *testing.T) string {
@@ -121,7 +121,7 @@ func TestPasswordFromEnv(t *testing.T) {
 
 func TestLockAndWatchOutliveTheFirstToken(t *testing.T) {
 	t.Parallel()
-	s, ctx := startSecureServer(t), within(t, 30*time.Second)
+	s, ctx := startSecureServer(t), patiently(t)
 	swap := func(token string) {
 		check(t, os.Symlink(fileWith(t, token), s.file("next")))
 		check(t, os.Rename(s.file("next"), s.file("token")))
@@ -129,7 +129,10 @@ func TestLockAndWatchOutliveTheFirstToken(t *testing.T) {
 	second, first, tls := s.mint(t), s.mintExpiring(t, 4), &quorate.TLS{CA: s.file("cert.pem")}
 	swap(first)
 	client := s.connect(t, quorate.Config{TLS: tls, TokenFile: s.file("token")})
-	check(t, client.Sync(ctx))
+	// Reads the first token, which on a slow machine has expired already.
+	if err := client.Sync(ctx); !errors.Is(err, quorate.ErrAuthFailed) {
+		check(t, err)
+	}
 	swap(second)
 	old := s.connect(t, quorate.Config{TLS: tls, Token: first})
 	expectNoInterruption(t, client, client, func() bool { return errors.Is(old.Sync(ctx), quorate.ErrAuthFailed) })

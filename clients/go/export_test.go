@@ -1,6 +1,45 @@
 package quorate
 
-import "time"
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+)
+
+const (
+	// WaitMax is the deadline of every wait in real time. It only ends a test that hangs.
+	WaitMax = 2 * time.Minute
+	// LongSession exceeds WaitMax, so that no expiry causes what a test waits for.
+	LongSession = 5 * time.Minute
+)
+
+// WaitUntil is for conditions whose change nothing signals.
+func WaitUntil(t *testing.T, condition func() bool) {
+	t.Helper()
+	for startedAt := time.Now(); !condition(); time.Sleep(10 * time.Millisecond) {
+		if time.Since(startedAt) > WaitMax {
+			t.Fatal("the condition does not hold in time")
+		}
+	}
+}
+
+// Patient makes the timeouts of calls and sessions long. The client leaves a silent server as soon as before.
+func (c *Client) Patient() *Client {
+	c.timeout, c.sessionTimeout = WaitMax, LongSession
+	return c
+}
+
+// ClosePatiently is Close without its short limit for the reply.
+func (s *Session) ClosePatiently() error {
+	err := s.Close()
+	if errors.Is(err, ErrTimeout) || errors.Is(err, ErrDeadlineExceeded) {
+		if err = s.closeSession(context.Background()); errors.Is(err, ErrSessionExpired) {
+			return nil
+		}
+	}
+	return err
+}
 
 // SetSessionTimeout shortens the sessions of registrations.
 func (c *Client) SetSessionTimeout(timeout time.Duration) { c.sessionTimeout = timeout }

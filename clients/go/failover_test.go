@@ -2,7 +2,6 @@ package quorate_test
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -12,13 +11,13 @@ import (
 )
 
 // No write fails while the leader is killed, and a watch returns each write once, in order.
-func TestWritesAndWatchOutliveTheLeader(t *testing.T) {
+func TestStrictWritesAndWatchOutliveTheLeader(t *testing.T) {
 	const writes = 400
-	servers := startEnsemble(t, 3)
-	client, ctx := servers.connect(t), within(t, 50*time.Second)
+	servers := startEnsemble(t, 3, patient)
+	client, ctx := servers.connect(t), patiently(t)
 	_, err := client.Create(ctx, "/counter", []byte("0"))
 	check(t, err)
-	session, err := client.OpenSession(ctx, 4*time.Second)
+	session, err := client.OpenSession(ctx, strictly(t, 4*time.Second, quorate.LongSession))
 	check(t, err)
 	lock, err := session.Lock(ctx, "/lock")
 	check(t, err)
@@ -57,39 +56,43 @@ func TestWritesAndWatchOutliveTheLeader(t *testing.T) {
 		t.Error("the lock is lost")
 	}
 	check(t, lock.Unlock(ctx))
-	check(t, session.Close())
+	check(t, session.ClosePatiently())
 }
 
 // The process of a stopped server still accepts connections, but sends nothing.
-func TestCallsOutliveStoppedServer(t *testing.T) {
-	leader, client := startEnsemble(t, 3).connectToLeader(t)
+func TestStrictCallsOutliveStoppedServer(t *testing.T) {
+	leader, client := startEnsemble(t, 3, impatient).connectToLeader(t)
 	_, err := client.Create(t.Context(), "/a", []byte("1"))
 	check(t, err)
 	leader.signal(t, syscall.SIGSTOP)
 	defer leader.signal(t, syscall.SIGCONT)
 	for range 20 {
-		_, err := client.Set(t.Context(), "/a", []byte("2"))
+		ctx := within(t, strictly(t, 10*time.Second, quorate.WaitMax)) // the default timeout of calls
+		_, err := client.Set(ctx, "/a", []byte("2"))
 		check(t, err)
-		_, err = client.Get(t.Context(), "/a", quorate.Linearizable)
+		_, err = client.Get(ctx, "/a", quorate.Linearizable)
 		check(t, err)
 	}
 }
 
 // The session makes no calls while its server is killed.
-func TestIdleSessionOutlivesItsServer(t *testing.T) {
-	ctx := within(t, 50*time.Second)
-	leader, client := startEnsemble(t, 3).connectToLeader(t)
-	session, err := client.OpenSession(ctx, 3*time.Second)
+func TestStrictIdleSessionOutlivesItsServer(t *testing.T) {
+	ctx := patiently(t)
+	leader, client := startEnsemble(t, 3, patient).connectToLeader(t)
+	session, err := client.OpenSession(ctx, strictly(t, 3*time.Second, quorate.LongSession))
 	check(t, err)
 	_, err = session.Create(ctx, "/idle", nil, quorate.Ephemeral)
 	check(t, err)
-	leader.signal(t, syscall.SIGKILL)
-	idle, cancel := context.WithTimeout(ctx, 2*session.Timeout())
-	defer cancel()
-	states := slices.Collect(session.States(idle))
-	if slices.Contains(states, quorate.StateLost) || states[len(states)-1] != quorate.StateReconnected {
-		t.Errorf("%v", states)
+	alive := session.Context()
+	for state := range session.States(ctx) {
+		if state == quorate.StateConnected {
+			leader.signal(t, syscall.SIGKILL)
+		} else if state == quorate.StateReconnected {
+			break
+		}
 	}
+	time.Sleep(strictly(t, 2*session.Timeout(), 0))
+	check(t, context.Cause(alive))
 	if _, exists, err := client.Exists(ctx, "/idle"); !exists || err != nil {
 		t.Errorf("exists: %v, %v", exists, err)
 	}

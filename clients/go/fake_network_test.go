@@ -186,13 +186,3 @@ func timeOf(action func()) time.Duration {
 	action()
 	return time.Since(startedAt)
 }
-
-// await waits for a condition outside of testing/synctest.
-func await(t *testing.T, what string, isMet func() bool) {
-	t.Helper()
-	for startedAt := time.Now(); !isMet(); time.Sleep(time.Millisecond) {
-		if time.Since(startedAt) > 20*time.Second {
-			t.Fatalf("still waiting for %s", what)
-		}
-	}
-}

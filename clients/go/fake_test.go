@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -44,21 +45,7 @@ type fakeServer struct {
 	ignoresTenants bool
 }
 
-// start starts the server, which ends with the test.
-func (f *fakeServer) start(t *testing.T) {
-	t.Helper()
-	f.startAt(t, "127.0.0.1:0")
-}
-
-func (f *fakeServer) startAt(t *testing.T, address string) {
-	t.Helper()
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.serve(t, listener)
-}
-
+// serve starts the server, which ends with the test.
 func (f *fakeServer) serve(t *testing.T, listener net.Listener, options ...grpc.ServerOption) {
 	f.address, f.grpc = listener.Addr().String(), grpc.NewServer(options...)
 	quoratepb.RegisterZnodeServiceServer(f.grpc, f)
@@ -145,15 +132,18 @@ func connect(t *testing.T, config Config) *Client {
 	return client
 }
 
-// connectInOrder returns a client that uses the first server as long as it can.
-func connectInOrder(t *testing.T, config Config, servers ...*fakeServer) *Client {
+// connectTo starts servers in a fakeNetwork, for a test in the time of testing/synctest. It returns a client that uses
+// the first server as long as it can.
+func connectTo(t *testing.T, config Config, servers ...*fakeServer) *Client {
 	t.Helper()
+	network := newFakeNetwork()
 	var addresses []address
-	for _, server := range servers {
-		config.Addresses = append(config.Addresses, server.address)
-		addresses = append(addresses, address{hostPort: server.address})
+	for i, server := range servers {
+		hostPort := fmt.Sprint("localhost:", i+1)
+		server.serve(t, network.listen(t, hostPort))
+		config.Addresses, addresses = append(config.Addresses, hostPort), append(addresses, address{hostPort: hostPort})
 	}
-	client := connect(t, config)
+	client := network.connect(t, config)
 	client.pool.dialer.addresses = addresses
 	return client
 }
@@ -176,6 +166,12 @@ func serverError(code codes.Code, reason Reason, metadata map[string]string) err
 		panic(err)
 	}
 	return withInfo.Err()
+}
+
+// rejectToken lets time pass, because a client replaces only a token that it has read before the rejection.
+func rejectToken() error {
+	time.Sleep(time.Millisecond)
+	return serverError(codes.Unauthenticated, ErrAuthFailed, map[string]string{"name": "TOKEN_EXPIRED"})
 }
 
 func header(zxid uint64) *quoratepb.ReplyHeader {

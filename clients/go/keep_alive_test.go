@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,8 +16,7 @@ import (
 
 // An idle session moves to another server in time, whether its server is killed, hangs or fails.
 func TestIdleSessionMovesToAnotherServer(t *testing.T) {
-	stopped := make(chan struct{})
-	t.Cleanup(func() { close(stopped) })
+	var stopped <-chan struct{}
 	for name, fail := range map[string]func(server *fakeServer) (*quoratepb.KeepAliveResponse, error){
 		"killed": func(server *fakeServer) (*quoratepb.KeepAliveResponse, error) {
 			server.grpc.Stop()
@@ -31,48 +31,48 @@ func TestIdleSessionMovesToAnotherServer(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			first, second := &fakeServer{}, &fakeServer{}
-			first.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
-				if first.keepAlives.Load() == 1 {
-					return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+			synctest.Test(t, func(t *testing.T) {
+				stopped = t.Context().Done()
+				first, second := &fakeServer{}, &fakeServer{}
+				first.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+					if first.keepAlives.Load() == 1 {
+						return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+					}
+					return fail(first)
 				}
-				return fail(first)
-			}
-			first.start(t)
-			second.start(t)
-			session := openTestSession(t, connectInOrder(t, Config{}, first, second))
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second/2)
-			defer cancel()
-			states := slices.Collect(session.States(ctx))
-			if !slices.Equal(states, []SessionState{StateConnected, StateSuspended, StateReconnected}) {
-				t.Errorf("%v", states)
-			}
-			if second.keepAlives.Load() < 4 {
-				t.Errorf("%d keep-alives on the second server", second.keepAlives.Load())
-			}
+				session := openTestSession(t, connectTo(t, Config{}, first, second))
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second/2)
+				defer cancel()
+				states := slices.Collect(session.States(ctx))
+				if !slices.Equal(states, []SessionState{StateConnected, StateSuspended, StateReconnected}) {
+					t.Errorf("%v", states)
+				}
+				if second.keepAlives.Load() < 4 {
+					t.Errorf("%d keep-alives on the second server", second.keepAlives.Load())
+				}
+			})
 		})
 	}
 }
 
 func TestServerThatCannotConfirmAKeepAliveIsLeftAtOnce(t *testing.T) {
-	first := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
-		return nil, serverError(codes.Unavailable, ErrUnavailable, nil)
-	}}
-	moved := make(chan struct{})
-	second := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
-		close(moved)
-		return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
-	}}
-	first.start(t)
-	second.start(t)
-	if _, err := connectInOrder(t, Config{}, first, second).OpenSession(t.Context(), time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	<-moved
-	if count := first.keepAlives.Load(); count != 1 {
-		t.Errorf("%d keep-alives on the first server", count)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		first := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
+			return nil, serverError(codes.Unavailable, ErrUnavailable, nil)
+		}}
+		moved := make(chan struct{})
+		second := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
+			close(moved)
+			return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+		}}
+		if _, err := connectTo(t, Config{}, first, second).OpenSession(t.Context(), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		<-moved
+		if count := first.keepAlives.Load(); count != 1 {
+			t.Errorf("%d keep-alives on the first server", count)
+		}
+	})
 }
 
 // The server is slow, and then confirms no more keep-alives. It still answers reads.
@@ -101,61 +101,59 @@ func TestTimeoutCountsFromTheSendingOfTheLastConfirmedKeepAlive(t *testing.T) {
 	})
 }
 
-// simulatedSuspension is the time for which the machine seems to have been suspended.
+// simulatedSuspension is the time for which the machine seems to have been suspended. It replaces the
+// measured time, which would bring the stalls of a busy machine into the time of testing/synctest.
 var simulatedSuspension atomic.Int64
 
 func init() {
-	suspension = func() time.Duration { return suspended() + time.Duration(simulatedSuspension.Load()) }
+	suspension = func() time.Duration { return time.Duration(simulatedSuspension.Load()) }
 }
 
 func TestKeepAliveFollowsSoonAfterASuspension(t *testing.T) {
-	server := &fakeServer{}
-	server.start(t)
-	client := connect(t, Config{Addresses: []string{server.address}})
-	if _, err := client.OpenSession(t.Context(), 12*time.Second); err != nil {
-		t.Fatal(err)
-	}
-	awaitKeepAlives := func(count int32) {
-		for start := time.Now(); server.keepAlives.Load() < count; time.Sleep(10 * time.Millisecond) {
-			if time.Since(start) > 3*time.Second {
-				t.Fatalf("%d keep-alives", server.keepAlives.Load())
-			}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{}
+		client := connectTo(t, Config{}, server)
+		if _, err := client.OpenSession(t.Context(), 12*time.Second); err != nil {
+			t.Fatal(err)
 		}
-	}
-	awaitKeepAlives(1)
-	// Without a suspension, the next one follows 4 s after the first.
-	time.Sleep(100 * time.Millisecond)
-	simulatedSuspension.Add(int64(6 * time.Second))
-	awaitKeepAlives(2)
+		expectCount(t, "keep-alives", &server.keepAlives, 1)
+		// Without a suspension, the next one follows 4 s after the first.
+		simulatedSuspension.Add(int64(6 * time.Second))
+		time.Sleep(time.Second)
+		expectCount(t, "keep-alives", &server.keepAlives, 2)
+	})
 }
 
 // Servers other than the leader can report an expired session as closed.
 func TestClosedSessionHasExpired(t *testing.T) {
-	server := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
-		return &quoratepb.KeepAliveResponse{Header: header(1), State: quoratepb.SessionState_SESSION_STATE_CLOSED}, nil
-	}}
-	server.start(t)
-	session := openTestSession(t, connect(t, Config{Addresses: []string{server.address}}))
-	<-session.Context().Done()
-	if cause := context.Cause(session.Context()); !errors.Is(cause, ErrSessionExpired) {
-		t.Errorf("%v", cause)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{keepAlive: func() (*quoratepb.KeepAliveResponse, error) {
+			const closed = quoratepb.SessionState_SESSION_STATE_CLOSED
+			return &quoratepb.KeepAliveResponse{Header: header(1), State: closed}, nil
+		}}
+		session := openTestSession(t, connectTo(t, Config{}, server))
+		<-session.Context().Done()
+		if cause := context.Cause(session.Context()); !errors.Is(cause, ErrSessionExpired) {
+			t.Errorf("%v", cause)
+		}
+	})
 }
 
 func TestSessionCannotBeClosedAfterItsClient(t *testing.T) {
-	server := &fakeServer{}
-	server.start(t)
-	client := connect(t, Config{Addresses: []string{server.address}})
-	closed, open := openTestSession(t, client), openTestSession(t, client)
-	if err := closed.Close(); err != nil {
-		t.Errorf("before the end of the client: %v", err)
-	}
-	client.Close()
-	<-open.Context().Done()
-	if err := open.Close(); !errors.Is(err, ErrClosed) {
-		t.Errorf("%v", err)
-	}
-	if err := closed.Close(); err != nil {
-		t.Errorf("closed twice: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{}
+		client := connectTo(t, Config{}, server)
+		closed, open := openTestSession(t, client), openTestSession(t, client)
+		if err := closed.Close(); err != nil {
+			t.Errorf("before the end of the client: %v", err)
+		}
+		client.Close()
+		<-open.Context().Done()
+		if err := open.Close(); !errors.Is(err, ErrClosed) {
+			t.Errorf("%v", err)
+		}
+		if err := closed.Close(); err != nil {
+			t.Errorf("closed twice: %v", err)
+		}
+	})
 }

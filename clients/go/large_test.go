@@ -5,13 +5,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"time"
 
 	quorate "github.com/quorate/quorate/clients/go"
 )
 
 func TestLargeCallsPassAndATooLargeOneFailsAlone(t *testing.T) {
-	client, ctx := startServer(t).Client(t), within(t, time.Minute)
+	client, ctx := startServer(t).Client(t), patiently(t)
 	data := bytes.Repeat([]byte("large"), 200_000)
 	var writes sync.WaitGroup
 	writes.Go(func() {

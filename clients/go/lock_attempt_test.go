@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -81,17 +82,17 @@ func TestTryWhoseEarlierCallGaveUpFindsTheLockHeld(t *testing.T) {
 }
 
 func TestOldServerAsksForAnUpdateAndAnotherOneReleases(t *testing.T) {
-	locks := &fakeLocks{errors: []error{errReplyLost}}
-	updated, old := &fakeServer{locks: locks}, &fakeServer{}
-	updated.start(t)
-	old.start(t)
-	session, err := connectInOrder(t, Config{}, updated, old).OpenSession(t.Context(), time.Minute)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = session.SharedLock(t.Context(), "/lock")
-	if !errors.Is(err, ErrUnimplemented) || !strings.Contains(err.Error(), "update it") {
-		t.Fatal(err)
-	}
-	await(t, "the release", func() bool { return locks.releases.Load() == 1 })
+	synctest.Test(t, func(t *testing.T) {
+		locks := &fakeLocks{errors: []error{errReplyLost}}
+		updated, old := &fakeServer{locks: locks}, &fakeServer{}
+		session, err := connectTo(t, Config{}, updated, old).OpenSession(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = session.SharedLock(t.Context(), "/lock")
+		if !errors.Is(err, ErrUnimplemented) || !strings.Contains(err.Error(), "update it") {
+			t.Fatal(err)
+		}
+		WaitUntil(t, func() bool { return locks.releases.Load() == 1 })
+	})
 }

@@ -46,13 +46,11 @@ func contend(ctx context.Context, acquire lockFunc, path string) func() (*quorat
 
 func awaitContenders(t *testing.T, client *quorate.Client, path string, expected int) {
 	t.Helper()
-	for ctx := within(t, 20*time.Second); ; time.Sleep(10 * time.Millisecond) {
-		count, err := client.Count(ctx, path)
+	waitUntil(t, func() bool {
+		count, err := client.Count(t.Context(), path)
 		check(t, err)
-		if count == expected {
-			return
-		}
-	}
+		return count == expected
+	})
 }
 
 func testTryLock(t *testing.T, client *quorate.Client) {
@@ -68,25 +66,22 @@ func testTryLock(t *testing.T, client *quorate.Client) {
 	_, err = session.Transaction(lock.Context(), lock.Check())
 	check(t, err)
 	check(t, client.Delete(ctx, lock.Path()))
-	select {
-	case <-lock.Context().Done():
-	case <-time.After(20 * time.Second):
-		t.Error("the loss is not noticed")
-	}
+	receive(t, lock.Context().Done())
 }
 
 func testSharedLock(t *testing.T, client *quorate.Client) {
-	ctx, session := within(t, 20*time.Second), openSession(t, client)
+	ctx, session := patiently(t), openSession(t, client)
 	first, err := session.SharedLock(ctx, "/shared")
 	check(t, err)
 	second, isHeld, err := session.TrySharedLock(ctx, "/shared")
 	if !isHeld {
 		t.Fatal("only a reader had the lock: ", err)
 	}
-	if _, err = session.Lock(within(t, 200*time.Millisecond), "/shared"); err == nil {
+	blocked := openSession(t, client)
+	if _, err = blocked.Lock(within(t, 200*time.Millisecond), "/shared"); err == nil {
 		t.Fatal("a writer has the lock together with readers")
 	}
-	awaitContenders(t, client, "/shared", 2)
+	check(t, blocked.ClosePatiently())
 	writer := contend(ctx, session.Lock, "/shared")
 	awaitContenders(t, client, "/shared", 3)
 	if _, isHeld, err = session.TrySharedLock(ctx, "/shared"); isHeld || err != nil {
@@ -99,7 +94,7 @@ func testSharedLock(t *testing.T, client *quorate.Client) {
 
 // testManyWaits has more waits than a session has unfinished writes, and than a connection has streams.
 func testManyWaits(t *testing.T, client *quorate.Client) {
-	ctx, session := within(t, time.Minute), openSession(t, client)
+	ctx, session := patiently(t), openSession(t, client)
 	lock, err := session.Lock(ctx, "/many")
 	check(t, err)
 	var readers []func() (*quorate.Lock, error)
@@ -115,7 +110,7 @@ func testManyWaits(t *testing.T, client *quorate.Client) {
 }
 
 func testEndedWait(t *testing.T, client *quorate.Client) {
-	ctx, session := within(t, 20*time.Second), openSession(t, client)
+	ctx, session := patiently(t), openSession(t, client)
 	_, err := openSession(t, client).Lock(ctx, "/ended")
 	check(t, err)
 	for _, limit := range []time.Duration{0, time.Millisecond, 5 * time.Millisecond, 300 * time.Millisecond} {
@@ -126,14 +121,14 @@ func testEndedWait(t *testing.T, client *quorate.Client) {
 	awaitContenders(t, client, "/ended", 1)
 	reader := contend(ctx, session.SharedLock, "/ended")
 	awaitContenders(t, client, "/ended", 2)
-	check(t, session.Close())
+	check(t, session.ClosePatiently())
 	if _, err = reader(); !errors.Is(err, quorate.ErrClosed) {
 		t.Error(err)
 	}
 }
 
 func testRefusedLock(t *testing.T, client *quorate.Client) {
-	ctx, session := within(t, 20*time.Second), openSession(t, client)
+	ctx, session := patiently(t), openSession(t, client)
 	_, err := client.Create(ctx, "/denied", nil, quorate.WithACL(quorate.World(quorate.PermRead)))
 	check(t, err)
 	for path, reason := range map[string]quorate.Reason{
@@ -146,7 +141,7 @@ func testRefusedLock(t *testing.T, client *quorate.Client) {
 }
 
 func testFollowLeader(t *testing.T, client *quorate.Client) {
-	ctx, session := within(t, 20*time.Second), openSession(t, client)
+	ctx, session := patiently(t), openSession(t, client)
 	next, stop := iter.Pull2(client.FollowLeader(ctx, "/elected"))
 	defer stop()
 	expect := func(expected *quorate.Leader) {
@@ -177,17 +172,17 @@ func testFollowLeader(t *testing.T, client *quorate.Client) {
 func TestWaitingAndFollowingMoveToAnotherServer(t *testing.T) {
 	for name, signal := range map[string]syscall.Signal{"dies": syscall.SIGKILL, "hangs": syscall.SIGSTOP} {
 		t.Run(name, func(t *testing.T) {
-			servers, ctx := startEnsemble(t, 3), within(t, time.Minute)
+			servers, ctx := startEnsemble(t, 3, impatient), patiently(t)
 			failing, client := servers.connectToLeader(t)
 			other := slices.DeleteFunc(servers, func(s server) bool { return s == failing }).connect(t)
-			holder, err := other.OpenSession(ctx, time.Minute)
+			holder, err := other.OpenSession(ctx, quorate.LongSession)
 			check(t, err)
 			lock, err := holder.Lock(ctx, "/lock")
 			check(t, err)
 			next, stop := iter.Pull2(client.FollowLeader(ctx, "/lock"))
 			defer stop()
 			next()
-			session, err := client.OpenSession(ctx, 10*time.Second)
+			session, err := client.OpenSession(ctx, quorate.LongSession)
 			check(t, err)
 			reader := contend(ctx, session.SharedLock, "/lock")
 			awaitContenders(t, other, "/lock", 2)
@@ -195,6 +190,8 @@ func TestWaitingAndFollowingMoveToAnotherServer(t *testing.T) {
 			failing.signal(t, signal)
 			if signal == syscall.SIGSTOP {
 				defer failing.signal(t, syscall.SIGKILL)
+				// This call finds the server silent sooner than a keep-alive of the long session.
+				check(t, client.Sync(ctx))
 			}
 			check(t, lock.Unlock(ctx))
 			shared, err := reader()

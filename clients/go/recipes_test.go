@@ -35,14 +35,14 @@ func TestRecipes(t *testing.T) {
 
 func openSession(t *testing.T, client *quorate.Client) *quorate.Session {
 	t.Helper()
-	session, err := client.OpenSession(t.Context(), 5*time.Second)
+	session, err := client.OpenSession(t.Context(), quorate.LongSession)
 	check(t, err)
 	t.Cleanup(func() { session.Close() })
 	return session
 }
 
 func testLockOrder(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	var holders sync.WaitGroup
 	var tokens []uint64 // guarded by the lock
 	for range 5 {
@@ -68,12 +68,10 @@ func testLockOrder(t *testing.T, client *quorate.Client) {
 }
 
 func testCancelledWait(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	lock, err := openSession(t, client).Lock(ctx, "/locks/cancel")
 	check(t, err)
-	waiting, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-	defer cancel()
-	_, err = openSession(t, client).Lock(waiting, "/locks/cancel")
+	_, err = openSession(t, client).Lock(within(t, 100*time.Millisecond), "/locks/cancel")
 	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, quorate.ErrTimeout) {
 		t.Errorf("%v", err)
 	}
@@ -85,11 +83,11 @@ func testCancelledWait(t *testing.T, client *quorate.Client) {
 }
 
 func testDeletedLock(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	lock, err := openSession(t, client).Lock(ctx, "/locks/deleted")
 	check(t, err)
 	check(t, client.Delete(ctx, lock.Path()))
-	<-lock.Context().Done()
+	receive(t, lock.Context().Done())
 	if cause := context.Cause(lock.Context()); !errors.Is(cause, quorate.ErrNoNode) {
 		t.Errorf("%v", cause)
 	}
@@ -107,15 +105,15 @@ func testClosedSession(t *testing.T, client *quorate.Client) {
 	session := openSession(t, client)
 	lock, err := session.Lock(t.Context(), "/locks/closed")
 	check(t, err)
-	check(t, session.Close())
-	<-lock.Context().Done()
+	check(t, session.ClosePatiently())
+	receive(t, lock.Context().Done())
 	if cause := context.Cause(lock.Context()); !errors.Is(cause, quorate.ErrClosed) {
 		t.Errorf("%v", cause)
 	}
 }
 
 func testElection(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	var candidates sync.WaitGroup
 	leaders := 0 // guarded by the election
 	for range 3 {
@@ -139,7 +137,7 @@ func testElection(t *testing.T, client *quorate.Client) {
 
 func testLostLeadership(t *testing.T, client *quorate.Client) {
 	session := openSession(t, client)
-	err := session.Lead(within(t, 20*time.Second), "/leaders/lost",
+	err := session.Lead(patiently(t), "/leaders/lost",
 		func(ctx context.Context, leadership quorate.Leadership) error {
 			check(t, client.Delete(t.Context(), leadership.Path()))
 			<-ctx.Done()
@@ -151,7 +149,7 @@ func testLostLeadership(t *testing.T, client *quorate.Client) {
 }
 
 func testServices(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	services := client.Services("/services")
 	search, err := services.Follow(ctx, "search")
 	check(t, err)
@@ -180,7 +178,7 @@ func testServices(t *testing.T, client *quorate.Client) {
 }
 
 func testUnreadableInstance(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	unreadable := quorate.WithACL(quorate.World(quorate.PermAll &^ quorate.PermRead))
 	existing, err := client.Create(ctx, "/hidden/search/host", nil, quorate.WithParents(), unreadable)
 	check(t, err)
@@ -193,22 +191,13 @@ func testUnreadableInstance(t *testing.T, client *quorate.Client) {
 // awaitChange returns when a condition on a copy of znodes holds.
 func awaitChange(t *testing.T, copied interface{ Changed() <-chan struct{} }, holds func() bool) {
 	t.Helper()
-	limit := time.After(20 * time.Second)
-	for {
-		changed := copied.Changed()
-		if holds() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-limit:
-			t.Fatal("the condition does not hold in time")
-		}
+	for changed := copied.Changed(); !holds(); changed = copied.Changed() {
+		receive(t, changed)
 	}
 }
 
 func testCachedValue(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	if _, err := quorate.Cache(ctx, client, "/limit", strconv.Atoi); !errors.Is(err, quorate.ErrNoNode) {
 		t.Errorf("%v", err)
 	}
@@ -233,7 +222,7 @@ func testCachedValue(t *testing.T, client *quorate.Client) {
 }
 
 func testCachedTree(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	tree, err := client.CacheTree(ctx, "/tree")
 	check(t, err)
 	defer tree.Close()
@@ -248,7 +237,7 @@ func testCachedTree(t *testing.T, client *quorate.Client) {
 }
 
 func testUpdate(t *testing.T, client *quorate.Client) {
-	ctx := within(t, 20*time.Second)
+	ctx := patiently(t)
 	increment := func(old []byte) ([]byte, error) {
 		count, _ := strconv.Atoi(string(old))
 		return []byte(strconv.Itoa(count + 1)), nil
@@ -285,7 +274,7 @@ func testSessionStates(t *testing.T, client *quorate.Client) {
 	var states []quorate.SessionState
 	for state := range session.States(t.Context()) {
 		states = append(states, state)
-		check(t, session.Close())
+		check(t, session.ClosePatiently())
 	}
 	if !slices.Equal(states, []quorate.SessionState{quorate.StateConnected, quorate.StateLost}) {
 		t.Errorf("%v", states)

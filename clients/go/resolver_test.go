@@ -4,6 +4,7 @@ package quorate_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -41,7 +42,7 @@ func (i *instance) Check(ctx context.Context, _ *health.HealthCheckRequest) (*he
 }
 
 func startInstance(t *testing.T, client *quorate.Client) *instance {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", reservePorts(t, 1)))
 	check(t, err)
 	i, address := &instance{server: grpc.NewServer()}, listener.Addr().String()
 	health.RegisterHealthServer(i.server, i)
@@ -61,7 +62,7 @@ func openChannel(t *testing.T, client *quorate.Client, target string, options ..
 }
 
 func callOn(channel *grpc.ClientConn) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), quorate.WaitMax)
 	defer cancel()
 	_, err := health.NewHealthClient(channel).Check(ctx, &health.HealthCheckRequest{})
 	return err
@@ -74,11 +75,11 @@ func expectUnavailable(t *testing.T, channel *grpc.ClientConn, text string) {
 	}
 }
 
-func TestResolverFailsNoCall(t *testing.T) {
+func TestStrictResolverFailsNoCall(t *testing.T) {
 	t.Parallel()
-	servers := startEnsemble(t, 3)
+	servers := startEnsemble(t, 3, patient)
 	owner := servers.connect(t)
-	owner.SetSessionTimeout(2 * time.Second)
+	owner.SetSessionTimeout(strictly(t, 2*time.Second, quorate.LongSession))
 	instances := []*instance{startInstance(t, owner), startInstance(t, owner), startInstance(t, owner)}
 	channel := openChannel(t, servers.connect(t), searchTarget)
 	var caller sync.WaitGroup
@@ -113,6 +114,7 @@ func TestResolverFailsNoCall(t *testing.T) {
 	check(t, callOn(idle))
 	servers[0].signal(t, syscall.SIGKILL)
 	servers[1].signal(t, syscall.SIGKILL)
+	// In a strict run, the outage outlasts the sessions of the instances.
 	for killedAt := time.Now(); time.Since(killedAt) < 2500*time.Millisecond; {
 		allGetCalls()
 	}

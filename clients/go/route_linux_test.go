@@ -11,7 +11,11 @@ import (
 // Linux drops the packets of new connections to a listener whose backlog is full.
 func TestNameWhoseFirstIPAddressDropsPackets(t *testing.T) {
 	server := &fakeServer{get: echoPath}
-	server.start(t)
+	working, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server.serve(t, working)
 	_, port, _ := net.SplitHostPort(server.address)
 	number, _ := strconv.Atoi(port)
 	listener, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
@@ -31,7 +35,7 @@ func TestNameWhoseFirstIPAddressDropsPackets(t *testing.T) {
 	}
 	defer filler.Close()
 
-	client := connect(t, Config{Addresses: []string{testHost + ":" + port}})
+	client := connect(t, Config{Addresses: []string{testHost + ":" + port}, Timeout: WaitMax})
 	client.pool.dialer.network.lookUp = func(context.Context, string) ([]string, error) {
 		return []string{"127.0.0.2", "127.0.0.1"}, nil
 	}

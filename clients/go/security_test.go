@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -27,7 +28,7 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	s := startSecureServer(t)
 	mint := []string{"token", "mint", "--key", "local.key", "--subject"}
 	operator := s.run(t, append(mint, "olga", "--scope", "super,cluster:admin,cluster:read")...)
-	ctx, tls := within(t, 30*time.Second), &quorate.TLS{CA: filepath.Join(s.dir, "cert.pem")}
+	ctx, tls := patiently(t), &quorate.TLS{CA: filepath.Join(s.dir, "cert.pem")}
 	t.Setenv("QUORATE_TOKEN", operator)
 	s.run(t, "--server", s.address, "--ca", "cert.pem", "tenant", "create", "shop")
 	// With these roles, the token is larger than a frame of HTTP/2.
@@ -59,7 +60,10 @@ func TestTenantWithTLSAndTokens(t *testing.T) {
 	if _, err = s.connect(t, quorate.Config{TLS: tls}).Get(ctx, "/"); !errors.Is(err, quorate.ErrAuthFailed) {
 		t.Errorf("without a token: %v", err)
 	}
-	_, err = s.connect(t, quorate.Config{FailFast: true}).Get(ctx, "/")
+	waitUntil(t, func() bool {
+		_, err = s.connect(t, quorate.Config{FailFast: true}).Get(ctx, "/")
+		return !strings.Contains(fmt.Sprint(err), "no reply within")
+	})
 	if !errors.Is(err, quorate.ErrUnreachable) || !strings.Contains(err.Error(), "TLS.CA") {
 		t.Errorf("without the CA certificate: %v", err)
 	}
@@ -97,7 +101,7 @@ func TestKeysInPKCS1AndSEC1PassATerminatorWithTLS12(t *testing.T) {
 			check(t, exec.Command("openssl", strings.Fields(command)...).Run())
 		}
 		own := &quorate.TLS{CA: "cert.pem", Certificate: "own.pem", Key: "own.key"}
-		check(t, terminator.connect(t, quorate.Config{TLS: own, Token: token}).Sync(within(t, 30*time.Second)))
+		check(t, terminator.connect(t, quorate.Config{TLS: own, Token: token}).Sync(patiently(t)))
 	}
 }
 
@@ -142,7 +146,7 @@ func (s *secureServer) connect(t *testing.T, config quorate.Config) *quorate.Cli
 	client, err := quorate.NewWithConfig(config)
 	check(t, err)
 	t.Cleanup(func() { client.Close() })
-	return client
+	return client.Patient()
 }
 
 // writeCertificate writes a self-signed certificate for 127.0.0.1 and its key.

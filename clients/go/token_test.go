@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
 	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
@@ -61,47 +59,49 @@ func TestTokenFileCanHaveByteOrderMark(t *testing.T) {
 
 // A session stays alive while a call waits for a token that replaces a rejected one.
 func TestSessionOutlivesWaitForToken(t *testing.T) {
-	server := &fakeServer{get: func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		return nil, serverError(codes.Unauthenticated, ErrAuthFailed, nil)
-	}}
-	server.start(t)
-	var calls atomic.Int32
-	waiting := make(chan struct{})
-	token := func(ctx context.Context) (string, error) {
-		if calls.Add(1) > 1 {
-			close(waiting)
-			<-ctx.Done()
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{get: func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
+			return nil, rejectToken()
+		}}
+		var calls atomic.Int32
+		waiting := make(chan struct{})
+		token := func(ctx context.Context) (string, error) {
+			if calls.Add(1) > 1 {
+				close(waiting)
+				<-ctx.Done()
+			}
+			return "token", ctx.Err()
 		}
-		return "token", ctx.Err()
-	}
-	client := connect(t, Config{Addresses: []string{server.address}, TokenFunc: token})
-	session := openTestSession(t, client)
-	go client.Get(t.Context(), "/a")
-	<-waiting
-	time.Sleep(session.Timeout() + 200*time.Millisecond)
-	if err := session.Context().Err(); err != nil || server.keepAlives.Load() < 3 {
-		t.Errorf("%v after %d keep-alives", err, server.keepAlives.Load())
-	}
+		client := connectTo(t, Config{TokenFunc: token}, server)
+		session := openTestSession(t, client)
+		go client.Get(t.Context(), "/a")
+		<-waiting
+		time.Sleep(session.Timeout() + 200*time.Millisecond)
+		if err := session.Context().Err(); err != nil || server.keepAlives.Load() < 3 {
+			t.Errorf("%v after %d keep-alives", err, server.keepAlives.Load())
+		}
+	})
 }
 
 func TestCallIsCancelledDuringWaitForToken(t *testing.T) {
-	server := &fakeServer{get: func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
-		return nil, serverError(codes.Unauthenticated, ErrAuthFailed, nil)
-	}}
-	server.start(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	calls := 0
-	token := func(running context.Context) (string, error) {
-		if calls++; calls > 1 {
-			cancel()
-			<-running.Done()
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{get: func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
+			return nil, rejectToken()
+		}}
+		ctx, cancel := context.WithCancel(t.Context())
+		calls := 0
+		token := func(running context.Context) (string, error) {
+			if calls++; calls > 1 {
+				cancel()
+				<-running.Done()
+			}
+			return "token", running.Err()
 		}
-		return "token", running.Err()
-	}
-	_, err := connect(t, Config{Addresses: []string{server.address}, TokenFunc: token}).Get(ctx, "/a")
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
-	}
+		_, err := connectTo(t, Config{TokenFunc: token}, server).Get(ctx, "/a")
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 func TestLastTokenStaysWhileItsFileIsEmptyOrMissing(t *testing.T) {

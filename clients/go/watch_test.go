@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -192,152 +191,158 @@ func TestWatchEndsWithPermanentErrors(t *testing.T) {
 }
 
 func TestWatchContinuesOnTheNextStream(t *testing.T) {
-	streams := 0
-	server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
-		request, err := stream.Recv()
-		if err != nil {
-			return err
+	synctest.Test(t, func(t *testing.T) {
+		streams := 0
+		server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
+			request, err := stream.Recv()
+			if err != nil {
+				return err
+			}
+			streams++
+			zxid := max(request.GetCreate().GetStartZxid(), 3)
+			// Each stream ends after one event.
+			return stream.Send(&quoratepb.WatchResponse{Header: header(zxid),
+				Items: items{created(zxid), changes(zxid+1, 0)}})
+		}}
+		next := uint64(4)
+		for event, err := range connectTo(t, Config{}, server).Watch(t.Context(), "/a") {
+			if err != nil || event.Zxid != next {
+				t.Fatalf("%v, %v", event, err)
+			}
+			if next++; next == 7 {
+				break
+			}
 		}
-		streams++
-		zxid := max(request.GetCreate().GetStartZxid(), 3)
-		// Each stream ends after one event.
-		return stream.Send(&quoratepb.WatchResponse{Header: header(zxid),
-			Items: items{created(zxid), changes(zxid+1, 0)}})
-	}}
-	server.start(t)
-	next := uint64(4)
-	for event, err := range connect(t, Config{Addresses: []string{server.address}}).Watch(t.Context(), "/a") {
-		if err != nil || event.Zxid != next {
-			t.Fatalf("%v, %v", event, err)
+		if streams != 3 {
+			t.Errorf("%d streams", streams)
 		}
-		if next++; next == 7 {
-			break
-		}
-	}
-	if streams != 3 {
-		t.Errorf("%d streams", streams)
-	}
+	})
 }
 
 func TestWatchEndsWithTheClient(t *testing.T) {
-	server := &fakeServer{watch: sendAndWait(created(3), changes(4, 0))}
-	server.start(t)
-	client := connect(t, Config{Addresses: []string{server.address}})
-	var last error
-	for _, last = range client.Watch(t.Context(), "/a") {
-		client.Close()
-	}
-	if !errors.Is(last, ErrClosed) {
-		t.Errorf("%v", last)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{watch: sendAndWait(created(3), changes(4, 0))}
+		client := connectTo(t, Config{}, server)
+		var last error
+		for _, last = range client.Watch(t.Context(), "/a") {
+			client.Close()
+		}
+		if !errors.Is(last, ErrClosed) {
+			t.Errorf("%v", last)
+		}
+	})
 }
 
 // The end of a watch has no effect on the sessions and watches that use the same connection.
 func TestCancelledWatchKeepsTheConnection(t *testing.T) {
-	server := &fakeServer{watch: sendAndWait(created(3), changes(4, 0))}
-	server.start(t)
-	client := connect(t, Config{Addresses: []string{server.address}})
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var last error
-	for _, last = range client.Watch(ctx, "/a") {
-		cancel()
-	}
-	if !errors.Is(last, context.Canceled) || client.ServerInUse() != server.address {
-		t.Errorf("%v, then the client uses %q", last, client.ServerInUse())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{watch: sendAndWait(created(3), changes(4, 0))}
+		client := connectTo(t, Config{}, server)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var last error
+		for _, last = range client.Watch(ctx, "/a") {
+			cancel()
+		}
+		if !errors.Is(last, context.Canceled) || client.ServerInUse() == "" {
+			t.Errorf("%v, then the client uses %q", last, client.ServerInUse())
+		}
+	})
 }
 
 // A watch whose token has expired continues on the same connection.
 func TestExpiredTokenKeepsTheConnection(t *testing.T) {
-	var connections []string
-	server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
-		caller, _ := peer.FromContext(stream.Context())
-		connections = append(connections, caller.Addr.String())
-		if len(connections) == 1 {
-			return serverError(codes.Unauthenticated, ErrAuthFailed, map[string]string{"name": "TOKEN_EXPIRED"})
+	synctest.Test(t, func(t *testing.T) {
+		var client *Client
+		var connections []any
+		server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
+			connections = append(connections, client.Connection())
+			if len(connections) == 1 {
+				return rejectToken()
+			}
+			return stream.Send(&quoratepb.WatchResponse{Header: header(3), Items: items{created(3), changes(4, 0)}})
+		}}
+		tokens := 0
+		client = connectTo(t, Config{TokenFunc: func(context.Context) (string, error) {
+			tokens++
+			return strconv.Itoa(tokens), nil
+		}}, server)
+		for _, err := range client.Watch(t.Context(), "/a") {
+			if err != nil {
+				t.Error(err)
+			}
+			break
 		}
-		return stream.Send(&quoratepb.WatchResponse{Header: header(3), Items: items{created(3), changes(4, 0)}})
-	}}
-	server.start(t)
-	tokens := 0
-	client := connect(t, Config{Addresses: []string{server.address}, TokenFunc: func(context.Context) (string, error) {
-		tokens++
-		return strconv.Itoa(tokens), nil
-	}})
-	for _, err := range client.Watch(t.Context(), "/a") {
-		if err != nil {
-			t.Error(err)
+		if len(connections) != 2 || connections[0] != connections[1] {
+			t.Errorf("%v", connections)
 		}
-		break
-	}
-	if len(connections) != 2 || connections[0] != connections[1] {
-		t.Errorf("%v", connections)
-	}
+	})
 }
 
 // If the server rejects the next token, too, the watch or tree ends, although the function always returns another one.
 func TestRejectedTokensEndStreams(t *testing.T) {
-	rejected := serverError(codes.Unauthenticated, ErrAuthFailed, nil)
-	streams := 0
-	reject := func() error { streams++; return rejected }
-	server := &fakeServer{
-		watch: func(quoratepb.WatchService_WatchServer) error { return reject() },
-		tree:  func(quoratepb.ZnodeService_StreamTreeServer) error { return reject() },
-	}
-	server.start(t)
-	tokens := 0
-	client := connect(t, Config{Addresses: []string{server.address}, TokenFunc: func(context.Context) (string, error) {
-		tokens++
-		return strconv.Itoa(tokens), nil
-	}})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	for _, err := range client.Watch(ctx, "/a") {
-		if !errors.Is(err, ErrAuthFailed) || streams != 2 {
-			t.Errorf("watch: %v after %d streams", err, streams)
+	synctest.Test(t, func(t *testing.T) {
+		streams := 0
+		reject := func() error { streams++; return rejectToken() }
+		server := &fakeServer{
+			watch: func(quoratepb.WatchService_WatchServer) error { return reject() },
+			tree:  func(quoratepb.ZnodeService_StreamTreeServer) error { return reject() },
 		}
-	}
-	streams = 0
-	for _, err := range client.Tree(ctx, "/a") {
-		if !errors.Is(err, ErrAuthFailed) || streams != 2 {
-			t.Errorf("tree: %v after %d streams", err, streams)
+		tokens := 0
+		client := connectTo(t, Config{TokenFunc: func(context.Context) (string, error) {
+			tokens++
+			return strconv.Itoa(tokens), nil
+		}}, server)
+		ctx, cancel := context.WithTimeout(t.Context(), WaitMax)
+		defer cancel()
+		for _, err := range client.Watch(ctx, "/a") {
+			if !errors.Is(err, ErrAuthFailed) || streams != 2 {
+				t.Errorf("watch: %v after %d streams", err, streams)
+			}
 		}
-	}
+		streams = 0
+		for _, err := range client.Tree(ctx, "/a") {
+			if !errors.Is(err, ErrAuthFailed) || streams != 2 {
+				t.Errorf("tree: %v after %d streams", err, streams)
+			}
+		}
+	})
 }
 
 // Servers of the first release reject a newer token as an unknown request.
 func TestStreamContinuesAfterRejectedRenewal(t *testing.T) {
-	server := &fakeServer{}
-	server.start(t)
-	stream, err := connect(t, Config{Addresses: []string{server.address}}).openStream(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stream.close()
-	rejected := serverError(codes.InvalidArgument, ErrBadArguments, nil)
-	if err := stream.failure(rejected); err.Reason != ErrBadArguments {
-		t.Errorf("%v", err)
-	}
-	stream.hasRenewed.Store(true)
-	if err := stream.failure(rejected); err.tokenRejection == nil || !err.Retryable() {
-		t.Errorf("%v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{}
+		stream, err := connectTo(t, Config{}, server).openStream(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stream.close()
+		rejected := serverError(codes.InvalidArgument, ErrBadArguments, nil)
+		if err := stream.failure(rejected); err.Reason != ErrBadArguments {
+			t.Errorf("%v", err)
+		}
+		stream.hasRenewed.Store(true)
+		if err := stream.failure(rejected); err.tokenRejection == nil || !err.Retryable() {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 func TestClosedCacheReportsItsEnd(t *testing.T) {
-	server := &fakeServer{watch: sendAndWait(created(3), synced(3))}
-	server.start(t)
-	tree, err := connect(t, Config{Addresses: []string{server.address}}).CacheTree(t.Context(), "/a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed := tree.Changed()
-	tree.Close()
-	<-closed
-	if !errors.Is(tree.Err(), ErrClosed) {
-		t.Errorf("%v", tree.Err())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{watch: sendAndWait(created(3), synced(3))}
+		tree, err := connectTo(t, Config{}, server).CacheTree(t.Context(), "/a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		closed := tree.Changed()
+		tree.Close()
+		<-closed
+		if !errors.Is(tree.Err(), ErrClosed) {
+			t.Errorf("%v", tree.Err())
+		}
+	})
 }
 
 // A reader takes the channel, and then reads the cached value. If onChange has not replaced the value yet, the channel

@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 		fmt.Println("skipped:", err)
 		return
 	}
+	patience = 2 * time.Minute
 	m.Run()
 }
 
@@ -46,29 +47,26 @@ func TestKilledTestLeavesNoServer(t *testing.T) {
 	check(t, err)
 	output, err := command.StdoutPipe()
 	check(t, err)
+	// The server inherits this pipe, so its end shows that of the server. Ports could go to another test.
+	running, inherited, err := os.Pipe()
+	check(t, err)
+	defer running.Close()
+	command.ExtraFiles = []*os.File{inherited}
 	check(t, command.Start())
+	inherited.Close()
 	var addresses [3]string
 	_, err = fmt.Fscanln(output, &addresses[0], &addresses[1], &addresses[2])
 	check(t, err)
-	listening := func() (count int) {
-		for _, address := range addresses {
-			if socket, err := net.Dial("tcp", address); err == nil {
-				socket.Close()
-				count++
-			}
-		}
-		return count
-	}
-	if listening() != 3 {
-		t.Errorf("not ready: %v", addresses)
+	for _, address := range addresses {
+		socket, err := net.Dial("tcp", address)
+		check(t, err)
+		socket.Close()
 	}
 	check(t, command.Process.Kill())
 	command.Wait()
-	for killedAt := time.Now(); listening() > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Since(killedAt) > patience {
-			t.Fatal("the server still runs")
-		}
-	}
+	check(t, running.SetReadDeadline(time.Now().Add(patience)))
+	_, err = io.ReadAll(running)
+	check(t, err)
 }
 
 func TestFailedStartSaysWhy(t *testing.T) {
