@@ -1,6 +1,9 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.withAcl;
+import static io.github.quorate.client.Ports.freeAddress;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
 import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -9,7 +12,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.parallel.ExecutionMode.CONCURRENT;
 
 import io.github.quorate.client.testing.QuorateServer;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
@@ -17,14 +19,12 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-@Timeout(60)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class CandidateIT {
   private static final String PATH = "/leaders/cron";
@@ -100,7 +100,7 @@ class CandidateIT {
   @Execution(CONCURRENT)
   void standsAgainAfterItHasLostItsPlace(boolean hasData) throws Exception {
     QuorateClient client = quorate.client();
-    Lock other = client.openSession(Duration.ofSeconds(30)).lock(PATH);
+    Lock other = client.openSession(LONG).lock(PATH);
     Candidate candidate = client.candidate(PATH);
     var running = start(hasData ? candidate.data("x") : candidate, this::leadUntilInterrupted);
     client.endSession(client.get(awaitPlace(other)).stat().ephemeralOwner());
@@ -125,14 +125,15 @@ class CandidateIT {
   @Test
   @Execution(CONCURRENT)
   void outlastsAnOutageAtTheStartAndLeadsUntilItsWorkReturns() throws Exception {
-    try (var late = new LateServer();
-        var client = QuorateClient.builder().addresses(late.address).failFast().build()) {
+    String address = freeAddress();
+    try (var late = new QuorateServer("--grpc", address);
+        var client = patientClient().addresses(address).failFast().build()) {
       var running =
           start(
               client.candidate(PATH),
               lock -> {
                 leadUntilInterrupted(lock);
-                assertTrue(late.server.client().leader(PATH).isPresent());
+                assertTrue(late.client().leader(PATH).isPresent());
               });
       assertEquals(Reason.UNREACHABLE, reasons.take().orElseThrow().reason());
       late.start();

@@ -12,6 +12,8 @@ import static io.github.quorate.client.Options.withData;
 import static io.github.quorate.client.Options.withDescendants;
 import static io.github.quorate.client.Options.withParents;
 import static io.github.quorate.client.Options.withStat;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
 import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -37,12 +39,10 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
-@Timeout(30)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class ClientIT {
   @RegisterExtension static final QuorateServer server = new QuorateServer();
@@ -59,8 +59,8 @@ class ClientIT {
             file.toString(),
             "QUORATE_TOKEN_FILE",
             "missing");
-    try (var owner = QuorateClient.builder().fromEnv(variables).build();
-        var same = QuorateClient.builder().fromEnv(variables).password("me", "a:\u00e4 ").build()) {
+    try (var owner = patientClient().fromEnv(variables).build();
+        var same = patientClient().fromEnv(variables).password("me", "a:\u00e4 ").build()) {
       owner.create("/mine", "x", withAcl(Acl.creatorOnly()));
       assertEquals("x", same.get("/mine").text());
       assertThrows(NoAuthException.class, () -> client.get("/mine"));
@@ -69,7 +69,7 @@ class ClientIT {
 
   @Test
   void ephemeralsAreListedByPrefix() {
-    try (Session session = client.openSession(Duration.ofSeconds(10))) {
+    try (Session session = client.openSession(LONG)) {
       session.create("/own-a", "", mode(CreateMode.EPHEMERAL));
       session.create("/own-b", "", mode(CreateMode.EPHEMERAL));
       assertEquals(List.of("/own-b"), session.ephemerals("/own-b"));
@@ -211,7 +211,7 @@ class ClientIT {
 
   @Test
   void ephemeralZnodesEndWithTheirSession() {
-    try (Session session = client.openSession(Duration.ofSeconds(5))) {
+    try (Session session = client.openSession(LONG)) {
       session.create("/mine", "", mode(CreateMode.EPHEMERAL));
       assertEquals(List.of("/mine"), session.ephemerals());
       assertEquals(session.id(), client.get("/mine").stat().ephemeralOwner());
@@ -222,8 +222,8 @@ class ClientIT {
 
   @Test
   void lockHasOneHolderAtATime() throws InterruptedException {
-    try (Session first = client.openSession(Duration.ofSeconds(5));
-        Session second = client.openSession(Duration.ofSeconds(5))) {
+    try (Session first = client.openSession(LONG);
+        Session second = client.openSession(LONG)) {
       Lock lock = first.lock("/locks/a");
       assertTrue(lock.isHeld());
       var timeout =
@@ -247,18 +247,18 @@ class ClientIT {
 
   @Test
   void holderLearnsThatItsLockIsLost() throws Exception {
-    try (Session session = client.openSession(Duration.ofSeconds(5))) {
+    try (Session session = client.openSession(LONG)) {
       Lock lock = session.lock("/locks/b");
       CompletableFuture<QuorateException> lost = lock.lost();
       client.delete(lock.path());
-      assertEquals(Reason.NO_NODE, lost.get(5, TimeUnit.SECONDS).reason());
+      assertEquals(Reason.NO_NODE, lost.get().reason());
       assertThrows(NoNodeException.class, lock::close);
     }
   }
 
   @Test
   void leaderIsInterruptedWhenItsLeadershipIsLost() {
-    try (Session session = client.openSession(Duration.ofSeconds(5))) {
+    try (Session session = client.openSession(LONG)) {
       List<Long> tokens = new ArrayList<>();
       session.lead("/leaders/a", leadership -> tokens.add(leadership.token()));
       assertEquals(1, tokens.size());
@@ -270,8 +270,7 @@ class ClientIT {
                       "/leaders/a",
                       leadership -> {
                         client.delete(leadership.path());
-                        Thread.sleep(10_000);
-                        throw new AssertionError("the leader was not interrupted");
+                        Thread.sleep(Long.MAX_VALUE);
                       }));
       assertEquals(Reason.NO_NODE, failure.reason());
       assertFalse(Thread.interrupted());
@@ -352,11 +351,7 @@ class ClientIT {
   @Test
   void serverWithoutTlsIsRecognized() {
     try (var encrypted =
-        QuorateClient.builder()
-            .addresses("https://" + server.grpcAddress())
-            .connectTimeout(Duration.ofSeconds(10))
-            .failFast()
-            .build()) {
+        patientClient().addresses("https://" + server.grpcAddress()).failFast().build()) {
       String message = assertThrows(QuorateException.class, () -> encrypted.get("/")).getMessage();
       assertTrue(message.contains("without https://"), message);
     }

@@ -1,5 +1,7 @@
 package io.github.quorate.client;
 
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -24,16 +26,13 @@ import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Writes whose first attempt is in doubt, and whose second attempt is refused. */
-@Timeout(30)
 class DoubtTest {
   /** Refuses the second attempt at the first creation, and all transactions. It has no znodes. */
   private static final class Server extends FakeServer {
@@ -48,8 +47,7 @@ class DoubtTest {
     }
 
     QuorateClient connect() {
-      var builder = QuorateClient.builder().addresses(address().toString());
-      return builder.connectTimeout(Duration.ofSeconds(10)).build();
+      return patientClient().addresses(address().toString()).build();
     }
 
     @Override
@@ -118,7 +116,7 @@ class DoubtTest {
   void contenderSearchesBeforeItRepeatsACreationInDoubt() throws IOException {
     try (var server = new Server(Reason.NO_PARENT);
         var client = server.connect();
-        Session session = client.openSession(Duration.ofSeconds(20))) {
+        Session session = client.openSession(LONG)) {
       new Contender(session, "/lock").join(Limits.until(new CompletableFuture<>()));
       assertEquals(1, server.searches.get());
     }

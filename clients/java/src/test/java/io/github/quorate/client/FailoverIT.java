@@ -2,6 +2,9 @@ package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.initial;
 import static io.github.quorate.client.Options.withData;
+import static io.github.quorate.client.Ports.freeAddress;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -13,16 +16,13 @@ import io.github.quorate.client.internal.Settings;
 import io.github.quorate.client.internal.StartRules;
 import io.github.quorate.client.testing.QuorateServer;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 
-@Timeout(60)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class FailoverIT {
   private static final int WRITES = 150;
@@ -31,10 +31,10 @@ class FailoverIT {
   void lossOfTheLeaderFailsNoCallAndLosesNoEvent() throws IOException, InterruptedException {
     try (var ensemble = TestEnsemble.start(3);
         var client = ensemble.connect();
-        Session session = client.openSession(Duration.ofSeconds(6));
+        Session session = client.openSession(LONG);
         Lock lock = session.lock("/locks/a")) {
       client.create("/number", "0");
-      List<String> seen = new ArrayList<>();
+      List<String> seen = new CopyOnWriteArrayList<>();
       CompletableFuture<Void> following;
       try (Watch watch = client.watch("/number", initial(), withData())) {
         following = watch.listen(task -> new Thread(task).start(), event -> record(seen, event));
@@ -45,9 +45,7 @@ class FailoverIT {
           String next = Integer.toString(i);
           session.transaction(t -> t.check(lock).set("/number", next));
         }
-        while (sizeOf(seen) <= WRITES) {
-          Thread.sleep(10);
-        }
+        until(() -> seen.size() > WRITES);
       }
       following.join();
       List<String> expected = IntStream.rangeClosed(0, WRITES).mapToObj(Integer::toString).toList();
@@ -58,21 +56,13 @@ class FailoverIT {
 
   private static void record(List<String> seen, Event event) {
     if (event.stat() != null) {
-      synchronized (seen) {
-        seen.add(event.text());
-      }
-    }
-  }
-
-  private static int sizeOf(List<String> seen) {
-    synchronized (seen) {
-      return seen.size();
+      seen.add(event.text());
     }
   }
 
   @Test
   void firstReadSucceedsAfterTheServerHasLostItsData() throws IOException, InterruptedException {
-    try (var before = new QuorateServer().start();
+    try (var before = new QuorateServer("--grpc", freeAddress()).start();
         var after = new QuorateServer().start()) {
       var servers =
           List.of(
@@ -84,8 +74,8 @@ class FailoverIT {
               Tls.systemTrust()::read,
               /* serverName= */ null,
               new Credentials(null, null),
-              Duration.ofSeconds(20),
-              Duration.ofSeconds(30),
+              LONG,
+              LONG,
               /* failFast= */ false,
               Network.ofSystem(),
               ChannelTimes.DEFAULT,

@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.withParents;
+import static io.github.quorate.client.Ports.freeAddress;
 import static io.github.quorate.client.Waiting.until;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -36,11 +37,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.parallel.Execution;
 
-@Timeout(90)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class GrpcResolverIT {
   private static final MethodDescriptor.Marshaller<StringValue> TEXT =
@@ -176,8 +175,9 @@ class GrpcResolverIT {
   @Test
   @Execution(CONCURRENT)
   void unreachableQuorateFailsCallsOnlyWithoutAList() throws Exception {
-    try (var late = new LateServer();
-        var client = QuorateClient.connect(late.address)) {
+    String address = freeAddress();
+    try (var late = new QuorateServer("--grpc", address);
+        var client = QuorateClient.connect(address)) {
       client.registerGrpcResolver("late", Map.of());
       open("late:///s");
       assertTrue(outcome().contains("Quorate unreachable"), this::outcome);
@@ -185,7 +185,7 @@ class GrpcResolverIT {
       until(() -> outcome().contains("no instances"));
       client.create("/s/a", serve("a"), withParents());
       until(() -> outcome().equals("a"));
-      late.server.close();
+      late.close();
       channel.enterIdle();
       assertEquals("a", call());
     }

@@ -1,6 +1,9 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.orCreate;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
+import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -25,13 +28,10 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.function.Executable;
 
 /** What the client gets from LockService. */
-@Timeout(60)
 class LocksIT {
-  private static final Duration TIMEOUT = Duration.ofSeconds(30);
   private static final ExecutorService THREADS = Executors.newCachedThreadPool();
 
   private static TestEnsemble ensemble;
@@ -41,8 +41,8 @@ class LocksIT {
   @BeforeAll
   static void start() throws IOException {
     ensemble = TestEnsemble.start(3);
-    client = QuorateClient.connect(ensemble.addresses()[0]);
-    session = client.openSession(TIMEOUT);
+    client = patientClient().addresses(ensemble.addresses()[0]).build();
+    session = client.openSession(LONG);
   }
 
   @AfterAll
@@ -54,10 +54,8 @@ class LocksIT {
     }
   }
 
-  private static void awaitContenders(String path, int count) throws InterruptedException {
-    while (client.children(path).size() != count) {
-      Thread.sleep(10);
-    }
+  private static void awaitContenders(String path, int count) {
+    until(() -> client.children(path).size() == count);
   }
 
   private static QuorateException assertFails(Reason reason, Executable call) {
@@ -74,8 +72,8 @@ class LocksIT {
             Tls.systemTrust()::read,
             /* serverName= */ null,
             new Credentials(null, null),
-            TIMEOUT,
-            TIMEOUT,
+            LONG,
+            LONG,
             /* failFast= */ false,
             Network.ofSystem(),
             ChannelTimes.DEFAULT,
@@ -123,7 +121,7 @@ class LocksIT {
   @Test
   void readerThatGivesUpLeavesNoZnodeAndItsWaitEndsWithItsSession() throws Exception {
     session.lock("/busy");
-    Session waiter = client.openSession(TIMEOUT);
+    Session waiter = client.openSession(LONG);
     Future<Lock> interrupted = THREADS.submit(() -> waiter.sharedLock("/busy"));
     awaitContenders("/busy", 2);
     interrupted.cancel(true);
@@ -164,17 +162,16 @@ class LocksIT {
   void lostReplyOrHangingServerChangesNoResult() throws Exception {
     // Many addresses make the stall timeout short, and leave the time limit of calls long.
     try (var proxy = new LockProxy(ensemble.addresses()[0]);
-        var proxied = connect(Collections.nCopies(20, proxy.address()))) {
-      Session own = proxied.openSession(Duration.ofSeconds(4));
+        var proxied = connect(Collections.nCopies(300, proxy.address()))) {
+      // The wait for a hanging server grows with the timeout of the session.
+      Session own = proxied.openSession(Duration.ofSeconds(10));
       proxy.faults.add(Fault.LOST_REPLY);
       Lock lock = own.tryLock("/faults").orElseThrow();
       proxy.faults.add(Fault.LOST_REPLY);
       assertTrue(own.tryLock("/faults").isEmpty());
       proxy.faults.addAll(List.of(Fault.NONE, Fault.HANG));
       Future<Lock> reader = THREADS.submit(() -> own.sharedLock("/faults"));
-      while (!proxy.faults.isEmpty()) {
-        Thread.sleep(10);
-      }
+      until(proxy.faults::isEmpty);
       lock.close();
       reader.get();
       assertEquals(1, client.children("/faults").size());
@@ -185,8 +182,8 @@ class LocksIT {
   void readerThatMovesToAnOldServerIsToldToUpdateItAndLeavesNoZnode() throws Exception {
     session.lock("/old");
     try (var proxy = new LockProxy(ensemble.addresses()[0]);
-        var proxied = QuorateClient.connect(proxy.address())) {
-      Session own = proxied.openSession(TIMEOUT);
+        var proxied = patientClient().addresses(proxy.address()).build()) {
+      Session own = proxied.openSession(LONG);
       proxy.faults.add(Fault.NONE);
       proxy.faults.addAll(Collections.nCopies(1_000, Fault.OLD_SERVER));
       Stream.of(
@@ -206,12 +203,12 @@ class LocksIT {
       var leaders = watch.iterator();
       assertEquals(lock.token(), leaders.next().orElseThrow().token());
       var next = THREADS.submit(leaders::next);
-      Future<Lock> reader =
-          THREADS.submit(() -> moving.openSession(TIMEOUT).sharedLock("/failover"));
+      Future<Lock> reader = THREADS.submit(() -> moving.openSession(LONG).sharedLock("/failover"));
       awaitContenders("/failover", 2);
       long place = client.get("/failover").stat().pzxid();
       ensemble.kill(1);
       moving.sync();
+      // Outlasts the longest wait before the follower's next stream.
       Thread.sleep(500);
       lock.close();
       assertEquals(place, reader.get().token());

@@ -1,6 +1,7 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.orCreate;
+import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -15,11 +16,9 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-@Timeout(60)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class QuorateServerIT {
   @RegisterExtension final QuorateServer quorate = new QuorateServer();
@@ -40,10 +39,7 @@ class QuorateServerIT {
   @Test
   void sessionsOfAllPagesEnd() {
     var sessions = new SessionCalls(new Calls(quorate.client().transport()));
-    Stream.generate(() -> sessions.open(Duration.ofMinutes(1)))
-        .limit(101)
-        .toList()
-        .forEach(CompletableFuture::join);
+    Stream.generate(() -> sessions.open(LONG)).limit(101).toList().forEach(CompletableFuture::join);
     quorate.endSessions();
     assertEquals(List.of(), quorate.client().sessionIds());
     assertThrows(SessionExpiredException.class, () -> quorate.client().endSession(7));

@@ -3,6 +3,8 @@ package io.github.quorate.client;
 import static io.github.quorate.client.Options.initial;
 import static io.github.quorate.client.Options.orCreate;
 import static io.github.quorate.client.Options.withData;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
 import static io.github.quorate.client.Waiting.until;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -17,20 +19,17 @@ import java.nio.file.StandardCopyOption;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.security.Signature;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 
 /** What a client holds has to outlive its credentials and its streams. */
-@Timeout(60)
 @EnabledIfEnvironmentVariable(named = "QUORATE_BIN", matches = ".+")
 class RenewalIT {
   /** Servers accept a token for this time after its expiry. */
@@ -70,16 +69,17 @@ class RenewalIT {
     try (var server = new QuorateServer("--zookeeper=none", "--auth=" + auth).start()) {
       assertThrows(QuorateException.class, () -> server.client().get("/"));
       Path first = Files.writeString(directory.resolve("first"), mint(key, 3));
-      ClientBuilder builder = QuorateClient.builder().addresses(server.grpcAddress());
+      ClientBuilder builder = patientClient().addresses(server.grpcAddress());
       try (var client = builder.tokenFile(link).build();
-          var unrenewed = builder.tokenFile(first).build();
-          Watch watch = client.watch("/a");
-          Watch doomed = unrenewed.watch("/a")) {
+          var unrenewed = builder.tokenFile(first).build()) {
+        // The client reads the first token, and keeps it until the server rejects it.
+        client.async().exists("/").exceptionally(expired -> Optional.empty()).join();
         Files.move(next, link, StandardCopyOption.ATOMIC_MOVE);
-        Session session = client.openSession(Duration.ofSeconds(6));
+        Watch watch = client.watch("/a");
+        Session session = client.openSession(LONG);
         Lock lock = session.lock("/lock");
-        assertEquals(
-            Reason.AUTH_FAILED, assertThrows(QuorateException.class, doomed::next).reason());
+        var expiry = assertThrows(QuorateException.class, () -> unrenewed.watch("/a").next());
+        assertEquals(Reason.AUTH_FAILED, expiry.reason());
         session.transaction(t -> t.check(lock).create("/a", ""));
         assertEquals("/a", watch.next().orElseThrow().path());
         until(() -> session.state() != ConnectionState.SUSPENDED);
@@ -97,10 +97,10 @@ class RenewalIT {
   @Execution(CONCURRENT)
   void oldStreamsEndUnnoticed() throws Exception {
     try (var server = new QuorateServer("--watch-age-max-ms", "1000").start();
-        var reader = QuorateClient.connect(server.grpcAddress());
+        var reader = patientClient().addresses(server.grpcAddress()).build();
         Watch watch = reader.watch("/n", initial(), withData());
         Cache cache = reader.cache("/n");
-        Lock lock = server.client().openSession(Duration.ofSeconds(10)).lock("/lock")) {
+        Lock lock = server.client().openSession(LONG).lock("/lock")) {
       assertEquals(Event.Type.SYNCED, watch.next().orElseThrow().type());
       List<Object> problems = new CopyOnWriteArrayList<>();
       watch.health().onChange(stale -> stale.ifPresent(problems::add));

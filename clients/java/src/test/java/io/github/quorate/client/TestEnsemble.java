@@ -1,5 +1,6 @@
 package io.github.quorate.client;
 
+import static io.github.quorate.client.Waiting.patientClient;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.Gson;
@@ -19,7 +20,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
 
@@ -38,16 +38,20 @@ final class TestEnsemble implements AutoCloseable {
     String program = System.getenv("QUORATE_BIN");
     Assumptions.assumeTrue(program != null, "QUORATE_BIN is not set");
     Path directory = Files.createTempDirectory("quorate-java");
-    Process process =
+    int port = Ports.freePorts(10 * servers);
+    var builder =
         new ProcessBuilder(
                 program,
                 "dev-cluster",
                 "--servers=" + servers,
                 "--data-dir=" + directory,
-                "--base-port=0",
+                "--base-port=" + port,
+                "--zookeeper-port=" + (port + 3),
                 "--print-addresses=json")
-            .redirectError(ProcessBuilder.Redirect.DISCARD)
-            .start();
+            .redirectError(ProcessBuilder.Redirect.DISCARD);
+    // A busy machine must not cause elections.
+    builder.environment().put("QUORATE_SYNC_LIMIT_MS", "10000");
+    Process process = builder.start();
     var ensemble = new TestEnsemble(directory, process);
     var output = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
     var addresses = new Gson().fromJson(output.readLine(), JsonArray.class);
@@ -61,7 +65,7 @@ final class TestEnsemble implements AutoCloseable {
   }
 
   QuorateClient connect() {
-    return QuorateClient.connect(addresses());
+    return patientClient().addresses(addresses()).build();
   }
 
   /** Kills the leader without a warning. */
@@ -104,9 +108,7 @@ final class TestEnsemble implements AutoCloseable {
   @Override
   public void close() throws IOException, InterruptedException {
     process.destroy();
-    if (!process.waitFor(10, TimeUnit.SECONDS)) {
-      process.destroyForcibly();
-    }
+    process.waitFor();
     try (Stream<Path> files = Files.walk(directory)) {
       for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(file);

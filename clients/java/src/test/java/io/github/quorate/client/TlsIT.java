@@ -1,6 +1,8 @@
 package io.github.quorate.client;
 
 import static io.github.quorate.client.Options.orCreate;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.patientClient;
 import static java.nio.charset.StandardCharsets.UTF_16LE;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
@@ -28,7 +30,6 @@ import java.net.Socket;
 import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -42,13 +43,11 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests with a server that uses TLS and requires tokens. */
-@Timeout(60)
 class TlsIT {
   @TempDir private static Path directory;
   private static QuorateServer server;
@@ -103,7 +102,7 @@ class TlsIT {
   }
 
   private static ClientBuilder client(String host) {
-    return QuorateClient.builder()
+    return patientClient()
         .addresses(host + ":" + port)
         .tls(Tls.ca(directory.resolve("server.pem")));
   }
@@ -115,8 +114,8 @@ class TlsIT {
             Tls.ca(directory.resolve("server.pem"))::read,
             /* serverName= */ null,
             new Credentials(TlsIT::token, null),
-            Duration.ofSeconds(20),
-            Duration.ofSeconds(20),
+            LONG,
+            LONG,
             /* failFast= */ true,
             network,
             ChannelTimes.DEFAULT,
@@ -135,7 +134,7 @@ class TlsIT {
   void callsSessionsAndWatchesHaveTheToken() {
     try (var client = client("localhost").token(TlsIT::token).build()) {
       client.set("/a", "x", orCreate());
-      try (Session session = client.openSession(Duration.ofSeconds(5));
+      try (Session session = client.openSession(LONG);
           Lock lock = session.lock("/lock");
           Watch watch = client.watch("/a", Options.initial())) {
         assertEquals("/a", watch.next().orElseThrow().path());
@@ -160,11 +159,11 @@ class TlsIT {
                 "localhost",
                 "QUORATE_TOKEN",
                 token()));
-    try (var client = QuorateClient.builder().fromEnv(variables).build()) {
+    try (var client = patientClient().fromEnv(variables).build()) {
       assertTrue(client.exists("/").isPresent());
     }
     variables.put("QUORATE_SERVER_NAME", "other.test");
-    try (var client = QuorateClient.builder().fromEnv(variables).failFast().build()) {
+    try (var client = patientClient().fromEnv(variables).failFast().build()) {
       var failure = assertThrows(QuorateException.class, () -> client.exists("/"));
       assertTrue(failure.getMessage().contains("matching other.test"), failure.getMessage());
     }
@@ -224,11 +223,7 @@ class TlsIT {
     var any = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
     Server strict = NettyServerBuilder.forAddress(any, credentials).build().start();
     Tls trust = Tls.ca(directory.resolve("server.pem"));
-    ClientBuilder builder =
-        QuorateClient.builder()
-            .addresses("localhost:" + strict.getPort())
-            .connectTimeout(Duration.ofSeconds(20))
-            .failFast();
+    ClientBuilder builder = patientClient().addresses("localhost:" + strict.getPort()).failFast();
     var variables =
         Map.of(
             "QUORATE_SERVER",
@@ -240,11 +235,7 @@ class TlsIT {
             "QUORATE_KEY",
             directory + "/client.key");
     try (var anonymous = builder.tls(trust).build();
-        var known =
-            QuorateClient.builder()
-                .fromEnv(variables)
-                .connectTimeout(Duration.ofSeconds(20))
-                .build()) {
+        var known = patientClient().fromEnv(variables).build()) {
       assertEquals(
           Reason.UNREACHABLE,
           assertThrows(QuorateException.class, () -> anonymous.get("/")).reason());
@@ -275,12 +266,11 @@ class TlsIT {
     InetAddress host = InetAddress.getLoopbackAddress();
     try (var listener = front.getServerSocketFactory().createServerSocket(0, 1, host);
         var client =
-            QuorateClient.builder()
+            patientClient()
                 .addresses("localhost:" + listener.getLocalPort())
                 .tls(tls)
                 .token(TlsIT::token)
                 .build()) {
-      listener.setSoTimeout(20_000);
       var root = client.async().exists("/");
       try (var accepted = (SSLSocket) listener.accept();
           var onward =
@@ -311,7 +301,6 @@ class TlsIT {
 
   @Test
   void failuresSayWhatToDo() {
-    Duration limit = Duration.ofSeconds(5);
     for (List<Object> mistake :
         List.<List<Object>>of(
             List.of(client("localhost"), "requires a token"),
@@ -319,7 +308,7 @@ class TlsIT {
             List.of(client("127.0.0.1"), "No subject alternative names matching IP address"),
             List.of(client("http://localhost"), "write https://"),
             List.of(client("localhost").tls(Tls.systemTrust()), "Tls.ca"))) {
-      try (var client = ((ClientBuilder) mistake.get(0)).requestTimeout(limit).failFast().build()) {
+      try (var client = ((ClientBuilder) mistake.get(0)).failFast().build()) {
         var failure = assertThrows(QuorateException.class, () -> client.get("/"));
         String advice = (String) mistake.get(1);
         assertTrue(failure.getMessage().contains(advice), failure.getMessage());

@@ -1,14 +1,22 @@
 package io.github.quorate.client;
 
+import java.time.Duration;
 import java.util.function.BooleanSupplier;
 
-/** Waits in tests, whose time limit ends the wait. */
-final class Waiting {
+/** How tests wait: for an outcome, until the deadline in {@code junit-platform.properties}. */
+public final class Waiting {
+  /** Each timeout that is not the subject of its test. It cannot pass before the deadline. */
+  public static final Duration LONG = Duration.ofMinutes(5);
+
   private Waiting() {}
 
-  static void until(BooleanSupplier condition) throws InterruptedException {
+  public static void until(BooleanSupplier condition) {
     while (!condition.getAsBoolean()) {
-      Thread.sleep(10);
+      Blocking.sleep(Duration.ofMillis(10));
     }
+  }
+
+  static ClientBuilder patientClient() {
+    return QuorateClient.builder().connectTimeout(LONG).requestTimeout(LONG);
   }
 }

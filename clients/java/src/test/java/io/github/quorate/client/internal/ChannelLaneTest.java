@@ -1,5 +1,7 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static io.github.quorate.client.internal.GrpcFailuresTest.info;
 import static io.github.quorate.client.internal.TestCalls.create;
@@ -13,6 +15,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.Strict;
 import io.github.quorate.client.internal.FakeChannels.Stream;
 import io.github.quorate.client.internal.proto.CommonProto;
 import io.github.quorate.client.internal.proto.CommonProto.Consistency;
@@ -32,14 +35,11 @@ import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Calls on Channels, with a server whose replies the test sends. */
-@Timeout(60)
 class ChannelLaneTest {
-  private static final Duration LONG = Duration.ofMinutes(5);
 
   private final FakeChannels channels = new FakeChannels();
   private FakeServer server;
@@ -259,7 +259,8 @@ class ChannelLaneTest {
   }
 
   @Test
-  void serverThatWorksThroughAQueueIsNotLeft() throws Exception {
+  @Strict.Only
+  void strictServerThatWorksThroughAQueueIsNotLeft() throws Exception {
     use(transport(Duration.ofSeconds(2), server.address()));
     Calls patient = calls.withTimeout(LONG);
     Stream stream = answer(get(patient));
@@ -295,9 +296,7 @@ class ChannelLaneTest {
     Stream stream = channels.next();
     ChannelOperation operation = stream.next();
     server.drain();
-    while (transport.connections().forCalls().established() != null) {
-      Thread.sleep(1);
-    }
+    until(() -> transport.connections().forCalls().established() == null);
     stream.succeed(operation);
     assertEquals(FakeChannels.PATH, write.get());
     server.awaitTermination();

@@ -1,5 +1,7 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.GrpcFailuresTest.info;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -16,12 +18,9 @@ import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** The choice between Channels and unary calls, and the limits of proxies. */
-@Timeout(60)
 class ConnectionTest {
-  private static final Duration LONG = Duration.ofMinutes(5);
   private static final String UNARY = "/a";
 
   private final FakeChannels channels = FakeChannels.automatic();
@@ -43,10 +42,8 @@ class ConnectionTest {
         new Credentials(null, null), LONG, Network.ofSystem(), times, server.address());
   }
 
-  private static void awaitChannel(Transport transport) throws Exception {
-    while (!create(transport).get().equals(FakeChannels.PATH)) {
-      Thread.sleep(1);
-    }
+  private static void awaitChannel(Transport transport) {
+    until(() -> create(transport).join().equals(FakeChannels.PATH));
   }
 
   @Test

@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -17,19 +18,16 @@ import java.net.ProxySelector;
 import java.net.ServerSocket;
 import java.net.UnknownHostException;
 import java.nio.channels.SocketChannel;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** The ways to a server. All servers and proxies are on loopback. */
-@Timeout(60)
 class DialerTest {
   private static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
   private static final NameService NO_NAMES =
@@ -54,11 +52,10 @@ class DialerTest {
     server.close();
   }
 
-  /** Returns the transport of a client whose calls end before an attempt to connect does. */
   private static Transport transport(String address, Network network) {
     return FakeServer.transport(
         new Credentials(null, null),
-        Duration.ofSeconds(9),
+        LONG,
         network,
         FakeServer.PATIENT,
         Address.parse(address, false));
@@ -171,8 +168,7 @@ class DialerTest {
           throw new NoSuchMethodError("for the test");
         };
     try (var transport = transport("server.test:7181", new Network(broken, Map.of()))) {
-      QuorateException failure =
-          failure(create(new Calls(transport).withTimeout(Duration.ofHours(1))));
+      QuorateException failure = failure(create(transport));
       assertTrue(
           failure.getMessage().contains("NoSuchMethodError: for the test"), failure.getMessage());
       assertTrue(failure.getMessage().contains("grpc-api-1."), failure.getMessage());

@@ -1,5 +1,8 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Ports.freePorts;
+import static io.github.quorate.client.Waiting.LONG;
+
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.ZnodeProto.CreateRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.CreateResponse;
@@ -60,7 +63,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
       BindableService... others)
       throws IOException {
     this.script = script;
-    var address = new InetSocketAddress(host, 0);
+    var address = new InetSocketAddress(host, freePorts(1));
     NettyServerBuilder builder = NettyServerBuilder.forAddress(address).addService(this);
     List.of(others).forEach(builder::addService);
     this.server = builder.build().start();
@@ -93,7 +96,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
             () -> null,
             /* serverName= */ null,
             credentials,
-            Duration.ofSeconds(10),
+            LONG,
             requestTimeout,
             /* failFast= */ false,
             network,

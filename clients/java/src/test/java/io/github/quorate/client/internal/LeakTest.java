@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
@@ -7,7 +8,6 @@ import static io.github.quorate.client.internal.TestCalls.get;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.sun.management.UnixOperatingSystemMXBean;
 import io.github.quorate.client.Reason;
@@ -17,17 +17,16 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Resources do not grow with the number of connections or calls. */
-@Timeout(120)
 class LeakTest {
   /** With QUORATE_TEST_SCALE=20, the client connects 10,000 times. */
   private static final int SCALE =
       Integer.parseInt(System.getenv().getOrDefault("QUORATE_TEST_SCALE", "1"));
 
+  /** Later than the deadlines, so that no timer ends by itself. */
   private static final Duration LONG = Duration.ofHours(1);
 
   /** For what the JVM and gRPC create at first use. A leak in these tests is much larger. */
@@ -51,17 +50,6 @@ class LeakTest {
     return ManagementFactory.getThreadMXBean().getThreadCount();
   }
 
-  /** Resources are released in the background, so a value has some time to fall. */
-  private static void assertFalls(String name, LongSupplier value, long max)
-      throws InterruptedException {
-    long deadline = System.nanoTime() + Duration.ofSeconds(20).toNanos();
-    while (value.getAsLong() > max) {
-      assertTrue(
-          deadline - System.nanoTime() > 0, () -> name + ": " + value.getAsLong() + " > " + max);
-      Thread.sleep(100);
-    }
-  }
-
   @Test
   @Timeout(1_200)
   void reconnectionsLeakNothing() throws Exception {
@@ -74,17 +62,15 @@ class LeakTest {
       long threads = threads();
       List<WeakReference<Connection>> left = reconnect(calls, 500 * SCALE);
       // A timer or a stream would keep its connection reachable.
-      assertFalls(
-          "connections",
+      until(
           () -> {
             System.gc();
             left.removeIf(connection -> connection.get() == null);
-            return left.size();
-          },
-          0);
-      assertFalls("files", LeakTest::files, files + 10);
-      assertFalls("threads", LeakTest::threads, threads + THREADS_MAX);
-      assertFalls("heap", LeakTest::heap, heap + HEAP_GROWTH_MAX);
+            return left.isEmpty();
+          });
+      until(() -> files() <= files + 10);
+      until(() -> threads() <= threads + THREADS_MAX);
+      until(() -> heap() <= heap + HEAP_GROWTH_MAX);
     }
   }
 
@@ -120,8 +106,8 @@ class LeakTest {
       }
       assertSame(connection, transport.connections().forCalls().established());
       assertEquals(2, channels.opened.get());
-      assertFalls("threads", LeakTest::threads, threads + THREADS_MAX);
-      assertFalls("heap", LeakTest::heap, heap + HEAP_GROWTH_MAX);
+      until(() -> threads() <= threads + THREADS_MAX);
+      until(() -> heap() <= heap + HEAP_GROWTH_MAX);
     }
   }
 
@@ -140,7 +126,7 @@ class LeakTest {
         var late = create(calls.withTimeout(Duration.ofMillis(5)), 200_000);
         assertEquals(Reason.TIMEOUT, failure(late).reason());
       }
-      assertFalls("heap", LeakTest::heap, heap + HEAP_GROWTH_MAX);
+      until(() -> heap() <= heap + HEAP_GROWTH_MAX);
       // Flow control has stopped the client, so the connection buffers no further writes.
       var held = create(calls.withTimeout(Duration.ofMillis(200)));
       assertFalse(failure(held).maybeApplied());

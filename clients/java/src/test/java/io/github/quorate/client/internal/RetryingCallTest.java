@@ -1,5 +1,8 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Ports.freeAddress;
+import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
@@ -14,6 +17,7 @@ import com.google.rpc.ErrorInfo;
 import com.google.rpc.RetryInfo;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.Strict;
 import io.github.quorate.client.internal.proto.CommonProto.RequestId;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
@@ -32,15 +36,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class RetryingCallTest {
   /** Loads the classes of the gRPC library, which can take seconds. */
   @BeforeAll
   static void warmUp() throws IOException {
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(30), server.address())) {
+        var transport = transport(LONG, server.address())) {
       create(transport).join();
     }
   }
@@ -57,7 +59,7 @@ class RetryingCallTest {
   void writeIsSentAgainWithTheSameId() throws IOException {
     try (var server =
             new FakeServer(List.of(FakeServer.failure(Status.UNAVAILABLE), FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       assertEquals("/a", create(transport).join());
       assertEquals(2, server.requests.size());
       assertEquals(
@@ -75,7 +77,7 @@ class RetryingCallTest {
             .build();
     var unknown = GrpcFailuresTest.status(Status.Code.OUT_OF_RANGE, info);
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS, reply -> reply.onError(unknown)));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       create(transport).join();
       assertEquals(1, transport.newestState().getClusterId());
       assertEquals(Reason.ZXID_UNKNOWN, failure(create(transport)).reason());
@@ -85,55 +87,63 @@ class RetryingCallTest {
   }
 
   @Test
-  void callWithoutAReplyFailsAtItsDeadline() throws IOException {
+  @Strict
+  void strictCallWithoutAReplyFailsAtItsDeadline() throws IOException {
     try (var server = new FakeServer(List.of(FakeServer.SILENCE));
         var transport = transport(Duration.ofMillis(500), server.address())) {
       long began = System.nanoTime();
       QuorateException failure = failure(create(transport));
       long elapsed = Duration.ofNanos(System.nanoTime() - began).toMillis();
       assertEquals(Reason.TIMEOUT, failure.reason());
-      assertTrue(failure.maybeApplied());
-      assertTrue(elapsed >= 400 && elapsed < 5_000, elapsed + " ms");
+      assertTrue(failure.maybeApplied() || server.requests.isEmpty());
+      assertTrue(elapsed >= 400, elapsed + " ms");
+      if (Strict.IS_ON) {
+        assertTrue(failure.maybeApplied());
+        assertTrue(elapsed < transport.settings().stallTimeout().toMillis(), elapsed + " ms");
+      }
     }
   }
 
   @Test
-  void callsEndAtTheirDeadlineWhileTheTokenFunctionBlocks() throws IOException {
+  @Strict
+  void strictCallsEndAtTheirDeadlineWhileTheTokenFunctionBlocks() throws IOException {
     var first = new CompletableFuture<String>();
     var second = new CompletableFuture<String>();
     var results = List.of(first, second).iterator();
-    // If a call waits for the function, the test fails after 20 s instead of hanging.
-    var credentials =
-        new Credentials(
-            () -> results.next().completeOnTimeout("", 20, TimeUnit.SECONDS).join(), null);
+    var credentials = new Credentials(() -> results.next().join(), null);
+    var rejection = FakeServer.failure(Status.UNAUTHENTICATED);
     try (var server =
             new FakeServer(
-                List.of(FakeServer.failure(Status.UNAUTHENTICATED), FakeServer.SUCCESS));
+                List.of(
+                    reply -> (second.isDone() ? FakeServer.SUCCESS : rejection).accept(reply)));
         var transport = transport(credentials, Duration.ofSeconds(1), server.address())) {
       QuorateException failure = failure(create(transport));
       assertEquals(Reason.TIMEOUT, failure.reason());
       assertFalse(failure.maybeApplied());
-      assertFalse(first.isDone(), "the call has waited for the first token");
-
       first.complete("first");
-      assertEquals(Reason.AUTH_FAILED, failure(create(transport)).reason());
-      assertFalse(second.isDone(), "the call has waited for a new token");
-
+      Reason reason = failure(create(transport)).reason();
       second.complete("second");
-      assertEquals("/a", create(transport).join());
-      assertEquals(2, server.requests.size());
+      assertEquals("/a", create(new Calls(transport).withTimeout(LONG)).join());
+      if (Strict.IS_ON) {
+        assertEquals(Reason.AUTH_FAILED, reason);
+        assertEquals(2, server.requests.size());
+      }
     }
   }
 
   @Test
-  void silentServerIsLeftInTime() throws IOException {
+  @Strict
+  void strictSilentServerIsLeftInTime() throws IOException {
     try (var silent = new FakeServer(List.of(FakeServer.SUCCESS, FakeServer.SILENCE));
         var other = new FakeServer(List.of(FakeServer.SUCCESS));
         var transport = transport(Duration.ofSeconds(4), silent.address(), other.address())) {
-      assertEquals("/a", create(transport).join());
-      assertEquals("/a", create(transport).join());
-      assertEquals(2, silent.requests.size());
-      assertEquals(1, other.requests.size());
+      Calls calls = Strict.IS_ON ? new Calls(transport) : new Calls(transport).withTimeout(LONG);
+      assertEquals("/a", create(calls).join());
+      assertEquals("/a", create(calls).join());
+      if (Strict.IS_ON) {
+        assertEquals(2, silent.requests.size());
+        assertEquals(1, other.requests.size());
+      }
     }
   }
 
@@ -145,8 +155,7 @@ class RetryingCallTest {
     try (var first = new FakeServer(nCopies(100, reply -> reply.onError(status)));
         var second = new FakeServer(nCopies(100, reply -> reply.onError(status)));
         var third = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport =
-            transport(Duration.ofSeconds(30), first.address(), second.address(), third.address())) {
+        var transport = transport(LONG, first.address(), second.address(), third.address())) {
       assertEquals("/a", create(transport).join());
       assertTrue(first.requests.size() > 1);
       assertEquals(1, second.requests.size());
@@ -154,7 +163,8 @@ class RetryingCallTest {
   }
 
   @Test
-  void timeBeforeTheRequestDoesNotCountAsSilenceOfTheServer() throws IOException {
+  @Strict.Only
+  void strictTimeBeforeTheRequestDoesNotCountAsSilenceOfTheServer() throws IOException {
     var credentials =
         new Credentials(
             () -> {
@@ -183,7 +193,8 @@ class RetryingCallTest {
   }
 
   @Test
-  void streamEndsOnlyWhenItIsSilentForTheStallTimeout() throws IOException {
+  @Strict.Only
+  void strictStreamEndsOnlyWhenItIsSilentForTheStallTimeout() throws IOException {
     var deadlines = new ArrayList<Deadline>();
     try (var server =
             new FakeServer(List.of()) {
@@ -227,7 +238,7 @@ class RetryingCallTest {
                 List.of(
                     reply -> mayReply.thenRun(() -> FakeServer.SUCCESS.accept(reply)),
                     FakeServer.SILENCE));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       var calls = new Calls(transport);
       RequestIds ids = calls.ids();
       CompletableFuture<Long> done = create(calls).thenApply(path -> ids.finishedThrough());
@@ -244,7 +255,7 @@ class RetryingCallTest {
   @Test
   void writeThatIsCancelledWhileItWaitsKeepsNoId() throws IOException {
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport = transport(Duration.ofMillis(300), server.address())) {
+        var transport = transport(LONG, server.address())) {
       var calls = new Calls(transport);
       RequestIds ids = calls.ids();
       List<RequestId> earlier = new ArrayList<>();
@@ -253,9 +264,11 @@ class RetryingCallTest {
       }
       create(calls).cancel(true);
       // Callbacks may block, so they must not run in the thread of the JVM's timers.
-      CompletableFuture<String> thread =
-          create(calls).handle((path, failure) -> Thread.currentThread().getName());
-      assertTrue(thread.join().startsWith("quorate-client-"), thread.join());
+      var late = create(calls.withTimeout(Duration.ofMillis(300)));
+      Thread thread = late.handle((path, failure) -> Thread.currentThread()).join();
+      assertTrue(
+          thread.equals(Thread.currentThread()) || thread.getName().startsWith("quorate-client-"),
+          thread.getName());
       earlier.forEach(ids::finish);
       assertEquals("/a", create(calls).join());
       assertEquals(ids.last(), ids.finishedThrough());
@@ -263,7 +276,8 @@ class RetryingCallTest {
   }
 
   @Test
-  void writeOfASessionIsNotSentAgainAfterALaterOne() throws IOException {
+  @Strict
+  void strictWriteOfASessionIsNotSentAgainAfterALaterOne() throws IOException {
     var info = ErrorInfo.newBuilder().setDomain("quorate").setReason("UNAVAILABLE").build();
     var delay = com.google.protobuf.Duration.newBuilder().setNanos(500_000_000).build();
     var unavailable =
@@ -272,22 +286,23 @@ class RetryingCallTest {
             .addDetails(Any.pack(info))
             .addDetails(Any.pack(RetryInfo.newBuilder().setRetryDelay(delay).build()))
             .build();
-    var isSent = new CompletableFuture<Void>();
+    var refusal = StatusProto.toStatusRuntimeException(unavailable);
+    var mayRefuse = new CompletableFuture<Void>();
     try (var server =
             new FakeServer(
                 List.of(
-                    reply -> {
-                      reply.onError(StatusProto.toStatusRuntimeException(unavailable));
-                      isSent.complete(null);
-                    },
-                    FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+                    reply -> mayRefuse.thenRun(() -> reply.onError(refusal)), FakeServer.SUCCESS));
+        var transport = transport(LONG, server.address())) {
       Calls calls = sessionCalls(transport);
       CompletableFuture<String> first = create(calls);
-      isSent.join();
-      // The first write waits for its next attempt by now.
-      pause(Duration.ofMillis(200));
+      until(() -> !server.requests.isEmpty());
+      if (Strict.IS_ON) {
+        // The later write begins while the first one waits for its next attempt.
+        mayRefuse.complete(null);
+        pause(Duration.ofMillis(200));
+      }
       assertEquals("/a", create(calls).join());
+      mayRefuse.complete(null);
       QuorateException failure = failure(first);
       assertEquals(Reason.UNAVAILABLE, failure.reason());
       assertTrue(failure.maybeApplied());
@@ -307,12 +322,10 @@ class RetryingCallTest {
                 List.of(
                     reply -> laterWriteIsDone.thenRun(() -> rejection.accept(reply)),
                     FakeServer.SUCCESS));
-        var transport = transport(credentials, Duration.ofSeconds(10), server.address())) {
+        var transport = transport(credentials, LONG, server.address())) {
       Calls calls = sessionCalls(transport);
       CompletableFuture<String> first = create(calls);
-      while (server.requests.isEmpty()) {
-        Thread.onSpinWait();
-      }
+      until(() -> !server.requests.isEmpty());
       assertEquals("/a", create(calls).join());
       laterWriteIsDone.complete(null);
       assertEquals(Reason.AUTH_FAILED, failure(first).reason());
@@ -333,25 +346,21 @@ class RetryingCallTest {
   @Test
   void connectionThatEndsIsNotUsedAgain() throws IOException {
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       ConnectionManager connections = transport.connections().forCalls();
       Connection first = connections.get().join();
       assertEquals(first, connections.get().join());
       server.close();
-      while (first.equals(connections.get().exceptionally(failure -> null).join())) {
-        pause(Duration.ofMillis(10));
-      }
+      until(() -> !first.equals(connections.get().exceptionally(failure -> null).join()));
       assertFalse(first.isOpen());
     }
   }
 
   @Test
   void unreachableEnsembleIsNamed() throws IOException {
-    Address closed;
-    try (var server = new FakeServer(List.of(FakeServer.SUCCESS))) {
-      closed = server.address();
-    }
+    Address closed = Address.parse(freeAddress(), false);
     try (var transport = transport(Duration.ofMillis(500), closed)) {
+      failure(transport.connections().forCalls().get());
       QuorateException failure = failure(create(transport));
       assertEquals(Reason.UNREACHABLE, failure.reason());
       assertTrue(failure.getMessage().contains(closed.toString()), failure.getMessage());
@@ -362,10 +371,11 @@ class RetryingCallTest {
   void invalidHostIsSkippedAndNamed() throws IOException {
     Address invalid = Address.parse("a_b:1", true);
     try (var server = new FakeServer(List.of(FakeServer.SUCCESS));
-        var transport = transport(Duration.ofSeconds(10), invalid, server.address())) {
+        var transport = transport(LONG, invalid, server.address())) {
       assertEquals("/a", create(transport).join());
     }
     try (var transport = transport(Duration.ofMillis(500), invalid)) {
+      failure(transport.connections().forCalls().get());
       String message = failure(create(transport)).getMessage();
       assertTrue(message.contains("a_b:1: invalid host"), message);
     }
@@ -374,11 +384,9 @@ class RetryingCallTest {
   @Test
   void cancelledCallIsNotSentAgain() throws IOException {
     try (var server = new FakeServer(List.of(FakeServer.SILENCE));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       CompletableFuture<String> call = create(transport);
-      while (server.requests.isEmpty()) {
-        Thread.onSpinWait();
-      }
+      until(() -> !server.requests.isEmpty());
       call.cancel(true);
       assertTrue(call.isCancelled());
       // Longer than the wait before a second attempt.

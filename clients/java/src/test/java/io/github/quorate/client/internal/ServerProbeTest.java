@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.grpc.HandlerRegistry;
@@ -16,7 +17,6 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -61,7 +61,7 @@ class ServerProbeTest {
                 "127.0.0.1", server.getPort(), InsecureChannelCredentials.create())
             .build();
     try {
-      CompletableFuture<Void> result = probe.run(channel, Duration.ofSeconds(10));
+      CompletableFuture<Void> result = probe.run(channel, LONG);
       return result.handle((done, failure) -> failure == null).join();
     } finally {
       channel.shutdownNow();

@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -17,13 +18,10 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class SessionKeeperTest {
   private static final SessionCredential SESSION =
       SessionCredential.newBuilder().setSessionId(7).build();
@@ -32,8 +30,8 @@ class SessionKeeperTest {
   void lossIsReportedWhenTheTimeoutHasPassedSinceTheRequest() throws Exception {
     // The server does not implement sessions, so every keep-alive fails.
     try (var server = new FakeServer(List.of());
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
-      Duration timeout = Duration.ofSeconds(5);
+        var transport = transport(LONG, server.address())) {
+      Duration timeout = LONG;
       long openedAt = SessionClock.system().getAsLong() - timeout.minusSeconds(1).toNanos();
       var lost = new CompletableFuture<Void>();
       try (SessionKeeper keeper =
@@ -47,7 +45,7 @@ class SessionKeeperTest {
                   lost.complete(null);
                 }
               })) {
-        lost.get(4, TimeUnit.SECONDS);
+        lost.get();
         assertEquals(ConnectionState.LOST, keeper.health().state());
       }
     }
@@ -59,15 +57,15 @@ class SessionKeeperTest {
     var suspended = new AtomicLong();
     LongSupplier clock = () -> System.nanoTime() + suspended.get();
     try (var server = new FakeServer(List.of(), sessions);
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
-      Duration timeout = Duration.ofSeconds(30);
+        var transport = transport(LONG, server.address())) {
+      Duration timeout = Duration.ofMinutes(30);
       long now = clock.getAsLong();
       try (var keeper = SessionKeeper.start(transport, SESSION, timeout, now, state -> {}, clock)) {
-        assertTrue(sessions.keepAlives.tryAcquire(10, TimeUnit.SECONDS));
-        // Without a suspension, the next one follows 10 s after the first.
+        sessions.keepAlives.acquire();
+        // Without a suspension, the next one follows 10 minutes after the first.
         Thread.sleep(100);
-        suspended.set(Duration.ofSeconds(15).toNanos());
-        assertTrue(sessions.keepAlives.tryAcquire(5, TimeUnit.SECONDS));
+        suspended.set(Duration.ofMinutes(15).toNanos());
+        sessions.keepAlives.acquire();
         assertEquals(ConnectionState.CONNECTED, keeper.health().state());
       }
     }
@@ -84,10 +82,9 @@ class SessionKeeperTest {
     var confirming = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
     try (var first = new FakeServer(List.of(), refusing);
         var second = new FakeServer(List.of(), confirming);
-        var transport = transport(Duration.ofSeconds(10), first.address(), second.address())) {
+        var transport = transport(LONG, first.address(), second.address())) {
       long now = SessionClock.system().getAsLong();
-      try (var keeper =
-          SessionKeeper.start(transport, SESSION, Duration.ofMinutes(1), now, state -> {})) {
+      try (var keeper = SessionKeeper.start(transport, SESSION, LONG, now, state -> {})) {
         confirming.keepAlives.acquire();
         assertEquals(1, refusing.keepAlives.availablePermits());
       }
@@ -98,20 +95,20 @@ class SessionKeeperTest {
   void timeoutCountsFromTheSendingOfTheLastConfirmedKeepAlive() throws Exception {
     var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
     var clock = new AtomicLong();
-    // The first reply takes 20 s, and is the last one.
+    // The first reply takes 20 minutes, and is the last one.
     sessions.onKeepAlive =
         () -> {
-          if (!clock.compareAndSet(0, Duration.ofSeconds(20).toNanos())) {
+          if (!clock.compareAndSet(0, Duration.ofMinutes(20).toNanos())) {
             throw Status.UNAVAILABLE.asRuntimeException();
           }
         };
     try (var server = new FakeServer(List.of(), sessions);
-        var transport = transport(Duration.ofSeconds(10), server.address());
+        var transport = transport(LONG, server.address());
         var keeper =
             SessionKeeper.start(
-                transport, SESSION, Duration.ofSeconds(30), 0, state -> {}, clock::get)) {
+                transport, SESSION, Duration.ofMinutes(30), 0, state -> {}, clock::get)) {
       sessions.keepAlives.acquire(2);
-      clock.set(Duration.ofSeconds(30).toNanos());
+      clock.set(Duration.ofMinutes(30).toNanos());
       assertEquals(ConnectionState.LOST, keeper.health().state());
     }
   }
@@ -120,12 +117,11 @@ class SessionKeeperTest {
   void sessionThatTheServerReportsAsClosedHasExpired() throws IOException {
     try (var server =
             new FakeServer(List.of(), new FakeSessions(SessionState.SESSION_STATE_CLOSED));
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       long now = SessionClock.system().getAsLong();
-      try (SessionKeeper keeper =
-          SessionKeeper.start(transport, SESSION, Duration.ofSeconds(20), now, state -> {})) {
+      try (SessionKeeper keeper = SessionKeeper.start(transport, SESSION, LONG, now, state -> {})) {
         CompletableFuture<Void> loss = keeper.health().loss();
-        var failure = assertThrows(ExecutionException.class, () -> loss.get(10, TimeUnit.SECONDS));
+        var failure = assertThrows(ExecutionException.class, loss::get);
         var cause = assertInstanceOf(QuorateException.class, failure.getCause());
         assertEquals(Reason.SESSION_EXPIRED, cause.reason());
         assertTrue(keeper.health().hasEnded());

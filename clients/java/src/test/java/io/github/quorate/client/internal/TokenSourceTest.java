@@ -9,12 +9,9 @@ import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(10)
 class TokenSourceTest {
   private volatile long now;
   private volatile String text = "first";
@@ -50,7 +47,7 @@ class TokenSourceTest {
     now = TokenSource.AGE_MAX_NANOS;
     text = "second";
     assertEquals(first, slow.current());
-    assertTrue(started.await(5, TimeUnit.SECONDS));
+    started.await();
     assertEquals(first, slow.current());
     finish.countDown();
     assertTrue(slow.tryReplace(first));
@@ -106,7 +103,7 @@ class TokenSourceTest {
     Token first = credentials.token();
     // Calls the function in another thread.
     credentials.awaitOtherToken(first, Runnable::run);
-    assertTrue(started.await(5, TimeUnit.SECONDS));
+    started.await();
     CompletableFuture<Boolean> isReplaced = credentials.awaitOtherToken(first, Runnable::run);
     finish.countDown();
     assertTrue(isReplaced.join());

@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.internal.FakeServer.transport;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -20,18 +21,14 @@ import io.github.quorate.client.internal.proto.WatchProto.WatchResponse;
 import io.github.quorate.client.internal.proto.WatchServiceGrpc.WatchServiceImplBase;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class WatchStreamTest {
   private static final WatchItem CREATED =
       WatchItem.newBuilder().setCreated(WatchCreated.newBuilder().setZxid(5)).build();
@@ -98,7 +95,7 @@ class WatchStreamTest {
     var canceled = WatchItem.newBuilder().setCanceled(WatchCanceled.newBuilder().setError(error));
     var watches = new FakeWatches(message(1, CREATED), message(2, canceled.build()));
     try (var server = new FakeServer(List.of(), watches);
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       watch(transport, () -> {});
       watches.requests.take();
       WatchCreate next = watches.requests.take();
@@ -119,14 +116,14 @@ class WatchStreamTest {
         new FakeWatches(
             message(1, CREATED), message(1, WatchItem.newBuilder().setEvents(events).build()));
     try (var server = new FakeServer(List.of(), watches);
-        var transport = transport(Duration.ofSeconds(10), server.address())) {
+        var transport = transport(LONG, server.address())) {
       CompletableFuture<Void> end =
           watch(
               transport,
               () -> {
                 throw new IllegalStateException("for the test");
               });
-      var failure = assertThrows(ExecutionException.class, () -> end.get(10, TimeUnit.SECONDS));
+      var failure = assertThrows(ExecutionException.class, end::get);
       assertEquals(Reason.PROTOCOL, ((QuorateException) failure.getCause()).reason());
       assertEquals(1, watches.requests.size());
     }

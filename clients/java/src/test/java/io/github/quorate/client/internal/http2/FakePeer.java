@@ -21,7 +21,6 @@ final class FakePeer implements AutoCloseable {
   FakePeer(Socket socket) throws IOException {
     this.socket = socket;
     this.input = new DataInputStream(socket.getInputStream());
-    socket.setSoTimeout(30_000);
     socket.setTcpNoDelay(true);
     input.skipNBytes(PREFACE_BYTES);
   }

@@ -34,7 +34,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -45,7 +44,6 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The client's HTTP/2, frame by frame. All other tests use it with the servers of gRPC. */
-@Timeout(60)
 class Http2ConnectionTest {
   private static final MethodDescriptor<ByteString, ByteString> METHOD =
       MethodDescriptor.newBuilder(new Bytes(), new Bytes())
@@ -391,7 +389,7 @@ class Http2ConnectionTest {
     peer.endOutput();
     List<String> outcome = new ArrayList<>();
     for (Call call : calls) {
-      Status status = call.status.get(10, TimeUnit.SECONDS);
+      Status status = call.status.get();
       // A field beyond the end of its frame is noticed by the frame's buffer.
       Throwable cause = status.getCause();
       assertTrue(
