@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { beforeEach, test, type TestContext } from "node:test";
 
 import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
 
+import { sleep } from "../src/abort.js";
 import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
 import { QuorateError } from "../src/errors.js";
@@ -14,7 +14,10 @@ import { WatchService } from "../src/proto/quorate/v1/watch_pb.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { RequestIds } from "../src/request-ids.js";
 import { openSession } from "../src/session.js";
+import { Clock } from "./clock.js";
 import { fakeClient, header, never, stat, status } from "./fake.js";
+
+beforeEach((context) => void Clock.running(context as TestContext));
 
 test("a write goes to another server with the same request id when the first server does not reply", async () => {
   const requests: RequestOptions[] = [];
@@ -38,7 +41,7 @@ test("a large write gets more time when it is repeated", async () => {
   let requests = 0;
   const routes = (router: ConnectRouter) =>
     router.service(ZnodeService, {
-      create: ({ path }) => (++requests === 1 ? never : setTimeout(1_300, { header: header(5n), path, stat })),
+      create: ({ path }) => (++requests === 1 ? never : sleep(1_300).then(() => ({ header: header(5n), path, stat }))),
     });
   await fakeClient(routes, 10).create("/a", new Uint8Array(300_000));
   assert.equal(requests, 2);
@@ -80,20 +83,18 @@ test("a call without a reply fails at its deadline", async () => {
   const start = performance.now();
   await assert.rejects(client.get("/a", { timeoutMs: 50 }), { reason: "TIMEOUT", maybeApplied: false });
   await assert.rejects(client.create("/a", null, { timeoutMs: 50 }), { reason: "TIMEOUT", maybeApplied: true });
-  assert.ok(performance.now() - start < 1_000);
+  assert.equal(performance.now() - start, 100);
 });
 
-test("a client whose calls all fail leaves its server only if they exceed their deadlines", async (context) => {
-  let time = 0;
-  context.mock.method(performance, "now", () => time);
+test("a client whose calls all fail leaves its server only if they exceed their deadlines", async () => {
   const messagesAfter = async (code: Code, reason: string) => {
     const messages: unknown[] = [];
     const log = (message: unknown) => void messages.push(message);
     const client = fakeClient(
       (router) =>
         router.service(ZnodeService, {
-          get() {
-            time += 600;
+          async get() {
+            await sleep(600);
             throw status(code, reason);
           },
         }),
@@ -143,7 +144,7 @@ test("the deadline is sent to the servers, up to the limit of gRPC", async () =>
     }),
   );
   await client.get("/a", { timeoutMs: 3_000 });
-  assert.ok(timeoutMs! > 2_000 && timeoutMs! <= 3_000, `${timeoutMs}`);
+  assert.equal(timeoutMs, 3_000);
   await client.get("/a", { timeoutMs: Infinity });
   assert.equal(timeoutMs, 99_999_999);
 });

@@ -9,6 +9,7 @@ import { parseAddress } from "../src/address.js";
 import { type Connection, ConnectionManager, type Dial } from "../src/connections.js";
 import { QuorateError } from "../src/errors.js";
 import { Freshness } from "../src/freshness.js";
+import { Clock } from "./clock.js";
 
 const addresses = ["127.0.0.1:1", "127.0.0.1:2"].map((text) => parseAddress(text, false));
 
@@ -51,16 +52,16 @@ test("a connection that succeeds after the client was closed is closed", async (
   assert.ok(isClosed);
 });
 
-test("closing a client ends its attempt to connect", async () => {
+test("closing a client ends its attempt to connect", async (context) => {
+  // No time limit can end the attempt.
+  new Clock(context);
   const silent = createServer().listen(0, "127.0.0.1");
   await once(silent, "listening");
   const client = new Client(`127.0.0.1:${(silent.address() as AddressInfo).port}`);
   const call = client.get("/");
   const [socket] = (await once(silent, "connection")) as [Socket];
-  const start = performance.now();
   client.close();
   await assert.rejects(call, { reason: "CLOSED" });
   await once(socket.resume(), "close");
-  assert.ok(performance.now() - start < 1_000);
   silent.close();
 });

@@ -1,6 +1,8 @@
-// What tests need besides `startServer`: ensembles, links that break, files and variables.
+// What tests of processes need: servers, ensembles, links that break, files and variables.
 
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -10,12 +12,20 @@ import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import * as testing from "@quorate/client/testing";
+
 const program = process.env.QUORATE_BIN;
+
+/** The deadline of every test and wait. It only ends a test that hangs. */
+const WAIT_MAX_MS = 120_000;
+
+/** Options of a client or a session whose timeout is not the subject. It cannot pass before the deadline. */
+export const patient = { timeoutMs: 300_000 };
 
 /** Options of a test that needs a server. */
 export const needsServer = {
   skip: program === undefined && "QUORATE_BIN must name the program `quorate`",
-  timeout: 60_000,
+  timeout: WAIT_MAX_MS,
 };
 
 /** Addresses, id and process of a server of an ensemble. */
@@ -66,6 +76,27 @@ export async function forward(context: TestContext, address: string | undefined,
   };
 }
 
+/** Returns the first of `count` ports that no other test gets while this process runs. See tests/harness/ports.rs. */
+async function freePorts(count: number): Promise<number> {
+  const first = randomInt(20_000, 25_000 - count);
+  const reservations = Array.from({ length: count }, () => createSocket("udp4").unref());
+  try {
+    for (const [index, reservation] of reservations.entries()) {
+      await once(reservation.bind(first + index, "127.0.0.1"), "listening");
+      const probe = createServer().listen(first + index, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+    }
+    return first;
+  } catch (error) {
+    for (const reservation of reservations) reservation.close();
+    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    return freePorts(count);
+  }
+}
+
+export const freeAddress = async () => `127.0.0.1:${await freePorts(1)}`;
+
 export function newHome(): string {
   return mkdtempSync(join(tmpdir(), "quorate-typescript-"));
 }
@@ -86,19 +117,25 @@ export function setEnvironment(context: TestContext, variables: NodeJS.ProcessEn
 
 /** Waits for a condition that no event announces. */
 export async function until(condition: () => unknown): Promise<void> {
-  for (const deadline = performance.now() + 40_000; !(await condition()); await sleep(10)) {
+  for (const deadline = performance.now() + WAIT_MAX_MS; !(await condition()); await sleep(10)) {
     if (performance.now() > deadline) throw new Error(`still false: ${String(condition)}`);
   }
 }
 
-/** Starts three servers. */
-export async function startEnsemble(): Promise<Ensemble> {
-  const args = ["dev-cluster", "--data-dir", "data", "--base-port", "0"];
+/** Starts a server with a patient client. */
+export const startServer: typeof testing.startServer = (context, options) =>
+  testing.startServer(context, { timeoutMs: WAIT_MAX_MS, ...options, client: { ...patient, ...options?.client } });
+
+/** Starts three servers. Only impatient ones take a short silence for a failure. */
+export async function startEnsemble({ isImpatient = false } = {}): Promise<Ensemble> {
+  const port = await freePorts(30);
+  const args = ["dev-cluster", "--data-dir", "data", `--base-port=${port}`, `--zookeeper-port=${port + 3}`];
   const home = newHome();
   const log = openSync(join(home, "log"), "a");
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
   env.QUORATE_THREADS = "3";
   env.QUORATE_SEGMENT_BYTES = "4MiB";
+  if (!isImpatient) env.QUORATE_SYNC_LIMIT_MS = "10000";
   const options = { cwd: home, env, stdio: ["pipe" as const, "pipe" as const, log] };
   const child = spawn(program!, [...args, "--print-addresses", "json"], options);
   closeSync(log);

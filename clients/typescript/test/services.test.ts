@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { setTimeout as wait } from "node:timers/promises";
+import { beforeEach, test, type TestContext } from "node:test";
 
 import { Code, ConnectError } from "@connectrpc/connect";
 
+import { sleep } from "../src/abort.js";
 import { ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
 import { SessionService, SessionState } from "../src/proto/quorate/v1/session_pb.js";
 import { EventType, WatchService } from "../src/proto/quorate/v1/watch_pb.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { Services } from "../src/recipes/services.js";
 import { Backoff } from "../src/retry.js";
+import { Clock } from "./clock.js";
 import { fakeClient, header, never, stat } from "./fake.js";
+
+beforeEach((context) => void Clock.running(context as TestContext));
 
 test("an instance is registered again although a server rejects the next session", async () => {
   let sessions = 0;
@@ -58,7 +61,7 @@ test("a registration waits longer before each attempt while its watches are reje
   const failures: number[] = [];
   context.mock.method(Backoff.refusal, "waitMs", (count: number) => {
     failures.push(count);
-    return 0;
+    return 1;
   });
   let sessions = 0;
   const client = fakeClient((router) =>
@@ -82,7 +85,7 @@ test("a registration waits longer before each attempt while its watches are reje
       }),
   );
   const registration = await new Services(client, "/services").register("search", "host-7");
-  while (failures.length < 3) await wait(5);
+  while (failures.length < 3) await sleep(5);
   await registration.close();
   assert.deepEqual(failures.slice(0, 3), [1, 2, 3]);
   assert.equal(sessions, 1);

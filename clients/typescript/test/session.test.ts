@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
-import { syncBuiltinESMExports } from "node:module";
-import os from "node:os";
-import { test } from "node:test";
-import { setTimeout as wait } from "node:timers/promises";
+import { beforeEach, test, type TestContext } from "node:test";
 
 import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
 
+import { sleep } from "../src/abort.js";
 import { now } from "../src/clock.js";
 import { keepAlive } from "../src/keep-alive.js";
 import { SessionService, SessionState } from "../src/proto/quorate/v1/session_pb.js";
 import { Backoff } from "../src/retry.js";
 import { openSession, Session } from "../src/session.js";
+import { Clock } from "./clock.js";
 import { fakeClient, header, never } from "./fake.js";
+
+let clock: Clock;
+beforeEach((context) => void (clock = Clock.running(context as TestContext)));
 
 const TIMEOUT_MS = 600;
 
@@ -36,13 +38,6 @@ function clientOf(reply: () => SessionState | undefined) {
 
 const open = (reply: () => SessionState | undefined) => openSession(clientOf(reply).calls, {});
 
-/** Advances the clock of sessions, as if the machine had been suspended for this time. */
-function suspendMachine(milliseconds: number): void {
-  const { uptime } = os;
-  os.uptime = () => uptime() + milliseconds / 1_000;
-  syncBuiltinESMExports();
-}
-
 test("a session without replies is lost before it can expire, and may recover", async () => {
   let isSilent = false;
   const session = await open(() => (isSilent ? undefined : SessionState.ALIVE));
@@ -53,15 +48,15 @@ test("a session without replies is lost before it can expire, and may recover", 
       if (state === "LOST") isSilent = false;
     }
   })();
-  await new Promise((resolve) => setTimeout(resolve, TIMEOUT_MS));
+  await sleep(TIMEOUT_MS);
   assert.deepEqual(states, ["CONNECTED"]);
   const { lost } = session;
   isSilent = true;
   const start = performance.now();
   await new Promise((resolve) => lost.addEventListener("abort", resolve));
-  assert.ok(performance.now() - start <= TIMEOUT_MS + 50);
+  assert.ok(performance.now() - start <= TIMEOUT_MS);
   assert.equal((lost.reason as { reason: unknown }).reason, "SESSION_EXPIRED");
-  while (session.state !== "RECONNECTED") await new Promise((resolve) => setTimeout(resolve, 10));
+  while (session.state !== "RECONNECTED") await sleep(10);
   assert.equal(session.lost.aborted, false);
   await session.close();
   await following;
@@ -106,7 +101,7 @@ test("the next stream opens at once if the broken one had a reply", async (conte
   );
   const { core } = client.calls;
   new Session(core, { ...opened, timeoutMs: 9_000 }, now() + 9_000);
-  while (streams < 3) await wait(5);
+  while (streams < 3) await sleep(5);
   core.close();
   const failures = waits.mock.calls.map((call) => call.arguments[0]);
   assert.deepEqual(failures, [0, 0, 0]);
@@ -148,7 +143,7 @@ test("a late reply does not revive a session that has ended", async () => {
   // The client is closed while it reads the reply to a keep-alive.
   core.freshness.record = () => core.close();
   await new Promise((resolve) => session.ended.addEventListener("abort", resolve));
-  await wait(20);
+  await sleep(20);
   assert.deepEqual([session.state, session.lost.aborted], ["LOST", true]);
   const late = new Session(core, opened, now() + TIMEOUT_MS);
   assert.deepEqual([late.state, late.lost.aborted], ["LOST", true]);
@@ -159,7 +154,7 @@ test("a reply from before the machine was suspended does not revive a lost sessi
   const { core } = client.calls;
   let replies = 0;
   core.freshness.record = () => {
-    if (++replies === 1) suspendMachine(10_000);
+    if (++replies === 1) clock.suspendMachine(10_000);
   };
   const session = new Session(core, opened, now());
   const states: unknown[] = [];
@@ -178,13 +173,13 @@ test("the timeout counts from the sending of a keep-alive", async () => {
   let arrivedAt = 0;
   const client = clientOf(() => {
     arrivedAt = now();
-    suspendMachine(5_000);
+    clock.suspendMachine(5_000);
     return SessionState.ALIVE;
   });
   const { core } = client.calls;
   const { value: aliveUntil } = await keepAlive(core, { ...opened, timeoutMs: 30_000 }, core.closed).next();
   core.close();
-  assert.ok(aliveUntil! < arrivedAt + 31_000);
+  assert.equal(aliveUntil, arrivedAt + 30_000);
 });
 
 test("a late reply does not count for the next keep-alive", async () => {
@@ -194,7 +189,7 @@ test("a late reply does not count for the next keep-alive", async () => {
         let received = 0;
         for await (const _ of requests) {
           // The reply to the first request is so late that it would arrive after the second request.
-          if (++received === 1) suspendMachine(10_000);
+          if (++received === 1) clock.suspendMachine(10_000);
           else yield { header: header(1n), state: SessionState.ALIVE, timeoutMs: 9_000 };
         }
       },
@@ -220,9 +215,9 @@ test("a session continues with a newer token, and stays alive while the token fu
         }
       },
     });
-  const { core } = fakeClient(routes, 1, { token: () => tokens.shift()! }).calls;
+  const { core } = fakeClient(routes, 1, { token: () => sleep(1).then(() => tokens.shift()!) }).calls;
   const session = new Session(core, opened, now() + TIMEOUT_MS);
-  while (tokens.length > 0) await wait(5);
+  while (tokens.length > 0) await sleep(5);
   core.credentials.token = () => never;
   const states: string[] = [];
   setTimeout(() => core.close(), 1.5 * TIMEOUT_MS);

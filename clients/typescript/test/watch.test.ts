@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { beforeEach, test, type TestContext } from "node:test";
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -16,7 +16,10 @@ import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { untilGone } from "../src/recipes/znodes.js";
 import type { WatchOptions } from "../src/watch.js";
 import { WatchCursor } from "../src/watch-cursor.js";
+import { Clock } from "./clock.js";
 import { fakeClient, header, never, stat } from "./fake.js";
+
+beforeEach((context) => void Clock.running(context as TestContext));
 
 type Item = MessageInitShape<typeof WatchItemSchema>["item"];
 
@@ -177,9 +180,10 @@ test("a closed watch ends its loop, also before it has started", async () => {
 
 test("a client that fails fast starts no watch without a server", async () => {
   const client = fakeClient(() => undefined, 1, { failFast: true }, Infinity);
-  const signal = AbortSignal.timeout(5_000);
-  await assert.rejects(client.watch("/a", { signal }).start(), { reason: "UNREACHABLE" });
-  await assert.rejects(client.cache("/a", { signal }), { reason: "UNREACHABLE" });
+  const start = performance.now();
+  await assert.rejects(client.watch("/a").start(), { reason: "UNREACHABLE" });
+  await assert.rejects(client.cache("/a"), { reason: "UNREACHABLE" });
+  assert.ok(performance.now() - start < 1_000);
 });
 
 test("a client that fails fast keeps waiting for a deletion", async () => {

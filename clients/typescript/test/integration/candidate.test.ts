@@ -3,15 +3,18 @@ import { once } from "node:events";
 import { describe, test } from "node:test";
 
 import { type CandidateOptions, Client, type Lock, Perms } from "@quorate/client";
-import { startServer } from "@quorate/client/testing";
 
-import { forward, needsServer, until } from "../servers.js";
+import { forward, needsServer, patient, startServer, until } from "../servers.js";
 
 /** Runs a candidate at `/e`, and records what happens to it. */
 function stand(client: Client, lead = (term: Lock): unknown => once(term.signal, "abort"), options?: CandidateOptions) {
   const terms: Lock[] = [];
   const reasons: unknown[] = [];
-  const candidate = client.candidate("/e", { ...options, onRetry: (error) => reasons.push(error?.reason) });
+  const candidate = client.candidate("/e", {
+    sessionTimeoutMs: patient.timeoutMs,
+    ...options,
+    onRetry: (error) => reasons.push(error?.reason),
+  });
   const running = candidate.run((term) => terms.push(term) && lead(term));
   return { candidate, running, terms, reasons };
 }
@@ -39,7 +42,7 @@ void describe("a candidate", { ...needsServer, concurrency: true }, () => {
 
   test("stands again after its znode was deleted while it waited", async (t) => {
     const { client } = await startServer(t);
-    await (await client.openSession()).acquireLock("/e");
+    await (await client.openSession(patient)).acquireLock("/e");
     const { candidate, terms, reasons } = stand(client);
     await until(async () => (await client.count("/e")) === 2);
     await client.delete("/e", { recursive: true });
@@ -69,9 +72,10 @@ void describe("a candidate", { ...needsServer, concurrency: true }, () => {
     link.switchTo(addresses.grpc);
     await until(() => terms[0]);
     link.switchTo(undefined);
-    await until(() => terms[0]!.signal.aborted);
+    await until(() => terms.at(-1)!.signal.aborted);
+    const { length } = terms;
     link.switchTo(addresses.grpc);
-    await until(() => terms[1]);
+    await until(() => terms.length > length);
     await candidate.close();
   });
 

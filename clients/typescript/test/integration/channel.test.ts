@@ -4,16 +4,16 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
 import { Client } from "@quorate/client";
-import { startServer, type TestServer } from "@quorate/client/testing";
+import type { TestServer } from "@quorate/client/testing";
 
-import { forward, needsServer } from "../servers.js";
+import { forward, needsServer, patient, startServer } from "../servers.js";
 
 let server: TestServer | undefined;
 let client: Client;
 
 before(async () => {
   if (needsServer.skip) return;
-  server = await startServer(undefined, { client: { timeoutMs: 50_000 } });
+  server = await startServer();
   client = server.client;
 });
 after(() => server?.stop());
@@ -25,7 +25,7 @@ test("a call that is too large for a message fails alone", needsServer, async ()
 });
 
 test("a call that is too large fails no other write of its session", needsServer, async (context) => {
-  const session = await client.openSession();
+  const session = await client.openSession(patient);
   context.after(() => session.close());
   await session.create("/ordered");
   const [first, large, last] = ["1", new Uint8Array(9 << 20), "3"].map((data) => session.set("/ordered", data));
@@ -53,7 +53,7 @@ test("a call keeps the process running, and an idle client does not", needsServe
 test("the first read after a server has lost its data succeeds", needsServer, async (context) => {
   const empty = await startServer(context);
   const forwarder = await forward(context, server!.addresses.grpc);
-  const reader = new Client(`127.0.0.1:${forwarder.port}`, { timeoutMs: 50_000 });
+  const reader = new Client(`127.0.0.1:${forwarder.port}`, patient);
   context.after(() => reader.close());
   await reader.create("/lost");
   forwarder.switchTo(empty.addresses.grpc);

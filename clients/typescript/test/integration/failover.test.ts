@@ -3,18 +3,21 @@ import { test } from "node:test";
 
 import { Client } from "@quorate/client";
 
-import { killLeader, startEnsemble, needsServer } from "../servers.js";
+import { killLeader, needsServer, patient, startEnsemble } from "../servers.js";
 
 const WRITES = 300;
 
 test("a killed leader causes no error, and interrupts neither a watch nor a lock", needsServer, async () => {
   const ensemble = await startEnsemble();
-  const client = new Client(ensemble.addresses.map(({ grpc }) => grpc));
+  const client = new Client(
+    ensemble.addresses.map(({ grpc }) => grpc),
+    patient,
+  );
   try {
     await client.create("/n", "0");
     const watch = client.watch("/n", { data: true });
     await watch.start();
-    const session = await client.openSession({ timeoutMs: 5_000 });
+    const session = await client.openSession(patient);
     await session.lock("/lock", async (lock) => {
       for (let value = 1; value <= WRITES; value++) {
         if (value === 50) await killLeader(ensemble.addresses);
@@ -33,7 +36,6 @@ test("a killed leader causes no error, and interrupts neither a watch nor a lock
       received,
       Array.from({ length: WRITES }, (_, index) => String(index + 1)),
     );
-    await session.close();
   } finally {
     client.close();
     await ensemble.stop();

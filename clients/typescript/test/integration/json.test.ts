@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { startServer } from "@quorate/client/testing";
-
-import { needsServer } from "../servers.js";
+import { needsServer, patient, startServer } from "../servers.js";
 
 type Json = Record<string, unknown>;
 
@@ -22,7 +20,7 @@ test("znodes, stats, events and errors have the JSON of the HTTP API", needsServ
     return (await response.json()) as Json;
   };
   const { stat } = await client.create("/j", "\ufeffgrün");
-  const session = await client.openSession();
+  const session = await client.openSession(patient);
   await session.create("/j/bytes", Uint8Array.of(255, 0), { mode: "ephemeral" });
   const acl = [{ perms: 1 + 4 + 16, scheme: "world", id: "anyone" }];
   await client.create("/j/lease", "", { mode: "ttl", ttlMs: 600_000, acl });

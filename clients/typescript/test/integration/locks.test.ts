@@ -11,7 +11,7 @@ import { Client } from "@quorate/client";
 import { Client as WebClient } from "@quorate/client/web";
 
 import { WINDOW } from "../../src/request-ids.js";
-import { type Ensemble, forward, needsServer, startEnsemble } from "../servers.js";
+import { type Ensemble, forward, needsServer, patient, startEnsemble, until } from "../servers.js";
 
 let ensemble: Ensemble | undefined;
 /** Address of the server that `client` uses. */
@@ -21,7 +21,7 @@ before(async () => {
   if (needsServer.skip) return;
   ensemble = await startEnsemble();
   address = ensemble.addresses[0]!.grpc;
-  client = new Client(address);
+  client = new Client(address, patient);
 });
 after(async () => {
   client?.close();
@@ -29,11 +29,13 @@ after(async () => {
 });
 
 async function untilContenders(path: string, count: number): Promise<void> {
-  while ((await client.count(path, { consistency: "linearizable" })) !== count) await sleep(10);
+  await until(async () => (await client.count(path, { consistency: "linearizable" })) === count);
 }
 
+type Fault = "none" | "lost reply" | "hang" | "old server";
+
 /** Returns a client behind a proxy. Each call of LockService takes the next of `faults`, if there is one. */
-async function behindProxy(context: TestContext, faults: ("none" | "lost reply" | "hang" | "old server")[]) {
+async function behindProxy(context: TestContext, faults: Fault[], addresses = 1) {
   const onward = http2.connect(`http://${address}`);
   const proxy = http2.createServer().on("stream", (stream, headers) => {
     stream.on("error", () => undefined);
@@ -53,8 +55,10 @@ async function behindProxy(context: TestContext, faults: ("none" | "lost reply" 
     });
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
-  // Many addresses make the stall timeout short, and leave the time limit of calls long.
-  const proxied = new Client(Array<string>(10).fill(`127.0.0.1:${(proxy.address() as AddressInfo).port}`));
+  const proxied = new Client(
+    Array<string>(addresses).fill(`127.0.0.1:${(proxy.address() as AddressInfo).port}`),
+    patient,
+  );
   context.after(() => {
     proxied.close();
     onward.destroy();
@@ -64,7 +68,7 @@ async function behindProxy(context: TestContext, faults: ("none" | "lost reply" 
 }
 
 test("a try takes only a free lock, and so does a wait of zero", needsServer, async () => {
-  const session = await client.openSession();
+  const session = await client.openSession(patient);
   const first = await session.acquireLock("/try", { timeoutMs: 0 });
   assert.equal(await session.tryLock("/try"), undefined);
   assert.equal(await session.trySharedLock("/try"), undefined);
@@ -81,7 +85,7 @@ test("a try takes only a free lock, and so does a wait of zero", needsServer, as
 });
 
 test("readers share a lock, and wait for an earlier writer without stalling their session", needsServer, async () => {
-  const session = await client.openSession();
+  const session = await client.openSession(patient);
   const readers = [await session.acquireSharedLock("/shared"), (await session.trySharedLock("/shared"))!];
   const order: string[] = [];
   const writing = session.lock("/shared", () => order.push("writer"));
@@ -97,7 +101,7 @@ test("readers share a lock, and wait for an earlier writer without stalling thei
 });
 
 test("a reader that gives up leaves no znode, and its wait ends with its session", needsServer, async () => {
-  const [holder, waiter] = [await client.openSession(), await client.openSession()];
+  const [holder, waiter] = [await client.openSession(patient), await client.openSession(patient)];
   await holder.acquireLock("/busy");
   await assert.rejects(waiter.acquireSharedLock("/busy", { timeoutMs: 200 }), { reason: "TIMEOUT" });
   for (const delay of [0, 1, 2, 5, 100]) {
@@ -111,14 +115,17 @@ test("a reader that gives up leaves no znode, and its wait ends with its session
 });
 
 test("a lost reply or a hanging server changes no result", needsServer, async (context) => {
-  const proxied = await behindProxy(context, ["lost reply", "none", "lost reply", "none", "none", "hang"]);
-  const session = await proxied.openSession({ timeoutMs: 4_000 });
+  const faults: Fault[] = ["lost reply", "none", "lost reply", "none"];
+  // Many addresses make the stall timeout short, and leave the time limit of calls long.
+  const proxied = await behindProxy(context, faults, 300);
+  // The wait for a hanging server grows with the timeout of the session.
+  const session = await proxied.openSession({ timeoutMs: 10_000 });
   const lock = (await session.tryLock("/faults"))!;
   assert.equal(await session.tryLock("/faults"), undefined);
   assert.equal(await client.count("/faults"), 1);
+  faults.push("none", "hang");
   const waiting = session.acquireSharedLock("/faults");
-  await untilContenders("/faults", 2);
-  await sleep(200);
+  await until(() => faults.length === 0);
   await lock.release();
   await waiting;
   assert.equal(await client.count("/faults"), 1);
@@ -126,7 +133,7 @@ test("a lost reply or a hanging server changes no result", needsServer, async (c
 
 test("a reader that moves to an old server is told to update it, and leaves no znode", needsServer, async (context) => {
   const proxied = await behindProxy(context, ["none", ...Array<"old server">(1_000).fill("old server")]);
-  const session = await proxied.openSession();
+  const session = await proxied.openSession(patient);
   await session.acquireLock("/old");
   const message = /update the servers/;
   await assert.rejects(session.acquireSharedLock("/old"), { reason: "UNIMPLEMENTED", message });
@@ -137,9 +144,9 @@ test("a reader that moves to an old server is told to update it, and leaves no z
 
 for (const [platform, Observer] of Object.entries({ "Node.js": Client, browsers: WebClient })) {
   test(`the client for ${platform} asks and follows who leads`, needsServer, async (context) => {
-    const observer = new Observer(`http://${address}`);
+    const observer = new Observer(`http://${address}`, patient);
     context.after(() => observer.close());
-    const session = await client.openSession();
+    const session = await client.openSession(patient);
     const leaders = observer.followLeader("/election");
     assert.deepEqual(await leaders.next(), { done: false, value: undefined });
     const next = leaders.next();
@@ -161,9 +168,9 @@ for (const [platform, Observer] of Object.entries({ "Node.js": Client, browsers:
 test("when its server dies, a reader keeps its place, and a follower repeats nothing", needsServer, async (context) => {
   const doomed = ensemble!.addresses[1]!;
   const way = await forward(context, doomed.grpc);
-  const moving = new Client(`127.0.0.1:${way.port}`);
+  const moving = new Client(`127.0.0.1:${way.port}`, patient);
   context.after(() => moving.close());
-  const [holder, waiter] = [await client.openSession(), await moving.openSession()];
+  const [holder, waiter] = [await client.openSession(patient), await moving.openSession(patient)];
   const lock = await holder.acquireLock("/failover", { data: "first" });
   const leaders = moving.followLeader("/failover");
   assert.equal((await leaders.next()).value?.text, "first");
@@ -173,6 +180,7 @@ test("when its server dies, a reader keeps its place, and a follower repeats not
   process.kill(doomed.pid, "SIGKILL");
   way.switchTo(address);
   await moving.sync();
+  // Outlasts the longest wait before the follower's next stream.
   await sleep(500);
   await lock.release();
   assert.equal((await waiting).token, place);

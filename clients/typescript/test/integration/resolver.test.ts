@@ -5,10 +5,9 @@ import { promisify } from "node:util";
 import * as grpc from "@grpc/grpc-js";
 import { Client, Perms } from "@quorate/client";
 import { registerResolver } from "@quorate/client/grpc";
-import { startServer } from "@quorate/client/testing";
 
 import { parseInstance } from "../../src/recipes/instance-address.js";
-import { forward, needsServer, startEnsemble, until } from "../servers.js";
+import { forward, needsServer, patient, startEnsemble, startServer, until } from "../servers.js";
 
 const encode = (text: string) => Buffer.from(text);
 const logger = { warn() {}, debug() {} };
@@ -51,7 +50,7 @@ test("the data of an instance is an address, or the JSON of Curator", () => {
 
 void describe("the resolver", { ...needsServer, concurrency: true }, () => {
   test("fails no call while instances are replaced, and without a quorum", async (t) => {
-    const ensemble = await startEnsemble();
+    const ensemble = await startEnsemble({ isImpatient: true });
     t.after(() => ensemble.stop());
     using client = new Client(
       ensemble.addresses.map(({ grpc }) => grpc),
@@ -59,7 +58,9 @@ void describe("the resolver", { ...needsServer, concurrency: true }, () => {
     );
     const start = async (name: string) => {
       const { address, stop } = await serve(t, name);
-      const offer = await client.services("/services").register("search", name, address, { sessionTimeoutMs: 1_000 });
+      const offer = await client
+        .services("/services")
+        .register("search", name, address, { sessionTimeoutMs: 1_000, startTimeoutMs: patient.timeoutMs });
       return { offer, stop };
     };
     const instances = await Promise.all([..."abc"].map(start));

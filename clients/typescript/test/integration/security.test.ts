@@ -10,10 +10,10 @@ import { after, before, test, type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 
 import { Client } from "@quorate/client";
-import { startServer, type TestServer } from "@quorate/client/testing";
+import type { TestServer } from "@quorate/client/testing";
 
 import { HAS_IPV6, mockNames } from "../network.js";
-import { forward, newHome, splice, needsServer, setEnvironment, until } from "../servers.js";
+import { forward, needsServer, newHome, patient, setEnvironment, splice, startServer, until } from "../servers.js";
 
 const AUTH = `
 [issuer.local]
@@ -115,16 +115,18 @@ test("a lock and a watch outlive the first token in a file", needsServer, async 
   setEnvironment(context, { ...tls, QUORATE_TOKEN_FILE: file });
   using client = Client.fromEnv();
   const { credentials } = client.calls.core;
-  const session = await client.openSession();
+  for (const change of [() => undefined, () => rmSync(file), () => swap("empty", ""), () => swap("first", first)]) {
+    change();
+    assert.equal(await credentials.token(Infinity), first);
+  }
+  // The client keeps the first token until the server rejects it.
+  swap("second", second);
+  assert.equal(await credentials.token(), first);
+  const session = await client.openSession(patient);
   const lock = await session.acquireLock("/rotation");
   const watch = client.watch("/rotated");
   await watch.start();
   const event = watch.next();
-  rmSync(file);
-  assert.equal(await credentials.token(Infinity), first);
-  swap("empty", "");
-  assert.equal(await credentials.token(Infinity), first);
-  swap("second", second);
   await until(() => credentials.latest() === second);
   await session.transaction([lock.check, { create: "/rotated" }]);
   assert.equal((await event).value?.type, "created");
@@ -174,7 +176,7 @@ test("a client uses the znodes of its tenant", needsServer, async () => {
   const client = new Client(url, { tls, token, tenant: "shop" });
   await client.create("/color", "blue");
   assert.equal((await operator.get("/tenants/shop/color")).text, "blue");
-  const session = await client.openSession();
+  const session = await client.openSession(patient);
   const lock = (await session.tryLock("/lock"))!;
   await session.transaction([lock.check]);
   assert.equal((await client.leader("/lock"))?.path, lock.path);

@@ -8,7 +8,7 @@ import { test } from "node:test";
 
 import { startServer } from "@quorate/client/testing";
 
-import { needsServer, scratch, setEnvironment, until } from "../servers.js";
+import { freeAddress, needsServer, patient, scratch, setEnvironment, until } from "../servers.js";
 
 test("the report stops when it loses its lock", needsServer, async (t) => {
   const server = await startServer(t);
@@ -22,7 +22,7 @@ test("the report stops when it loses its lock", needsServer, async (t) => {
 
 test("more sessions than a page has are listed and ended", needsServer, async (t) => {
   const server = await startServer(t);
-  const sessions = await Promise.all(Array.from({ length: 101 }, () => server.client.openSession()));
+  const sessions = await Promise.all(Array.from({ length: 101 }, () => server.client.openSession(patient)));
   const ids = (all: { id: bigint }[]) => all.map(({ id }) => id).sort();
   assert.deepEqual(ids(await server.client.sessions()), ids(sessions));
   await server.endSessions();
@@ -42,7 +42,7 @@ for (const end of ["is killed", "forgets to stop it"]) {
   test(`no server remains if a test ${end}`, needsServer, async () => {
     const program = `
       import { startServer } from "${new URL("../../src/testing.js", import.meta.url).href}";
-      console.log((await startServer()).addresses.zookeeper);
+      console.log((await startServer(undefined, { args: ["--zookeeper=${await freeAddress()}"] })).addresses.zookeeper);
       process.stdin.resume();`;
     const child = spawn(process.execPath, ["--input-type=module", "--eval", program]);
     const port = Number(String(await once(child.stdout, "data")).split(":")[1]);

@@ -2,18 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Client } from "@quorate/client";
-import { startServer } from "@quorate/client/testing";
 
-import { needsServer, until } from "../servers.js";
+import { needsServer, patient, startServer, until } from "../servers.js";
 
 test("streams that end because of their age disturb no watch, cache or lock", needsServer, async (t) => {
   const { client: writer, addresses } = await startServer(t, { args: ["--watch-age-max-ms", "1000"] });
-  const session = await writer.openSession();
+  const session = await writer.openSession(patient);
   const lock = await session.acquireLock("/lock");
   let resumptions = 0;
   const logger = { warn: t.mock.fn(), debug: (text: string) => (resumptions += Number(text.includes("watch of /n"))) };
   // A watch that shares its connection with a session does not end.
-  using reader = new Client(addresses.grpc, { logger });
+  using reader = new Client(addresses.grpc, { ...patient, logger });
   const cache = await reader.cache("/", { children: true });
   const watch = reader.watch("/n", { initial: true, data: true });
   assert.equal((await watch.next()).value?.type, "synced");

@@ -2,14 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Client } from "@quorate/client/web";
-import { startServer } from "@quorate/client/testing";
 
-import { needsServer } from "../servers.js";
+import { needsServer, patient, startServer } from "../servers.js";
 
 // Node.js has the `fetch` of browsers.
 test("the client for browsers calls, watches and caches", needsServer, async (context) => {
   const server = await startServer(context);
-  const client = new Client(`http://${server.addresses.grpc}`);
+  const client = new Client(`http://${server.addresses.grpc}`, patient);
   try {
     await client.create("/a/b", "1", { parents: true });
     await assert.rejects(client.create("/a/b"), { reason: "NODE_EXISTS", path: "/a/b" });
