@@ -25,7 +25,7 @@ test("a lock shows its holder and its queue, and the next one gets it when the h
   const server = await Server.start(t);
   const page = await openConsole(t, server.http, "#/tree/locks/deploy");
   const lock = (name) =>
-    startQuorate(t, ["lock", "/locks/deploy", "--data", name, "--server", server.grpc, "--session-timeout", "60s"]);
+    startQuorate(t, ["lock", "/locks/deploy", "--data", name, "--server", server.grpc, "--session-timeout", "300s"]);
   const holder = lock("host-1");
   await tableRow(page, "Lock /locks/deploy", /Holder host-1 .* 127\.0\.0\.1:\d+ gRPC/).waitFor();
   const next = lock("host-2");

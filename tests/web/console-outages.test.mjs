@@ -19,7 +19,7 @@ import {
   showsValue,
   signIn,
 } from "./harness/console.mjs";
-import { Ensemble, Server, until, within } from "./harness/processes.mjs";
+import { Ensemble, Server, strictlyAtMost, until, within } from "./harness/processes.mjs";
 
 const live = (page) => page.locator(".live").getByText("Live");
 
@@ -61,7 +61,7 @@ async function review(page, text) {
 
 // These tests mostly wait for time limits.
 describe("outages", { concurrency: true }, () => {
-  test("silent connections end the badge Live within seconds, and the page recovers by itself", async (t) => {
+  test("strict: silent connections end the badge Live within seconds, and the page recovers by itself", async (t) => {
     const server = await Server.start(t);
     const client = new Client(server.http);
     await client.put({ "/a": "old" });
@@ -70,7 +70,9 @@ describe("outages", { concurrency: true }, () => {
     await Promise.all([showsValue(page, "old"), live(page).waitFor()]);
     silence();
     await client.put({ "/a": "new", "/b": "" });
-    await within(isGone(live(page)), "the badge gives up, before any request does", 14_000);
+    const start = Date.now();
+    await isGone(live(page));
+    strictlyAtMost(t, "the badge gives up, before any request does", Date.now() - start, 14_000);
     await shows(health(page), /Waiting|No answer/);
     await Promise.all([showsValue(page, "new"), row(page, "b").waitFor(), live(page).waitFor()]);
   });
@@ -134,7 +136,7 @@ describe("outages", { concurrency: true }, () => {
   test("without a quorum, open and new pages say so and show the last state, also to a plain reader", async (t) => {
     // `dev-cluster` asks for the status without a token.
     const { args, mint } = ownIssuer(t, 'anonymous = ["cluster:read"]');
-    const [first, ...others] = (await Ensemble.start(t, { args })).servers;
+    const [first, ...others] = (await Ensemble.start(t, { args, isImpatient: true })).servers;
     const base = `http://${first.http}`;
     await until("the ensemble serves", async () => (await fetch(`${base}/readyz`)).ok);
     await new Client(base, mint("olga", "super")).put({ "/app/color": "blue" });

@@ -16,7 +16,7 @@ import {
   shows,
   showsValue,
 } from "./harness/console.mjs";
-import { Server, until } from "./harness/processes.mjs";
+import { Server, strictlyAtMost, until } from "./harness/processes.mjs";
 
 test("a first visitor needs one click for a value, and two for its history", async (t) => {
   const server = await Server.start(t);
@@ -87,7 +87,7 @@ test("the tree is right after more changes than the server keeps, and with more 
   await isGone(row(page, "d2"));
 });
 
-test("100,000 children appear at once, and scroll without long tasks", async (t) => {
+test("strict: 100,000 children appear at once, and scroll without long tasks", async (t) => {
   const server = await Server.start(t);
   const client = new Client(server.http);
   await client.put({ "/many": "" });
@@ -120,7 +120,7 @@ test("100,000 children appear at once, and scroll without long tasks", async (t)
   const report = `console, 100,000 children: first rows after ${Math.round(firstRowsMs)} ms, longest step of scrolling ${Math.round(Math.max(...steps))} ms`;
   t.diagnostic(report);
   if (process.env.QUORATE_TEST_REPORT) appendFileSync(process.env.QUORATE_TEST_REPORT, `${report}\n`);
-  assert.ok(steps.toSorted((a, b) => a - b)[15] < 100, String(steps));
+  strictlyAtMost(t, "the median step of scrolling", steps.toSorted((a, b) => a - b)[15], 100);
   assert.ok((await page.getByRole("treeitem").count()) < 70);
   await shows(page, "1 to 25 of 100,000");
   assert.equal(await row(page, "n-0000099999").getAttribute("aria-posinset"), "100000");

@@ -1,14 +1,25 @@
 // Real processes of Quorate: servers, ensembles and gateways, each with its own directory. They are stopped at the end
 // of the test. If the test has failed, the logs of servers and gateways are printed.
 
+import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 
-/** Time limit for events that a test waits for. */
-export const TIME_LIMIT_MS = 60_000;
+/** The deadline of every wait. It only ends a test that hangs. */
+export const TIME_LIMIT_MS = 120_000;
+
+/** Checks a promise of time if the machine is idle. `tests/run --long` finds such tests by their names. */
+export function strictlyAtMost(t, what, milliseconds, limit) {
+  assert.match(t.name, /^strict/);
+  if (process.env.QUORATE_TEST_STRICT) assert.ok(milliseconds <= limit, `${what}: ${milliseconds} ms, over ${limit}`);
+}
 
 /** Returns the path of the program under test. */
 function findProgram() {
@@ -57,6 +68,30 @@ export function directory(t) {
   t.after(() => rmSync(path, { recursive: true, force: true }));
   return path;
 }
+
+/** Returns the first of `count` ports that no other test gets while this process runs. See tests/harness/ports.rs. */
+async function freePorts(count) {
+  const first = randomInt(20_000, 25_000 - count);
+  const reservations = Array.from({ length: count }, () => createSocket("udp4").unref());
+  try {
+    for (const [index, reservation] of reservations.entries()) {
+      await once(reservation.bind(first + index, "127.0.0.1"), "listening");
+      const probe = createServer().listen(first + index, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+    }
+    return first;
+  } catch (error) {
+    for (const reservation of reservations) reservation.close();
+    if (error.code !== "EADDRINUSE") throw error;
+    return freePorts(count);
+  }
+}
+
+export const freeAddress = async () => `127.0.0.1:${await freePorts(1)}`;
+
+/** A busy machine must not cause elections. */
+export const PATIENT = ["--sync-limit-ms", "10000"];
 
 const PRINT_ADDRESSES = ["--print-addresses", "json"];
 
@@ -108,7 +143,7 @@ export class Server {
 
   /** Starts a standalone server, which is killed at the end of the test `t`. */
   static async start(t, { args = [] } = {}) {
-    const listeners = ["--grpc", "127.0.0.1:0", "--zookeeper", "127.0.0.1:0"];
+    const listeners = ["--grpc", await freeAddress(), "--zookeeper", "127.0.0.1:0"];
     return new Server()._start(t, ["serve", "--data-dir", "data", ...listeners, ...args]);
   }
 
@@ -124,7 +159,7 @@ export class Server {
       if (t.passed === false) console.error(this.#process.log());
       rmSync(this.#home, { recursive: true, force: true });
     });
-    await this.#launch("127.0.0.1:0");
+    await this.#launch(await freeAddress());
     return this;
   }
 
@@ -161,15 +196,25 @@ export class Ensemble {
   #home = mkdtempSync(join(tmpdir(), "quorate-web-"));
   #process = new Process();
 
-  /** Starts three servers, each with the options in `args`. */
-  static async start(t, { args = [] } = {}) {
+  /** Starts three servers, each with the options in `args`. Only impatient ones take a short silence for a failure. */
+  static async start(t, { args = [], isImpatient = false } = {}) {
+    if (!isImpatient) args = [...args, ...PATIENT];
     const ensemble = new Ensemble();
     t.after(async () => {
       // On SIGTERM, this process stops its servers. With SIGKILL, they would continue to run.
       await ensemble.#process.end("SIGTERM");
       rmSync(ensemble.#home, { recursive: true, force: true });
     });
-    const command = ["dev-cluster", "--servers", "3", "--data-dir", "data", "--base-port", "0"];
+    const port = await freePorts(30);
+    const command = [
+      "dev-cluster",
+      "--servers",
+      "3",
+      "--data-dir",
+      "data",
+      `--base-port=${port}`,
+      `--zookeeper-port=${port + 3}`,
+    ];
     await ensemble.#process.start(ensemble.#home, [...command, ...PRINT_ADDRESSES, "--", ...args]);
     return ensemble;
   }

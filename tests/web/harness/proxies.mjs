@@ -1,14 +1,12 @@
 // Real proxies with the configurations in conf/proxies, and servers with TLS and tokens behind them.
 
 import { execFileSync, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 
-import { directory, Server } from "./processes.mjs";
+import { directory, freeAddress, PATIENT, Server } from "./processes.mjs";
 import { repository } from "./repository.mjs";
 
 /** A CA. Its directory has its certificate `ca.pem`, and `proxy.pem` for the proxies. */
@@ -39,14 +37,9 @@ export class Authority {
 
 /** Returns the arguments for each of three members of a new ensemble. */
 export async function threeMembers() {
-  // No other test uses this address, so its ports stay free.
-  const host = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`;
-  const listeners = [1, 2, 3].map(() => createServer().listen(0, host));
-  await Promise.all(listeners.map((listener) => once(listener, "listening")));
-  const members = listeners.map((listener, index) => `${index + 1}=${host}:${listener.address().port}`).join(",");
-  await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
-  // A busy machine must not cause elections.
-  return ["1", "2", "3"].map((id) => ["--server-id", id, "--member", members, "--sync-limit-ms", "20000"]);
+  const ids = ["1", "2", "3"];
+  const members = await Promise.all(ids.map(async (id) => `${id}=${await freeAddress()}`));
+  return ids.map((id) => ["--server-id", id, "--member", members.join(","), ...PATIENT]);
 }
 
 /** Starts a server with the certificate and the key in the file `identity`. */
