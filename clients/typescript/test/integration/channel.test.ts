@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { promisify } from "node:util";
 
 import { Client } from "@quorate/client";
@@ -11,11 +11,11 @@ import { forward, needsServer, patient, startServer } from "../servers.js";
 let server: TestServer | undefined;
 let client: Client;
 
-before(async () => {
-  if (needsServer.skip) return;
+// If no test is selected, `after` would not wait for a `before`.
+if (!needsServer.skip) {
   server = await startServer();
   client = server.client;
-});
+}
 after(() => server?.stop());
 
 test("a call that is too large for a message fails alone", needsServer, async () => {

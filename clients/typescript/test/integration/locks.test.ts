@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
 import type { AddressInfo } from "node:net";
-import { after, before, test, type TestContext } from "node:test";
+import { after, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Client } from "@quorate/client";
@@ -17,12 +17,12 @@ let ensemble: Ensemble | undefined;
 /** Address of the server that `client` uses. */
 let address: string;
 let client: Client;
-before(async () => {
-  if (needsServer.skip) return;
+// If no test is selected, `after` would not wait for a `before`.
+if (!needsServer.skip) {
   ensemble = await startEnsemble();
   address = ensemble.addresses[0]!.grpc;
   client = new Client(address, patient);
-});
+}
 after(async () => {
   client?.close();
   await ensemble?.stop();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 
 import { type Client, type Lock, Perms } from "@quorate/client";
 import type { TestServer } from "@quorate/client/testing";
@@ -8,11 +8,11 @@ import { needsServer, patient, startServer, until } from "../servers.js";
 
 let server: TestServer | undefined;
 let client: Client;
-before(async () => {
-  if (needsServer.skip) return;
+// If no test is selected, `after` would not wait for a `before`.
+if (!needsServer.skip) {
   server = await startServer();
   client = server.client;
-});
+}
 after(() => server?.stop());
 
 async function names(path: string): Promise<string[]> {

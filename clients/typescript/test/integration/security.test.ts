@@ -6,7 +6,7 @@ import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "no
 import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
-import { after, before, test, type TestContext } from "node:test";
+import { after, test, type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 
 import { Client } from "@quorate/client";
@@ -37,8 +37,8 @@ let url: string;
 /** Path of the CA certificate. */
 let ca: string;
 
-before(async () => {
-  if (needsServer.skip) return;
+// If no test is selected, `after` would not wait for a `before`.
+if (!needsServer.skip) {
   home = newHome();
   writeFileSync(join(home, "names"), "subjectAltName=DNS:localhost,IP:::1");
   for (const command of OPENSSL) execFileSync("openssl", command.split(" "), { cwd: home, stdio: "pipe" });
@@ -48,7 +48,7 @@ before(async () => {
   server = await startServer(undefined, { args });
   url = `https://localhost:${server.addresses.grpc.split(":").at(-1)}`;
   ca = join(home, "ca.pem");
-});
+}
 after(async () => {
   await server?.stop();
   if (home) rmSync(home, { recursive: true });
