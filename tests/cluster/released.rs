@@ -14,21 +14,17 @@ use quorate_storage::{Options, RealDisk, Storage};
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{
     Ensemble, EnsembleOptions, Faults, RestClient, Server, ServerOptions, examples_dir, free_address, quorate_command,
+    strict,
 };
 use quorate_types::{Frame, FrameKind, LogHints};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The commits of the releases.
-const RELEASES: [&str; 4] = [FIRST_RELEASE, "15481274", TAKEOVER_RELEASE, PROTECTION_RELEASE];
+/// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
+/// lock calls and labels of backups, and the fifth the mark on the directory of a lock.
+const RELEASES: [&str; 5] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350"];
 
 const FIRST_RELEASE: &str = "9f11184";
-
-/// The first release that can take over a ZooKeeper.
-const TAKEOVER_RELEASE: &str = "eccdc6f0";
-
-/// The first release with protected subtrees, the lock calls and labels of backups.
-const PROTECTION_RELEASE: &str = "1bb3f034";
 
 /// The recorded content of a data directory.
 #[derive(Deserialize)]
@@ -334,7 +330,7 @@ fn released_auth_files_load() {
     // The first release has no auth file.
     let files = RELEASES[1..].iter().map(|release| recorded_file(release, "auth/auth.toml"));
     let home = tempfile::tempdir().unwrap();
-    for file in files.chain([recorded_file(PROTECTION_RELEASE, "auth/all-keys.toml")]) {
+    for file in files.chain(RELEASES[3..].iter().map(|release| recorded_file(release, "auth/all-keys.toml"))) {
         let output =
             quorate_command().args(["serve", "--check", "--auth"]).arg(&file).current_dir(&home).output().unwrap();
         assert!(output.status.success(), "{file:?}: {output:?}");
@@ -343,10 +339,17 @@ fn released_auth_files_load() {
 
 #[tokio::test]
 async fn released_subtrees_stay_protected_and_their_locks_held() {
-    let (home, recorded) = (unpack(PROTECTION_RELEASE, "protected"), read_recorded(PROTECTION_RELEASE, "protected"));
+    for release in &RELEASES[3..] {
+        check_protected(release).await;
+    }
+}
+
+/// Where a release marks the directory of a lock, the directory has a value. Without the mark, no new holder gets it.
+async fn check_protected(release: &str) {
+    let (home, recorded) = (unpack(release, "protected"), read_recorded(release, "protected"));
     let server = serve(&home);
     let rest = server.rest();
-    assert_same_state(&rest, &recorded, PROTECTION_RELEASE).await;
+    assert_same_state(&rest, &recorded, release).await;
     for top in ["/before", "/after"] {
         assert_protected(&server, top);
         let (lock, held) = (format!("/v1/locks{top}/lock"), &recorded.locks[top]);
@@ -372,9 +375,12 @@ fn assert_protected(server: &Server, top: &str) {
 
 #[test]
 fn released_backup_keeps_its_label_and_its_protection() {
+    RELEASES[3..].iter().copied().for_each(check_labelled_backup);
+}
+
+fn check_labelled_backup(release: &str) {
     // With this data, the server has the cluster id of the backup, so only the label decides.
-    let (home, backup) =
-        (unpack(PROTECTION_RELEASE, "protected"), recorded_file(PROTECTION_RELEASE, "protected.qsnap"));
+    let (home, backup) = (unpack(release, "protected"), recorded_file(release, "protected.qsnap"));
     for (label, is_accepted) in [("other", false), ("released", true)] {
         let (data_dir, arguments) = (Some(home.path().join("data")), vec![format!("--backup-label={label}")]);
         let server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
@@ -467,14 +473,15 @@ async fn released_exports_are_imported_completely() {
 }
 
 #[test]
-fn released_examples_run_with_the_current_client() {
+fn strict_released_examples_run_with_the_current_client() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/client/examples");
     let stem = |path: PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
     let names: Vec<String> = fs::read_dir(dir).unwrap().map(|entry| stem(entry.unwrap().path())).collect();
     assert_eq!(names.len(), 11);
     let programs = examples_dir(&names);
     let server = Server::start();
-    for name in names {
+    // The example of heartbeats has a session of one second, and prints whether it has expired on time.
+    for name in names.into_iter().filter(|name| name != "released-heartbeat" || strict::is_on()) {
         let output =
             Command::new(programs.join(&name)).arg(server.address("grpc")).stdin(Stdio::null()).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{name}: {output:?}");
