@@ -39,8 +39,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, mutations, process-mutations, integrations, library-packages, updates, takeovers, loads, networks,
-               misfortunes, arm64, packages]
+        part: [seeds, model, fuzzers, mutations, process-mutations, integrations, library-packages, strict, updates,
+               takeovers, loads, networks, misfortunes, arm64, packages]
     env:
       PART: ${{ matrix.part }}
       CARGO_TARGET_DIR: target
@@ -58,10 +58,15 @@ jobs:
             mkdir "target/$arch"
             tar -xf target/packages/quorate-*-"$arch"-linux.tar.gz -C "target/$arch" --strip-components=1
           done
-      - if: matrix.part != 'packages'
-        run: .ci/run --long "$PART"
-      - if: matrix.part == 'packages'
-        run: packaging/check --packages target/packages
+      - name: Pass the container's controllers on to a kubelet, which only a cgroup without processes can do
+        if: matrix.part == 'packages'
+        run: |
+          cd /sys/fs/cgroup
+          [ -e cgroup.controllers ] || exit 0
+          mkdir job
+          while read -r pid < cgroup.procs; do echo "$pid" > job/cgroup.procs; done
+          sed 's/\</+/g' cgroup.controllers > cgroup.subtree_control
+      - run: .ci/run --long "$PART"
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
@@ -80,10 +85,18 @@ jobs:
     permissions:
       contents: write
       packages: write
+      id-token: write
     steps:
       - *checkout
       - uses: actions/download-artifact@v7
         with: *packages
+      # Trusted publishing needs npm 11.5.1 or newer.
+      - if: matrix.place == 'npm'
+        uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          registry-url: https://registry.npmjs.org
+          package-manager-cache: false
       - run: packaging/publish target/packages "$PLACE"
         env:
           PLACE: ${{ matrix.place }}
