@@ -7,7 +7,6 @@ mod certificates;
 mod changed_addresses;
 mod cli;
 mod curl;
-mod current_addresses;
 mod dev_cluster;
 mod disks;
 pub(crate) mod ensemble;

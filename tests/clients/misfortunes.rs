@@ -252,7 +252,7 @@ async fn strict_consumers_are_current_or_told() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     report::note(&format!("misfortunes: QUORATE_SEED={seed}"));
@@ -263,32 +263,32 @@ async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long strict"]
+#[ignore = "needs a released program: tests/run --long misfortunes"]
 async fn strict_consumers_of_released_servers_outlast_all_misfortunes() {
     let all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
     check(1, Some(released_binary("8d3bf350")), &all).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_ten_instances_of_each_library_stay_listed_through_outages() {
     check(10, None, &[4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_consumers_that_start_without_access_say_so() {
     check_starts(REFUSALS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_consumers_that_start_behind_a_wrong_front_say_so() {
     check_starts(DETOURS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_consumers_that_start_in_an_outage_say_so() {
     check_starts(OUTAGES).await;
 }

@@ -42,13 +42,13 @@ async fn strict_zookeeper_3_9_is_taken_over_and_given_back() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long takeovers"]
 async fn strict_zookeeper_3_5_is_taken_over_and_given_back() {
     take_over_and_give_back(Some("3.5.10")).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long takeovers"]
 async fn strict_other_versions_are_taken_over_and_given_back() {
     for version in ["3.4.14", "3.6.4", "3.7.2", "3.8.4"] {
         take_over_and_give_back(Some(version)).await;

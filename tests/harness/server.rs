@@ -280,7 +280,9 @@ pub fn remove_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
         command.env_remove(name);
     }
-    for (name, default) in [("QUORATE_THREADS", "3"), ("QUORATE_SEGMENT_BYTES", "4MiB"), ("QUORATE_SYNC_LIMIT_MS", "10000")] {
+    for (name, default) in
+        [("QUORATE_THREADS", "3"), ("QUORATE_SEGMENT_BYTES", "4MiB"), ("QUORATE_SYNC_LIMIT_MS", "10000")]
+    {
         let value = std::env::var_os(name).or_else(|| cfg!(debug_assertions).then(|| default.into()));
         command.envs(value.map(|value| (name, value)));
     }

@@ -179,7 +179,7 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long misfortunes"]
 async fn strict_holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_stalls() {
     let Some((has_large_write, vanishes)) = enter_own_network(vec![(false, false), (true, false), (true, true)], 1)
     else {

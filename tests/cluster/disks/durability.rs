@@ -11,11 +11,10 @@ use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
 use quorate_proto::v1::set_data_request::Precondition;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_simulation::report;
-use quorate_tests::harness::Server;
-use tonic::transport::Channel;
+use quorate_tests::harness::{Server, wait};
+use tonic::transport::{Channel, Endpoint};
 use tonic_types::StatusExt;
 
-use crate::cluster::current_addresses::{AddressPublisher, CurrentAddresses};
 use crate::cluster::random::Random;
 
 const KILLS: usize = 20;
@@ -50,12 +49,12 @@ struct WriteLog {
 async fn acknowledged_writes_survive_every_kill() {
     let mut random = Random::new("durability");
     let mut server = Server::start();
-    let (publisher, addresses) = AddressPublisher::new(&server);
+    let endpoint = Endpoint::from_shared(format!("http://{}", server.address("grpc"))).unwrap();
     prepare(&server).await;
     let stop = Arc::new(AtomicBool::new(false));
     let newest_zxid = Arc::new(AtomicU64::new(0));
     let clients: Vec<_> = (0..CLIENTS)
-        .map(|number| tokio::spawn(run_client(number, addresses.clone(), Arc::clone(&stop), Arc::clone(&newest_zxid))))
+        .map(|number| tokio::spawn(run_client(number, endpoint.clone(), Arc::clone(&stop), Arc::clone(&newest_zxid))))
         .collect();
     let kills = KILLS * report::scale();
     for _ in 0..kills {
@@ -68,7 +67,6 @@ async fn acknowledged_writes_survive_every_kill() {
             applied >= acknowledged,
             "{acknowledged:#x} was acknowledged, but only {applied:#x} is applied after the kill"
         );
-        publisher.update(&server);
     }
     stop.store(true, Ordering::SeqCst);
     let mut logs = Vec::new();
@@ -96,14 +94,9 @@ async fn applied_zxid(channel: Channel) -> u64 {
 }
 
 /// Writes until `stop` is set. `newest_zxid` is the greatest acknowledged zxid of all clients.
-async fn run_client(
-    number: usize,
-    addresses: CurrentAddresses,
-    stop: Arc<AtomicBool>,
-    newest_zxid: Arc<AtomicU64>,
-) -> WriteLog {
+async fn run_client(number: usize, endpoint: Endpoint, stop: Arc<AtomicBool>, newest_zxid: Arc<AtomicU64>) -> WriteLog {
     let mut log = WriteLog::default();
-    let mut znodes = ZnodeServiceClient::new(addresses.grpc().await);
+    let mut znodes = connect(endpoint.clone()).await;
     let mut count = 0_u64;
     while !stop.load(Ordering::SeqCst) {
         count += 1;
@@ -115,10 +108,14 @@ async fn run_client(
             _ => create(&mut znodes, number, &value, &mut log, &newest_zxid).await,
         };
         if outcome == Outcome::Unknown {
-            znodes = ZnodeServiceClient::new(addresses.grpc().await);
+            znodes = connect(endpoint.clone()).await;
         }
     }
     log
+}
+
+async fn connect(endpoint: Endpoint) -> ZnodeServiceClient<Channel> {
+    ZnodeServiceClient::new(wait::until("a connection", async move || endpoint.connect().await).await)
 }
 
 async fn create(

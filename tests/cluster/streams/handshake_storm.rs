@@ -13,9 +13,6 @@ use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
 const HANDSHAKES: usize = 400;
 
-/// The test may be late when it counts the handshakes, and then tries again.
-const ATTEMPTS: usize = 5;
-
 /// Lets process `pid` find the first messages of all handshakes at `address`, and then a request at `http`. Returns the
 /// number of handshakes that it has answered before the request.
 async fn count_earlier_handshakes(config: &Arc<ClientConfig>, pid: u32, address: &str, http: &str) -> usize {
@@ -61,13 +58,7 @@ async fn strict_request_overtakes_handshakes_at_every_port() {
     for (api, pid, address, http) in
         ports.into_iter().chain([("gateway", gateway.pid(), gateway.address(), gateway.address())])
     {
-        let mut earlier = HANDSHAKES;
-        for _ in 0..ATTEMPTS {
-            earlier = count_earlier_handshakes(&config, pid, address, http).await;
-            if earlier <= HANDSHAKES / 2 || !strict::is_on() {
-                break;
-            }
-        }
+        let earlier = count_earlier_handshakes(&config, pid, address, http).await;
         strict::at_most(&format!("{api}: handshakes before the request"), earlier, HANDSHAKES / 2);
     }
 }

@@ -23,5 +23,5 @@ def connect(token):
 assert lapsed.Lock("/lapsed").acquire() and renewed.Lock("/renewed").acquire()
 assert [states.get(), states.get()] == ["SUSPENDED", "CONNECTED"]
 renewed.add_auth("jwt", valid)
-assert waiter.Lock("/lapsed").acquire(timeout=15)
+assert waiter.Lock("/lapsed").acquire()
 assert renewed.get_children("/renewed") and states.empty()

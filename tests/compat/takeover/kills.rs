@@ -42,7 +42,7 @@ async fn leaders_are_killed_during_a_takeover() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long strict"]
+#[ignore = "needs minutes: tests/run --long takeovers"]
 async fn strict_each_server_is_killed_in_each_phase() {
     let [of_leader, of_follower] = gaps_of_zookeeper_alone().await;
     let mut fleet = Fleet::start(FleetOptions::default()).await;

@@ -13,6 +13,7 @@ public @interface Strict {
 
   /** A test without other checks. */
   @Strict
+  @Tag("strict-only")
   @Retention(RetentionPolicy.RUNTIME)
   @EnabledIfEnvironmentVariable(
       named = "QUORATE_TEST_STRICT",
