@@ -177,7 +177,7 @@ async fn within(what: &str, limit: Duration, step: impl Future<Output = ()>) {
 
 fn options_for(misfortunes: &[Misfortune]) -> EnsembleOptions {
     let has_silent_server = misfortunes.iter().any(|it| matches!(it, CutOff | HangingServer));
-    EnsembleOptions { is_impatient: has_silent_server || strict::is_on(), ..EnsembleOptions::default() }
+    EnsembleOptions { is_impatient: has_silent_server, ..EnsembleOptions::default() }
 }
 
 async fn check(instances: usize, program: Option<PathBuf>, misfortunes: &[Misfortune]) {

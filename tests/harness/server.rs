@@ -12,7 +12,7 @@ use tonic::transport::{Channel, Endpoint};
 pub(super) use self::secrets::find_secret;
 pub(super) use self::working_dir::WorkingDir;
 use super::process::{send_signal, wait_for_exit};
-use super::{Faults, ProcessStats, RestClient, free_address, server_binary, wait};
+use super::{Faults, ProcessStats, RestClient, free_address, server_binary, strict, wait};
 
 /// Options of a server.
 #[derive(Clone, Debug, Default)]
@@ -252,7 +252,8 @@ fn spawn(options: &ServerOptions, home: &WorkingDir, faults: Option<&Faults>) ->
         }
     };
     remove_settings(&mut command);
-    if options.is_impatient {
+    // Promises of time are made for the default.
+    if options.is_impatient || std::env::var_os(strict::VARIABLE).is_some() {
         command.env_remove("QUORATE_SYNC_LIMIT_MS");
     }
     // Tests with a `SmallDisk` check the size that the server chooses for it.

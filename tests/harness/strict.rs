@@ -10,6 +10,9 @@ use quorate_simulation::report;
 
 use super::own_network::test_name;
 
+/// Is set in a run that checks limits.
+pub(super) const VARIABLE: &str = "QUORATE_TEST_STRICT";
+
 /// Whether this run checks limits.
 ///
 /// # Panics
@@ -18,7 +21,7 @@ use super::own_network::test_name;
 pub fn is_on() -> bool {
     let test = test_name();
     assert!(test.contains("::strict_"), "{test} has a limit, so it has to be a test whose name begins with `strict_`");
-    std::env::var_os("QUORATE_TEST_STRICT").is_some()
+    std::env::var_os(VARIABLE).is_some()
 }
 
 /// Checks an upper limit.

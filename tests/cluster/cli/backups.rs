@@ -1,6 +1,8 @@
 //! `backup` and `snapshot inspect`: a backup is the exact state at one zxid, and damaged files are detected.
 
 use std::collections::BTreeMap;
+use std::io::{self, Read as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -157,6 +159,28 @@ fn inspect_reports_the_offset_of_the_damage() {
     check(&[b'x'; 100], "0: no snapshot of a known format begins here");
     let undamaged = cli.run_with(&["snapshot", "inspect", "-", "--output", "json"], &backup);
     assert_eq!(undamaged.code, 0, "{undamaged:?}");
+}
+
+#[test]
+fn backup_that_is_cut_off_leaves_no_file() {
+    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    for path in ["/a", "/b", "/c"] {
+        assert_eq!(Cli::of(&server).run_with(&["create", path, "-"], &vec![b'x'; 1_000_000]).code, 0);
+    }
+    let (relay, address) = (TcpListener::bind("127.0.0.1:0").unwrap(), server.address("grpc").to_owned());
+    let cli = Cli::at(&relay.local_addr().unwrap().to_string());
+    std::thread::spawn(move || {
+        for near in relay.incoming().flatten() {
+            let far = TcpStream::connect(&address).unwrap();
+            let (mut requests, mut to_server) = (near.try_clone().unwrap(), far.try_clone().unwrap());
+            std::thread::spawn(move || io::copy(&mut requests, &mut to_server));
+            std::thread::spawn(move || {
+                io::copy(&mut far.take(2_000_000), &mut &near).and(near.shutdown(Shutdown::Both))
+            });
+        }
+    });
+    let output = cli.run(&["backup", dir.path().join("b").to_str().unwrap()]);
+    assert!(output.code != 0 && list_files(dir.path()).is_empty(), "{output:?}");
 }
 
 #[test]

@@ -231,7 +231,8 @@ fn strict_command_is_stopped_when_its_session_expired_during_a_suspension() {
         let resumed = Instant::now();
         faults.suspend(Duration::from_secs(301));
         holder.wait_for_message(": stopping the command");
-        strict::at_most("time to notice a suspension", resumed.elapsed(), Duration::from_millis(100));
+        // The client looks at the clock every 100 ms, and must not need a second look.
+        strict::at_most("time to notice a suspension", resumed.elapsed(), Duration::from_millis(199));
         check_exit(holder, 8, "");
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use quorate_tests::harness::{server_binary, wait};
+use quorate_tests::harness::{send_signal, server_binary, wait};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
@@ -34,11 +34,23 @@ fn nothing_stays_after_a_killed_test() {
     assert!(refused.code == 2 && refused.stderr.contains("cannot be used with"), "{refused:?}");
 }
 
-/// The threads of the disk prepare files right after the start, and have to end before their directory goes.
+/// A thread that still used the files would report their removal as an error.
 #[test]
-fn stop_right_after_the_start_logs_no_error() {
-    for _ in 0..20 {
-        let stopped = run_to_end(program(&["serve", "--temporary", "--segment-bytes=64MiB", "--stop-with-stdin"]), b"");
-        assert!(stopped.code == 0 && !stopped.stderr.contains("ERROR"), "{stopped:?}");
-    }
+fn files_are_closed_before_they_are_removed() {
+    let mut server = RunningCommand::start(&mut program(&["serve", "--temporary", "--print-addresses", "json"]));
+    server.next_line();
+    let pid = server.child.id();
+    let remover = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap().trim().parse().unwrap();
+    let uses_data = || {
+        let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).unwrap().flatten();
+        let mut files = descriptors.flat_map(|descriptor| fs::read_link(descriptor.path()));
+        files.any(|file| file.iter().skip_while(|name| !name.to_string_lossy().contains("-temporary-")).count() > 1)
+    };
+    assert!(uses_data());
+    send_signal(remover, "STOP");
+    send_signal(pid, "TERM");
+    wait::until_blocking("the files to be closed", || !uses_data());
+    send_signal(remover, "CONT");
+    let stopped = server.wait();
+    assert!(stopped.code == 0 && !stopped.stderr.contains("ERROR"), "{stopped:?}");
 }

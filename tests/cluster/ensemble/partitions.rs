@@ -145,6 +145,8 @@ async fn strict_clients_of_an_isolated_server_move_to_another_server() {
     assert_unavailable(&wait::until("reads to be refused", refusal).await);
     strict::at_most("stale state is served for", served_for, STALENESS);
     strict::at_least("reads are refused after", began.elapsed(), STALENESS / 2);
+    tokio::time::sleep(STALENESS.saturating_sub(began.elapsed())).await;
+    assert_unavailable(&isolated.get("/value").await.unwrap_err());
     assert_eq!(next_value(&mut watch).await, "2", "the watch has missed a change");
     // A read that waits for the leader must not delay it.
     let linearizable = isolated.get("/value").consistency(Consistency::Linearizable).timeout(WAIT_MAX);

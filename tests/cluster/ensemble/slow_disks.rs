@@ -99,11 +99,15 @@ async fn strict_leader_with_the_only_slow_disk_hands_over_once() {
         let epoch = ensemble.fetch_status(leader).await.header.epoch;
         ensemble.server(leader).faults().slow_down(sync, Duration::ZERO);
         let (writer, began) = (client(&ensemble, &others), Instant::now());
+        let mut slowest = Duration::ZERO;
         let successor = async || {
+            let sent = Instant::now();
             writer.set("/value", "").upsert().await.unwrap();
+            slowest = slowest.max(sent.elapsed());
             ensemble.current_leader(&others).await
         };
         wait::until("the handover", successor).await;
+        strict::at_most("a write during the handover", slowest, Duration::from_secs(5));
         // About three seconds after the first slow sync.
         strict::at_most("the handover", began.elapsed(), sync + Duration::from_secs(4));
         strict::at_most("a write after the handover", slowest_write(&ensemble, &others, sync).await, sync / 2);

@@ -39,7 +39,7 @@ use futures_util::TryStreamExt as _;
 use quorate_client::{Client, Consistency, CreateMode, TreeNode};
 use quorate_simulation::model::Model;
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, strict, wait};
 use quorate_types::{Precondition, ReadOp, Update};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -103,12 +103,12 @@ struct ClientStats {
 }
 
 #[tokio::test]
-async fn three_servers_stay_consistent_during_random_faults() {
+async fn strict_three_servers_stay_consistent_during_random_faults() {
     Storm::three_voters().run_random_faults(1).await;
 }
 
 #[tokio::test]
-async fn seven_servers_stay_consistent_during_two_faults_at_once() {
+async fn strict_seven_servers_stay_consistent_during_two_faults_at_once() {
     let name = "storm, 5 voters and 2 observers";
     Storm { name, voters: 5, observers: 2, ..Storm::three_voters() }.run_random_faults(2).await;
 }
@@ -139,7 +139,8 @@ impl Storm {
             tokio::task::spawn_blocking(move || nemesis.run(duration, &runtime)).await.unwrap()
         };
         let stats = self.run(&format!("{} s of faults", duration.as_secs()), injecting).await;
-        assert!(stats.txns > 5 * duration.as_secs(), "only {} txns", stats.txns);
+        assert!(stats.txns > 0, "an empty history shows nothing");
+        strict::at_least("txns in a storm", stats.txns, 5 * duration.as_secs());
     }
 
     /// Runs `scenario` while clients use the ensemble, and checks their history. All servers must work again at the end

@@ -4,9 +4,10 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use quorate_simulation::report;
-use quorate_tests::harness::{Ensemble, send_signal, wait};
+use quorate_tests::harness::{Ensemble, send_signal, strict, wait};
 
 use super::start_ensemble;
 
@@ -75,7 +76,6 @@ impl Resource {
 
     /// Pauses the holder until another client has the lock.
     fn pause_holder(&mut self, lines: &Receiver<(usize, String)>, clients: &[Process]) {
-        self.wait_until(lines, "a holder", |resource| !resource.accepted.is_empty());
         let holder = self.holder();
         send_signal(clients[holder].0.id(), "STOP");
         self.wait_until(lines, "another holder", |resource| resource.holder() != holder);
@@ -84,7 +84,7 @@ impl Resource {
 }
 
 #[tokio::test]
-async fn paused_client_cannot_change_a_resource_locked_by_another_client() {
+async fn strict_paused_client_cannot_change_a_resource_locked_by_another_client() {
     let (mut ensemble, leader) = start_ensemble().await;
     let (sender, lines) = channel();
     let (careful, careless, other) = (0, 1, 2);
@@ -93,6 +93,11 @@ async fn paused_client_cannot_change_a_resource_locked_by_another_client() {
     let mut clients: Vec<Process> = modes.iter().enumerate().map(start).collect();
     let mut resource = Resource::default();
 
+    resource.wait_until(&lines, "a holder", |resource| !resource.accepted.is_empty());
+    let paused = Instant::now();
+    resource.pause_holder(&lines, &clients);
+    // The session timeout is 1 s, and the holder has just made a request.
+    strict::at_least("a paused client keeps its lock for", paused.elapsed(), Duration::from_millis(900));
     wait::until_blocking("a refused change and a detected loss", || {
         resource.pause_holder(&lines, &clients);
         resource.refused.iter().any(|(client, _)| *client == careless) && resource.lost.contains(&careful)

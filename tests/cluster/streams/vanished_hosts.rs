@@ -58,8 +58,8 @@ async fn strict_server_closes_connections_of_vanished_hosts_and_keeps_idle_ones(
     let vanished = Instant::now();
     wait_for_metric(&rest, EVENT_STREAMS, 1).await;
     wait_for_metric(&rest, "quorate_connections", 2).await;
-    // The interval of heartbeats, and the shortest limit of silence. The first ping of the gRPC API is later.
-    strict::at_most("connections of vanished hosts", vanished.elapsed(), Duration::from_secs(10 + 5));
+    // The interval of heartbeats, the shortest limit of silence, and TCP's timers. The first ping of gRPC is later.
+    strict::at_most("connections of vanished hosts", vanished.elapsed(), Duration::from_secs(10 + 5 + 2));
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_client::Client;
 use quorate_jute::{ConnectRequest, Create, OpCode, Request};
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, strict, wait};
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -43,8 +43,8 @@ async fn check(anonymous: &[&str], tenant: Option<&str>) {
                 authenticate(&mut connection, token).await;
             }
             pongs += usize::from(call(&mut connection, 1, &Request::Ping).await.is_some());
-            // The lapsed session may expire late, so its holder goes on until then.
-            start.elapsed() > 2 * TIMEOUT && (pongs > 0 || !exists(name).await)
+            // On a busy machine the lapsed session may expire late, so its holder goes on until then.
+            start.elapsed() > 2 * TIMEOUT && (strict::is_on() || pongs > 0 || !exists(name).await)
         })
         .await;
         (pongs > 0, exists(name).await)
@@ -54,16 +54,16 @@ async fn check(anonymous: &[&str], tenant: Option<&str>) {
 }
 
 #[tokio::test]
-async fn client_without_rights_loses_its_session() {
+async fn strict_client_without_rights_loses_its_session() {
     check(&[], None).await;
 }
 
 #[tokio::test]
-async fn anonymous_reader_keeps_no_lock() {
+async fn strict_anonymous_reader_keeps_no_lock() {
     check(&["znode:read"], None).await;
 }
 
 #[tokio::test]
-async fn anonymous_writer_keeps_no_lock_in_a_tenant() {
+async fn strict_anonymous_writer_keeps_no_lock_in_a_tenant() {
     check(&["znode:read", "znode:write"], Some("shop")).await;
 }

@@ -72,7 +72,7 @@ async fn next_versions(watch: &mut RawWatch, stream: &mut SseReader, known: i32)
 /// How access ends.
 #[derive(Clone, Copy, PartialEq)]
 enum End {
-    /// At once. Streams stay open, and leave out the changes.
+    /// At once. Streams end, or leave out the changes.
     ByAcl,
     /// At once, and streams end.
     ByCommand,
@@ -121,11 +121,17 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
     site.run(&Site::root_claims(), commands, 0);
     if let End::Within(seconds) = end {
         let began = Instant::now();
-        // Connections verify their credentials one after another.
         assert_eq!(next_versions(&mut watch, &mut stream, 1).await, [None; 2], "{commands}");
-        wait::until(commands, async || reads().await == [false; 4]).await;
-        wait::until(commands, async || call(&mut watcher, 1, &read).await != Some(0)).await;
-        strict::at_most(commands, began.elapsed(), Duration::from_secs(seconds));
+        let mut lasted = began.elapsed();
+        // Connections verify their credentials one after another.
+        wait::until(commands, async || {
+            let sent = began.elapsed();
+            let has_access = reads().await != [false; 4] || call(&mut watcher, 1, &read).await == Some(0);
+            lasted = if has_access { sent } else { lasted };
+            !has_access
+        })
+        .await;
+        strict::at_most(commands, lasted, Duration::from_secs(seconds));
     } else {
         assert_eq!(reads().await, [false; 4], "{commands}");
     }
@@ -140,11 +146,12 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
         assert!(!is_notified(&mut watcher, &read).await, "{commands}");
     }
     if end == End::ByAcl {
+        // A stream may show the present value when access returns.
         root.set(&top, "for all again").await.unwrap();
         root.set_acl(&top, acl).await.unwrap();
         root.set(&top, "marker").await.unwrap();
         let versions = next_versions(&mut watch, &mut stream, 1).await;
-        assert!(!versions.contains(&Some(2)), "{commands}: {versions:?}");
+        assert!(versions.iter().all(|version| version.is_none_or(|version| version > 2)), "{commands}: {versions:?}");
     }
     site
 }

@@ -3,18 +3,21 @@
 use std::error::Error;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
 use quorate_jute::{ConnectRequest, ConnectResponse, Reader, ReplyHeader, Request, RequestHeader, Response, frame};
-use quorate_tests::harness::WAIT_MAX;
 use quorate_types::Zxid;
 
 use super::recorded_state::{RecordedSession, RecordedZnode};
 
 /// Session timeout. A recording takes less time.
 const TIMEOUT_MS: i32 = 30_000;
+
+/// Timeout of a read from the connection.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Session {
     stream: TcpStream,
@@ -26,7 +29,7 @@ impl Session {
     /// Opens a new session, or reconnects to `known`: a session, and the last zxid that its client has seen.
     pub(crate) fn open(address: SocketAddr, known: Option<(&RecordedSession, u64)>) -> Result<Session, Box<dyn Error>> {
         let mut stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(WAIT_MAX))?;
+        stream.set_read_timeout(Some(READ_TIMEOUT))?;
         stream.set_nodelay(true)?;
         let password = known.map_or(Ok(vec![0; 16]), |(session, _)| STANDARD.decode(&session.password))?;
         let request = ConnectRequest {
