@@ -34,22 +34,21 @@ fn nothing_stays_after_a_killed_test() {
     assert!(refused.code == 2 && refused.stderr.contains("cannot be used with"), "{refused:?}");
 }
 
-/// A thread that still used the files would report their removal as an error.
+/// Otherwise that thread could report their removal as an error.
 #[test]
-fn files_are_closed_before_they_are_removed() {
+fn log_thread_ends_before_the_files_are_removed() {
     let mut server = RunningCommand::start(&mut program(&["serve", "--temporary", "--print-addresses", "json"]));
     server.next_line();
     let pid = server.child.id();
     let remover = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap().trim().parse().unwrap();
-    let uses_data = || {
-        let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).unwrap().flatten();
-        let mut files = descriptors.flat_map(|descriptor| fs::read_link(descriptor.path()));
-        files.any(|file| file.iter().skip_while(|name| !name.to_string_lossy().contains("-temporary-")).count() > 1)
+    let has_log_thread = || {
+        let mut threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
+        threads.any(|thread| fs::read(thread.path().join("comm")).is_ok_and(|name| name == b"log\n"))
     };
-    assert!(uses_data());
+    wait::until_blocking("the log's thread", has_log_thread);
     send_signal(remover, "STOP");
     send_signal(pid, "TERM");
-    wait::until_blocking("the files to be closed", || !uses_data());
+    wait::until_blocking("the end of the log's thread", || !has_log_thread());
     send_signal(remover, "CONT");
     let stopped = server.wait();
     assert!(stopped.code == 0 && !stopped.stderr.contains("ERROR"), "{stopped:?}");
