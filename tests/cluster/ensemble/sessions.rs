@@ -205,15 +205,14 @@ async fn strict_session_survives_the_removal_of_its_server() {
     });
     let reader = client(&ensemble, &remaining);
     reader.reconfigure().remove(removed.into()).await.unwrap();
-    let mut slowest = Duration::ZERO;
-    let has_moved = async || {
+    // The client may stay, because a removed server goes on without a vote once its disk has caught up.
+    let (began, mut slowest) = (Instant::now(), Duration::ZERO);
+    while began.elapsed() < 2 * MOVED_AFTER_MAX {
         let sent = Instant::now();
         session.set("/mine", "still").await.unwrap();
         slowest = slowest.max(sent.elapsed());
-        let listed = reader.sessions().await.unwrap().sessions;
-        listed[0].client.as_ref().is_some_and(|client| remaining.iter().any(|id| u32::from(*id) == client.server_id))
-    };
-    wait::until("the session to move", has_moved).await;
+        tokio::time::sleep(WRITE_PAUSE).await;
+    }
     writing.abort();
     strict::at_most("a write while its session moves", slowest, MOVED_AFTER_MAX);
     let stat = reader.exists("/mine").consistency(Consistency::Linearizable).await.unwrap().stat;

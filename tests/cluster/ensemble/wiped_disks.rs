@@ -6,7 +6,7 @@ use std::path::Path;
 use quorate_client::Role;
 use quorate_tests::harness::{Ensemble, wait};
 
-use super::{RESUMPTION_MAX, client, read};
+use super::{RESUMPTION_MAX, client, read, start_impatient};
 
 const ZNODES: u32 = 50;
 
@@ -19,7 +19,7 @@ async fn fill(ensemble: &Ensemble, servers: &[u8]) {
 
 #[tokio::test]
 async fn wiped_server_votes_only_after_copying_the_state() {
-    let mut ensemble = Ensemble::start();
+    let mut ensemble = start_impatient();
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let [wiped, stopped] = ensemble.others(leader)[..] else { panic!("three servers") };
@@ -29,12 +29,13 @@ async fn wiped_server_votes_only_after_copying_the_state() {
     ensemble.wipe(wiped);
     ensemble.restart(wiped);
     // Two of three servers run, but the wiped server has no vote.
-    let is_known = async || ensemble.fetch_status(leader).await.members.iter().any(|member| member.amnesiac);
-    wait::until("the wiped server to connect", is_known).await;
+    for id in [leader, wiped] {
+        let has_no_leader = async || ensemble.fetch_status(id).await.header.role == Role::Looking;
+        wait::until("the loss of the quorum", has_no_leader).await;
+    }
     client(&ensemble, &[leader]).set("/copied/1", "no quorum").timeout(RESUMPTION_MAX).await.unwrap_err();
     for id in [leader, wiped] {
-        let status = ensemble.fetch_status(id).await;
-        assert!(!status.serving && status.header.role == Role::Looking, "{status:?}");
+        assert!(!ensemble.fetch_status(id).await.serving, "server {id} serves");
     }
     ensemble.restart(stopped);
     ensemble.wait_until_serving(&[1, 2, 3]).await;

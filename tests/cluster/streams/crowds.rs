@@ -45,11 +45,15 @@ async fn assert_locks_work(rest: &RestClient, client: &Client) {
     let lock = Lock::new(&session, "/job");
     let mut waiting = Box::pin(lock.acquire());
     let is_queued = async || rest.get("/v1/locks/job").await.unwrap().json()["waiting"] == 1;
+    // The wait has to be polled meanwhile, because it may be opening the connection that the question needs.
+    let holders = async {
+        wait::until("a waiter", is_queued).await;
+        client.lock_holders("/job").await.unwrap().holders
+    };
     tokio::select! {
         _ = &mut waiting => panic!("the wait for a held lock has ended"),
-        () = wait::until("a waiter", is_queued) => {}
+        holders = holders => assert_eq!(holders.len(), 1),
     }
-    assert_eq!(client.lock_holders("/job").await.unwrap().holders.len(), 1);
     let hold = held.json()["hold"].as_str().unwrap().to_owned();
     rest.send(Method::DELETE, "/v1/locks/job", &[("quorate-hold", &hold)], "").await.unwrap();
     let _guard = wait::on("the lock", waiting).await.unwrap();

@@ -39,9 +39,9 @@ async fn is_notified(watcher: &mut Connection, read: &Request<'_>) -> bool {
     false
 }
 
-/// The next version above `known` that each stream shows; `None` if it ends before. A deletion shows no new version.
-async fn next_versions(watch: &mut RawWatch, stream: &mut SseReader, known: i32) -> [Option<i32>; 2] {
-    let grpc = async {
+/// The next version above `known` that a watch shows; `None` if it ends before. A deletion shows no new version.
+async fn next_version(watch: &mut RawWatch, known: i32) -> Option<i32> {
+    wait::on("a change or the end through gRPC", async {
         loop {
             for item in watch.next_items().await.ok()? {
                 let batch = match item {
@@ -55,18 +55,22 @@ async fn next_versions(watch: &mut RawWatch, stream: &mut SseReader, known: i32)
                 }
             }
         }
-    };
-    let http = async {
-        loop {
-            let event: Value = serde_json::from_str(&stream.next().await.ok()??.data).unwrap_or_default();
-            if let Some(version) = event["stat"]["version"].as_i64()
-                && version > i64::from(known)
-            {
-                return Some(version as i32);
+    })
+    .await
+}
+
+/// Whether an event with this type or value comes before the end of the stream. The secret must not come before it.
+async fn shows(stream: &mut SseReader, wanted: &str) -> bool {
+    wait::on(&format!("`{wanted}` or the end through HTTP"), async {
+        while let Ok(Some(event)) = stream.next().await {
+            assert!(!event.data.contains("secret"), "{}", event.data);
+            if event.event == wanted || event.data.contains(wanted) {
+                return true;
             }
         }
-    };
-    [wait::on("a change or the end through gRPC", grpc).await, wait::on("a change or the end through HTTP", http).await]
+        false
+    })
+    .await
 }
 
 /// How access ends.
@@ -115,13 +119,16 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
     let mut stream = rest.events("/v1/watch?path=/a&data=true", None).await.unwrap();
     assert_eq!(call(&mut watcher, 1, &Request::AddWatch { path: top.as_str().into(), mode: 0 }).await, Some(0));
     root.set(&top, "news").await.unwrap();
-    assert_eq!(next_versions(&mut watch, &mut stream, 0).await, [Some(1); 2], "{commands}");
+    assert!(next_version(&mut watch, 0).await == Some(1) && shows(&mut stream, "news").await, "{commands}");
     assert!(is_change(&wait::on("a notification", watcher.message()).await.unwrap().unwrap()), "{commands}");
 
     site.run(&Site::root_claims(), commands, 0);
+    // An event stream starts again in the new tenant of its caller.
+    let moves_to_bank = commands.contains("bank");
     if let End::Within(seconds) = end {
         let began = Instant::now();
-        assert_eq!(next_versions(&mut watch, &mut stream, 1).await, [None; 2], "{commands}");
+        assert_eq!(next_version(&mut watch, 1).await, None, "{commands}");
+        assert_eq!(shows(&mut stream, "reset").await, moves_to_bank, "{commands}");
         let mut lasted = began.elapsed();
         // Connections verify their credentials one after another.
         wait::until(commands, async || {
@@ -138,7 +145,7 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
     let written = root.set(&top, "secret").await;
     assert!(written.is_ok() || commands.contains("tenant delete"), "{commands}: {written:?}");
     if end == End::ByCommand {
-        assert_eq!(next_versions(&mut watch, &mut stream, 1).await, [None; 2], "{commands}");
+        assert!(next_version(&mut watch, 1).await.is_none() && !shows(&mut stream, "reset").await, "{commands}");
         while let Ok(Some(message)) = wait::on("the end of the connection", watcher.message()).await {
             assert!(!is_change(&message), "{commands}");
         }
@@ -150,8 +157,11 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
         root.set(&top, "for all again").await.unwrap();
         root.set_acl(&top, acl).await.unwrap();
         root.set(&top, "marker").await.unwrap();
-        let versions = next_versions(&mut watch, &mut stream, 1).await;
-        assert!(versions.iter().all(|version| version.is_none_or(|version| version > 2)), "{commands}: {versions:?}");
+        assert_ne!(next_version(&mut watch, 1).await, Some(2), "{commands}");
+        shows(&mut stream, "marker").await;
+    } else if moves_to_bank {
+        root.create("/tenants/bank/a", "marker").await.unwrap();
+        assert!(shows(&mut stream, "marker").await, "{commands}");
     }
     site
 }
