@@ -1,6 +1,7 @@
 //! The load of writes that needs the most memory: many clients replace large values in a full server.
 
-use std::time::Duration;
+use std::cell::Cell;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use http::{Method, StatusCode};
@@ -9,6 +10,9 @@ use super::{RestClient, Server};
 
 const CLIENTS: usize = 64;
 const VALUE_BYTES: usize = 700_000;
+
+/// A server that has refused a request closes its connection if the rest of the body takes longer.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Each client creates values until the server refuses, reads them, and replaces half of them four times. Returns the
 /// number of values.
@@ -19,11 +23,15 @@ pub async fn fill_and_replace(server: &Server) -> usize {
     let value = bytes::Bytes::from(vec![b'x'; VALUE_BYTES]);
     let counts = join_all((0..CLIENTS).map(async |client| {
         let (rest, path) = (RestClient::new(server.address("http")), |number| format!("/v1/znodes/{client}-{number}"));
+        let was_slow = Cell::new(false);
         let send = async |method: Method, number, bytes| loop {
+            let sent = Instant::now();
             let response = rest.send(method.clone(), &path(number), &[], value.slice(..bytes)).await;
-            match response.expect("the server runs").status {
-                StatusCode::TOO_MANY_REQUESTS => tokio::time::sleep(Duration::from_millis(100)).await,
-                status => break status,
+            let may_be_closed = was_slow.replace(sent.elapsed() >= DISCARD_TIMEOUT) || was_slow.get();
+            match response {
+                Ok(response) if response.status != StatusCode::TOO_MANY_REQUESTS => break response.status,
+                Err(error) if !may_be_closed => panic!("{error:?}"),
+                _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
         let put = |number| send(Method::PUT, number, VALUE_BYTES);
