@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 5bdfc28e933d19b1
+    quorate/pod-checksum: 46d3fe5ab1635188
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

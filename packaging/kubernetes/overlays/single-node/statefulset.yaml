@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 1a8149e509cdd96e
+    quorate/pod-checksum: a44dd7b5ed2f6f80
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

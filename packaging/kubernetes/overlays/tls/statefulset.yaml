@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: b2c9119608c34aeb
+    quorate/pod-checksum: e4d3293d35e16f82
   labels:
     app.kubernetes.io/name: quorate
   name: quorate
