@@ -120,13 +120,11 @@ fn print_settings(config: &Config) -> std::io::Result<()> {
     out.flush()
 }
 
-/// Runs a server until a signal or the end of standard input stops it. If its state has diverged from the leader's,
-/// starts the server again with an empty data directory.
+/// Runs a server until a signal or the end of standard input stops it. If its state is wrong, starts it again.
 async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManager) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
-    while let Some(Diverged(addresses)) = run_once(&config, parent, &mut signals, &mut service_manager).await? {
-        Server::start_over(&config)?;
-        tracing::warn!("state has diverged: data set aside, copying the state of the other servers");
+    while let Some(Restart(addresses)) = run_once(&config, parent, &mut signals, &mut service_manager).await? {
+        config.repairs += 1;
         // The addresses stay the same, because clients use them, and they are already printed.
         (config.http, config.grpc) = (addresses.http, addresses.grpc);
         config.health = addresses.health;
@@ -140,16 +138,16 @@ async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManage
     Ok(())
 }
 
-/// The server's state has diverged from the leader's. The restarted server must listen at these addresses.
-struct Diverged(Addresses);
+/// The server's state was wrong. The restarted server must listen at these addresses.
+struct Restart(Addresses);
 
-/// Runs a server until it is stopped, fails, or its state has diverged.
+/// Runs a server until it is stopped, fails, or finds its state wrong.
 async fn run_once(
     config: &Config,
     parent: u32,
     signals: &mut Signals,
     service_manager: &mut ServiceManager,
-) -> anyhow::Result<Option<Diverged>> {
+) -> anyhow::Result<Option<Restart>> {
     // `signals` has no effect during the recovery, which blocks the runtime and can take minutes.
     let starting = exit_on_signal().context("cannot listen for signals")?;
     let cannot_listen = || format!("cannot listen on {} for HTTP", config.http);
@@ -222,8 +220,8 @@ async fn run_once(
         server.stop_replica().await;
         return Ok(None);
     }
-    // A server whose state has diverged starts again in the same process.
-    if !matches!(failure, Some(Failure::Diverged(_))) {
+    // A server whose state is wrong starts again in the same process.
+    if !matches!(failure, Some(Failure::Unsound | Failure::Outvoted)) {
         service_manager.stopping();
     }
     tokio::select! {
@@ -244,8 +242,12 @@ async fn run_once(
     }
     match failure {
         None => Ok(None),
-        Some(Failure::Diverged(_)) => Ok(Some(Diverged(addresses))),
-        Some(failure @ Failure::OtherHistory { .. }) => {
+        Some(Failure::Unsound) => Ok(Some(Restart(addresses))),
+        Some(Failure::Outvoted) => {
+            Server::start_over(config)?;
+            Ok(Some(Restart(addresses)))
+        }
+        Some(failure @ (Failure::OtherHistory { .. } | Failure::OtherFounding)) => {
             let command = set_aside_command(&config.data_dir);
             let advice = format!("to join without the data of this server, run {command} and start again");
             Err(anyhow::Error::new(failure).context(advice))

@@ -105,6 +105,8 @@ pub struct Config {
     pub stop_with_stdin: bool,
     /// The data ends with the process.
     pub is_temporary: bool,
+    /// No setting: how often this process has started its server anew to replace a wrong state.
+    pub repairs: u32,
     /// The HTTP and gRPC APIs may listen on non-loopback addresses: clients are authenticated, or the operator has set
     /// `insecure`.
     pub allow_remote: bool,
@@ -304,6 +306,7 @@ impl Settings {
             ensemble,
             stop_with_stdin: self.stop_with_stdin.unwrap_or(false),
             is_temporary: self.temporary,
+            repairs: 0,
             data_dir,
             zoo_cfg_dirs: data_dirs,
             lost_data,

@@ -226,7 +226,9 @@ impl Server {
             Ok(Some(Halted::Agreement(Halt::OtherHistory { server: other }))) => {
                 Failure::OtherHistory { server: self.handles.published.header().server, other }
             }
-            Ok(Some(Halted::Diverged(zxid))) => Failure::Diverged(zxid),
+            Ok(Some(Halted::Agreement(Halt::OtherFounding))) => Failure::OtherFounding,
+            Ok(Some(Halted::Unsound)) => Failure::Unsound,
+            Ok(Some(Halted::Outvoted)) => Failure::Outvoted,
             Ok(Some(Halted::UnknownTxn(unknown))) => Failure::UnknownTxn(unknown),
             Ok(None) => Failure::Driver,
             Err(error) => {

@@ -230,6 +230,7 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         watches,
         outboxes,
         digest,
+        ..
     } = *status;
     // Zxid of the described state: the server may have applied further txns since.
     let header = header.map(|header| v1::ReplyHeader { zxid: applied.0, ..header });

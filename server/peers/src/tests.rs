@@ -221,5 +221,6 @@ fn notification(round: u64) -> Notification {
         is_answer: false,
         may_vote: None,
         unreachable: Vec::new(),
+        founding_id: None,
     }
 }

@@ -26,6 +26,10 @@ pub struct Config {
     pub snapshot_records: u64,
     /// Bytes of log between two snapshots.
     pub snapshot_bytes: u64,
+    /// See [`limits::CHECK_PAUSE_MS`].
+    pub check_pause_ms: u64,
+    /// How often this process has started anew after [`crate::Halted::Unsound`] or [`crate::Halted::Outvoted`].
+    pub repairs: u32,
     /// Counter of a zxid at which a leader begins a new epoch: see [`quorate_zab::Config::counter_soft_max`].
     pub counter_soft_max: u32,
     pub timing: Timing,
@@ -73,6 +77,8 @@ impl Config {
             history_bytes: limits::HISTORY_BYTES,
             snapshot_records: limits::SNAPSHOT_RECORDS,
             snapshot_bytes: limits::SNAPSHOT_BYTES,
+            check_pause_ms: limits::CHECK_PAUSE_MS,
+            repairs: 0,
             counter_soft_max: quorate_zab::Config::COUNTER_SOFT_MAX,
             timing: Timing::default(),
             agreement_limits: Limits::default(),

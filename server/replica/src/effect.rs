@@ -46,9 +46,10 @@ pub struct AddressCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halted {
     Agreement(Halt),
-    /// The state differs from the leader's after this record, although both have applied the same records. The server
-    /// has to start again from a copy of another server's state.
-    Diverged(Zxid),
+    /// The state in memory does not have its digest. The server has to start again from its files.
+    Unsound,
+    /// A quorum has reached another state by the same records. The server has to start again from a copy of that state.
+    Outvoted,
     /// The server needs a later release.
     UnknownTxn(UnknownTxn),
 }
@@ -149,6 +150,8 @@ pub enum SnapshotOp {
         /// Number of znodes in the snapshot.
         znodes: u64,
     },
+    /// Discard the snapshot in progress, because its content does not have the digest of the state. Has no answer.
+    Abandon,
     /// Save the ages of txns: see [`quorate_tree::TxnAges`]. Has no answer.
     SaveAges(Vec<u8>),
     /// Remove all snapshots but the newest, and write the current one at full speed.

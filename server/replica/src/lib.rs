@@ -21,6 +21,7 @@
 //! | `keep_alives` | makes sure that the leader has heard of a keep-alive before it is answered |
 //! | `membership/` | reconfiguration and transfer of leadership; `config_znode`: the configuration for clients |
 //! | `snapshots`, `in_flight`, `disk_space`, `memory` | the state on disk, and limits of disk space and memory |
+//! | `integrity/` | checks of the state in memory, and polls that decide which server is wrong |
 //! | `restores` | the replacement of the state by a backup |
 //! | `takeover` | the phases of taking over a ZooKeeper ensemble, and what clients may do in each |
 //! | `expiry`, `deletion_budget` | deletion of empty containers and expired TTL znodes, and the pace of expiry |
@@ -61,6 +62,7 @@ mod in_flight;
 pub mod input;
 mod inspection;
 mod installation;
+mod integrity;
 mod keep_alives;
 mod learner_requests;
 pub mod limits;

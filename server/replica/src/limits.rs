@@ -33,6 +33,12 @@ pub const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// dropped: a later one covers the same changes.
 pub const EXPECTED_DIGESTS_MAX: usize = 1_024;
 
+/// The average pace at which a server checks its memory, and its files: 10 MB in 20 s, or a GB in 34 minutes.
+pub const CHECKED_BYTES_PER_MS: u64 = 500;
+
+/// The shortest pause between two such checks, in milliseconds, so that a small idle server is mostly asleep.
+pub const CHECK_PAUSE_MS: u64 = 5_000;
+
 /// Maximum number of sessions and ephemerals, or of watches, in a list for operators. Building the list takes some
 /// milliseconds, during which no other request is served.
 pub const INSPECTED_MAX: usize = 20_000;

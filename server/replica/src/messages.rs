@@ -13,6 +13,7 @@ use quorate_types::codec::session_list::{put_client, read_client};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
 use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, ServerId, SessionId, Tag, Zxid};
 
+use crate::integrity::reading::{Reading, Readings};
 use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
 
@@ -55,6 +56,10 @@ pub(crate) enum ToLeader {
         /// Why the learner cannot listen at its new address; `None` if it can.
         refusal: Option<String>,
     },
+    /// The learner doubts its state or the leader's. Only for leaders with [`quorate_types::Features::POLLS`].
+    RequestPoll,
+    /// Answers [`ToLearner::Poll`].
+    Reading { zxid: Zxid, reading: Reading },
 }
 
 /// From a leader to one of its learners.
@@ -74,6 +79,10 @@ pub(crate) enum ToLearner {
     /// These sessions of a [`ToLeader::Touched`] came too late: txns up to `through` end them. Only for learners with
     /// [`quorate_types::Features::EXPIRY_NOTICES`].
     Expiring { sessions: Vec<SessionId>, through: Zxid },
+    /// Asks for a reading of the state at this zxid. Only for learners with [`quorate_types::Features::POLLS`].
+    Poll(Zxid),
+    /// The result of the last poll.
+    Readings(Readings),
     /// Another outbox now owns the session.
     Moved {
         session: SessionId,
@@ -97,6 +106,10 @@ const CLIENTS: u8 = 12;
 const DISK_LOW: u8 = 13;
 const EXPIRING: u8 = 14;
 const FASTER_LINKS: u8 = 15;
+const REQUEST_POLL: u8 = 16;
+const POLL: u8 = 17;
+const READING: u8 = 18;
+const READINGS: u8 = 19;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
 pub(crate) fn encode_request<O: Encode + HeapBytes>(
@@ -156,6 +169,13 @@ impl ToLeader {
             ToLeader::DiskFull(is_full) => Bytes::copy_from_slice(&[DISK_FULL, u8::from(*is_full)]),
             ToLeader::DiskLow(is_low) => Bytes::copy_from_slice(&[DISK_LOW, u8::from(*is_low)]),
             ToLeader::FasterLinks(servers) => [FASTER_LINKS].into_iter().chain(servers.iter().map(|id| id.0)).collect(),
+            ToLeader::RequestPoll => Bytes::from_static(&[REQUEST_POLL]),
+            ToLeader::Reading { zxid, reading } => {
+                let mut out = alloc::vec![READING];
+                out.put_u64_le(zxid.0);
+                put_reading(&mut out, *reading);
+                Bytes::from(out)
+            }
             ToLeader::MemberList(list) => {
                 let mut out = alloc::vec![MEMBER_LIST];
                 list.encode(&mut out);
@@ -204,6 +224,8 @@ impl ToLeader {
             DISK_FULL => ToLeader::DiskFull(read_flag(&mut reader)?),
             DISK_LOW => ToLeader::DiskLow(read_flag(&mut reader)?),
             FASTER_LINKS => ToLeader::FasterLinks(reader.raw(reader.remaining())?.into_iter().map(ServerId).collect()),
+            REQUEST_POLL => ToLeader::RequestPoll,
+            READING => ToLeader::Reading { zxid: reader.zxid()?, reading: read_reading(&mut reader)? },
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
             ADDRESS_CHECKED => {
                 let (number, is_refused, reason) = (reader.u64()?, read_flag(&mut reader)?, reader.text()?);
@@ -239,6 +261,17 @@ impl ToLearner {
                 sessions.iter().for_each(|session| out.put_u64_le(session.0));
                 out.put_u64_le(through.0);
             }
+            ToLearner::Poll(zxid) => {
+                out.put_u8(POLL);
+                out.put_u64_le(zxid.0);
+            }
+            ToLearner::Readings(readings) => {
+                out = start_list(READINGS, readings.len(), READING_BYTES_MIN);
+                for (server, reading) in readings {
+                    out.put_u8(server.0);
+                    put_reading(&mut out, *reading);
+                }
+            }
             ToLearner::Moved { session, outbox } => {
                 out.put_u8(MOVED);
                 out.put_u64_le(session.0);
@@ -269,6 +302,12 @@ impl ToLearner {
                 grant: read_grant(&mut reader)?,
             },
             EXPIRING => ToLearner::Expiring { sessions: read_sessions(&mut reader)?, through: reader.zxid()? },
+            POLL => ToLearner::Poll(reader.zxid()?),
+            READINGS => {
+                let count = reader.count(READING_BYTES_MIN)?;
+                let readings = (0..count).map(|_| Ok((ServerId(reader.u8()?), read_reading(&mut reader)?)));
+                ToLearner::Readings(readings.collect::<Result<_, DecodeError>>()?)
+            }
             MOVED => ToLearner::Moved { session: SessionId(reader.u64()?), outbox: OutboxId(reader.u64()?) },
             CHECK_ADDRESS => ToLearner::CheckAddress { number: reader.u64()?, address: reader.buffer()? },
             _ => return Err(DecodeError::Invalid("message to a learner")),
@@ -286,6 +325,9 @@ const OWNS_BYTES: usize = SESSION_ID_BYTES + 8 + (4 + 8);
 /// Minimum length of one entry of [`ToLeader::Clients`]: a session id, a time, a server id and three texts.
 const CLIENT_BYTES_MIN: usize = SESSION_ID_BYTES + 8 + 1 + 3 * 4;
 
+/// Minimum length of one entry of [`ToLearner::Readings`]: a server id and a flag.
+const READING_BYTES_MIN: usize = 2;
+
 fn start_list(kind: u8, count: usize, bytes_each: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(1 + 4 + count * bytes_each);
     out.put_u8(kind);
@@ -300,6 +342,17 @@ fn put_grant(out: &mut Vec<u8>, grant: Grant) {
 
 fn read_grant(reader: &mut Reader) -> Result<Grant, DecodeError> {
     Ok(Grant { epoch: Epoch(reader.u32()?), number: reader.u64()? })
+}
+
+fn put_reading(out: &mut Vec<u8>, reading: Reading) {
+    out.put_u8(u8::from(reading != Reading::Unsound));
+    if let Reading::Sound(digest) = reading {
+        out.put_u128_le(digest);
+    }
+}
+
+fn read_reading(reader: &mut Reader) -> Result<Reading, DecodeError> {
+    Ok(if read_flag(reader)? { Reading::Sound(reader.u128()?) } else { Reading::Unsound })
 }
 
 fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {

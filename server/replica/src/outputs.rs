@@ -66,10 +66,7 @@ impl Replica {
             Output::ReadIndex { id, zxid } => self.on_read_index_confirmed(id, zxid),
             Output::FromLearner { connection, server, payload } => self.on_learner_message(connection, server, payload),
             Output::FromLeader(payload) => self.on_leader_message(payload),
-            Output::Digest(digest) => {
-                self.digests.add(digest);
-                self.check_digest();
-            }
+            Output::Digest(digest) => self.integrity.on_leader_digest(digest, &mut self.cx),
             Output::Halt(halt) => drop(self.cx.effects.halted.get_or_insert(Halted::Agreement(halt))),
             Output::Peer(output) => {
                 if let PeerOutput::MembersChanged(members) = &output {
@@ -114,7 +111,7 @@ impl Replica {
                 }
             }
         }
-        self.check_digest();
+        self.integrity.on_applied(&mut self.cx);
         self.resume_applied();
     }
 
@@ -140,6 +137,7 @@ impl Replica {
                 self.takeover.on_state_loaded(&self.cx.tree);
                 self.counts.on_state_replaced();
                 self.snapshots.on_state_replaced();
+                self.integrity.on_state_replaced();
                 self.watches.on_state_replaced(&self.cx.tree, zxid, &mut self.cx.effects);
             }
             None => self.watches.on_applied(&self.cx.tree, zxid, changes, &mut self.cx.effects),
@@ -202,14 +200,6 @@ impl Replica {
         }
     }
 
-    /// Compares the digest of the state with the leader's, and stops this server if they differ.
-    fn check_digest(&mut self) {
-        let tree = &self.cx.tree;
-        if !self.digests.matches(tree.applied(), || tree.digest()) {
-            self.cx.effects.halted = Some(Halted::Diverged(tree.applied()));
-        }
-    }
-
     /// Ends the installation of the snapshot from a leader.
     fn install_received(&mut self, position: LogPosition) {
         let Some(tree) = self.installation.take().and_then(Installation::into_tree) else {
@@ -244,6 +234,7 @@ impl Replica {
         self.cx.tree.resume_ages(ages);
         self.cx.pending.clear();
         self.snapshots.on_state_replaced();
+        self.integrity.on_state_replaced();
         self.sessions.on_state_loaded(&self.cx);
         self.counts.on_state_replaced();
         // Unordered outboxes stay open. Their watches end, because they have missed changes.
@@ -282,6 +273,7 @@ impl Replica {
             }
         }
         self.staleness.on_leader_found(&mut self.cx);
+        self.integrity.on_leader_changed();
         self.resume_applied();
     }
 
@@ -294,6 +286,7 @@ impl Replica {
         self.learner_requests = LearnerRequests::default();
         self.sessions.clear_leader_state();
         self.disk_space.clear_learners();
+        self.integrity.on_leader_changed();
         self.staleness.on_leader_lost(self.cx.now_ms());
         let keeping_alive: BTreeSet<OutboxId> = self.cx.unanswered.keep_alives().map(|local| local.outbox).collect();
         for outbox in self.cx.pipeline.ordered_with_unanswered() {
@@ -372,6 +365,9 @@ impl Replica {
             }
             ToLearner::Expiring { sessions, through } => self.sessions.on_expiring(sessions, through),
             ToLearner::Moved { session, outbox } => self.sessions.revoke_here(session, outbox, &mut self.cx),
+            ToLearner::Poll(_) if self.installation.is_some() => {}
+            ToLearner::Poll(zxid) => self.integrity.on_polled(zxid, &mut self.cx),
+            ToLearner::Readings(readings) => self.integrity.judge(&readings, self.snapshots.is_intact(), &mut self.cx),
             ToLearner::CheckAddress { number, address } => {
                 let server = self.cx.config.server;
                 self.cx.effects.addresses.push(AddressCheck { number, server, address });
@@ -404,6 +400,8 @@ impl Replica {
             ToLeader::AddressChecked { number, refusal } => {
                 self.membership.on_address_checked(number, server, refusal, &mut self.cx);
             }
+            ToLeader::RequestPoll => self.integrity.request_poll(&mut self.cx),
+            ToLeader::Reading { zxid, reading } => self.integrity.on_reading(server, zxid, reading, &self.cx),
             ToLeader::FasterLinks(faster) => self.cx.agreement.zab.on_faster_links(server, &faster),
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),
             ToLeader::DiskLow(is_low) => self.disk_space.set_learner_low(server, is_low),

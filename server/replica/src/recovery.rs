@@ -2,8 +2,10 @@
 
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::hash::BuildHasher;
+use foldhash::fast::FixedState;
 use quorate_tree::Tree;
-use quorate_types::{Frame, FrameKind, LogPosition, Now, Zxid};
+use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, Zxid};
 use quorate_zab::{Configs, DurableState, Promise, SnapshotBase, VotingStatus, Zab};
 
 use crate::config::Config;
@@ -172,6 +174,7 @@ impl Recovery {
         // state.
         let commit = if is_quorum { self.log.last() } else { commit };
         let zab_config = quorate_zab::Config {
+            founding_id: FoundingId(FixedState::with_seed(self.config.hash_seed).hash_one(self.config.incarnation)),
             counter_soft_max: self.config.counter_soft_max,
             timing: self.config.timing,
             limits: self.config.agreement_limits,

@@ -8,12 +8,12 @@ mod backlog;
 mod queries;
 mod workload;
 
-use quorate_tree::Tree;
+use quorate_tree::{Flip, Tree};
 use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role};
 use quorate_zab::{Digest, Zab};
 
 pub use self::workload::Workload;
-use crate::agreement::{Agreement, ExpectedDigests};
+use crate::agreement::Agreement;
 use crate::config::Config;
 use crate::context::Context;
 use crate::disk_space::DiskSpace;
@@ -22,6 +22,7 @@ use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
 use crate::input::{ClientInput, Control, DiskInput, Input, LoadedState, SpaceLevel};
 use crate::installation::Installation;
+use crate::integrity::Integrity;
 use crate::keep_alives::KeepAlives;
 use crate::learner_requests::LearnerRequests;
 use crate::membership::Membership;
@@ -65,7 +66,7 @@ pub struct Replica {
     pub(crate) disk_space: DiskSpace,
     pub(crate) memory: MemoryUsage,
     pub(crate) in_flight: InFlightWrites,
-    pub(crate) digests: ExpectedDigests,
+    pub(crate) integrity: Integrity,
     /// Set while a snapshot from a leader replaces the state.
     pub(crate) installation: Option<Installation>,
     /// The work for new requests since the last flush. Answers that had to wait have the budget of the pipeline, so
@@ -108,7 +109,7 @@ impl Replica {
             disk_space: DiskSpace::default(),
             memory: MemoryUsage::default(),
             in_flight: InFlightWrites::default(),
-            digests: ExpectedDigests::default(),
+            integrity: Integrity::default(),
             installation: None,
             request_budget: WorkBudget::default(),
             decide_budget: WorkBudget::default(),
@@ -122,6 +123,7 @@ impl Replica {
         self.run(now, |replica| {
             replica.in_flight.add_replayed(replayed_records, replayed_bytes);
             replica.sessions.on_state_loaded(&replica.cx);
+            replica.integrity.start(&replica.cx.config, now.monotonic_ms);
             replica.disk_space.limit_lead(&mut replica.cx);
             replica.cx.agreement.start(now.monotonic_ms);
         });
@@ -182,13 +184,15 @@ impl Replica {
             replica.cx.pipeline.turn += 1;
             if replica.cx.effects.halted.is_none() && replica.installation.is_none() {
                 replica.snapshots.begin_if_due(&replica.in_flight, &replica.disk_space, &mut replica.cx);
+                replica.check_integrity();
             }
             replica.in_flight.end_flush();
         });
         self.cx.pipeline.budget = WorkBudget::default();
         (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
-        self.has_work = has_watch_work || has_deletions || has_garbage || self.has_backlog();
+        self.has_work =
+            has_watch_work || has_deletions || has_garbage || self.has_backlog() || self.integrity.has_work();
         if let Some(installation) = &mut self.installation {
             installation.flush(has_garbage, &mut self.cx);
         }
@@ -210,6 +214,21 @@ impl Replica {
     #[must_use]
     pub fn workload(&self) -> Workload<'_> {
         Workload(self)
+    }
+
+    /// For the simulator: see [`Tree::flip`].
+    pub fn flip(&mut self, flip: Flip<'_>) -> bool {
+        self.cx.tree.flip(flip)
+    }
+
+    fn check_integrity(&mut self) {
+        if self.snapshots.take_unsound() {
+            self.integrity.on_unsound_snapshot(&mut self.cx);
+        }
+        self.integrity.work(self.memory.spare.share_bytes, &mut self.cx);
+        if let Some(readings) = self.integrity.finish_poll(&mut self.cx) {
+            self.integrity.judge(&readings, self.snapshots.is_intact(), &mut self.cx);
+        }
     }
 
     /// Runs `step` at the given time, then handles the work that results from it.

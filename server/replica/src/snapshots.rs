@@ -49,6 +49,8 @@ pub(crate) struct Snapshots {
     /// Size of the space that is reserved for the next snapshot, according to the last report.
     reserved_bytes: u64,
     repair: Repair,
+    /// See [`Snapshots::take_unsound`].
+    was_unsound: bool,
 }
 
 #[derive(Debug)]
@@ -67,8 +69,6 @@ enum State {
         encoder: Box<SnapshotEncoder>,
         /// Zxid of the state.
         zxid: Zxid,
-        /// Digest of the state at the beginning.
-        digest: u128,
         znodes: u64,
     },
     /// The snapshot thread has the complete state. The next start may only find it once the log reaches to `zxid`.
@@ -95,12 +95,23 @@ impl Snapshots {
             reserve_again_at_ms: 0,
             reserved_bytes: 0,
             repair: Repair::default(),
+            was_unsound: false,
         }
     }
 
     /// The zxid of the newest verified snapshot.
     pub(crate) fn newest(&self) -> Zxid {
         self.newest
+    }
+
+    /// Whether no file is known to be damaged.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.repair.is_intact()
+    }
+
+    /// Whether, since the last call, a snapshot was abandoned because its content did not have the digest of the state.
+    pub(crate) fn take_unsound(&mut self) -> bool {
+        core::mem::take(&mut self.was_unsound)
     }
 
     /// Bytes of the old versions of znodes that a snapshot in progress keeps.
@@ -177,8 +188,8 @@ impl Snapshots {
         assert_eq!(base.position.zxid, cx.tree.applied(), "the base of a snapshot is not that of the state");
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
         cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
-        let (zxid, digest, znodes) = (cx.tree.applied(), cx.tree.digest(), cx.tree.znode_count() as u64);
-        self.state = State::Writing { encoder: Box::new(SnapshotEncoder::new(&mut cx.tree)), zxid, digest, znodes };
+        let (zxid, znodes) = (cx.tree.applied(), cx.tree.znode_count() as u64);
+        self.state = State::Writing { encoder: Box::new(SnapshotEncoder::new(&mut cx.tree)), zxid, znodes };
         self.write_next_chunk(cx);
     }
 
@@ -188,7 +199,12 @@ impl Snapshots {
             cx.effects.snapshot.push(SnapshotOp::Chunk(chunk));
             return;
         }
-        if let State::Writing { encoder, zxid, digest, znodes } = core::mem::replace(&mut self.state, State::Idle) {
+        let Some(digest) = encoder.verified_digest() else {
+            self.was_unsound = true;
+            cx.effects.snapshot.push(SnapshotOp::Abandon);
+            return self.on_failed(false, cx);
+        };
+        if let State::Writing { encoder, zxid, znodes } = core::mem::replace(&mut self.state, State::Idle) {
             encoder.close(&mut cx.tree);
             self.state = State::AwaitingLog { zxid, digest, znodes };
             self.finish_if_logged(cx);

@@ -42,6 +42,10 @@ impl Replica {
             watches: self.watches.count() as u64,
             outboxes: self.cx.pipeline.len() as u64,
             digest: self.cx.tree.digest(),
+            is_unsound: self.integrity.is_unsound(),
+            differs_since: self.integrity.differs_since(),
+            repairs: self.cx.config.repairs,
+            foreign_members: self.cx.agreement.zab.foreign_members(),
         }
     }
 

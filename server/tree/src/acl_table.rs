@@ -133,7 +133,7 @@ pub(crate) fn memory_of(acl: &Acl) -> usize {
     acl.restricted().map_or(0, |entries| ACL_BYTES + entries.iter().map(entry_bytes).sum::<usize>())
 }
 
-fn content_hash(acl: &Acl) -> u128 {
+pub(crate) fn content_hash(acl: &Acl) -> u128 {
     let mut bytes = Vec::with_capacity(codec::acl_len(acl));
     codec::put_acl(&mut bytes, acl);
     xxh3_128(&bytes)

@@ -20,6 +20,7 @@ extern crate std;
 
 // Znodes in memory.
 mod children;
+mod flip;
 mod gradual_map;
 mod gradual_table;
 mod index;
@@ -66,6 +67,7 @@ pub(crate) mod tests;
 pub use ages::TxnAges;
 pub use count::DescendantCount;
 pub use expiry_sweep::{ExpiredBatch, ExpiredZnode, ExpirySweep};
+pub use flip::Flip;
 pub use gradual_map::GradualMap;
 pub use import::{Import, ImportError, ImportedZnode};
 pub use lifetimes::CONTAINER_GRACE_MS;

@@ -90,7 +90,7 @@ impl StoredResult {
         memory_of(&self.reply)
     }
 
-    fn digest_term(&self, key: ClientKey) -> u128 {
+    pub(crate) fn digest_term(&self, key: ClientKey) -> u128 {
         let mut bytes = [0; 32 + 3 * 8];
         bytes[..32].copy_from_slice(&key.to_bytes());
         bytes[32..40].copy_from_slice(&self.sequence.to_le_bytes());
@@ -115,7 +115,7 @@ impl ClientResults {
         ClientResults { forgotten_through, ..ClientResults::default() }
     }
 
-    fn digest_term(&self, key: ClientKey) -> u128 {
+    pub(crate) fn digest_term(&self, key: ClientKey) -> u128 {
         // An arbitrary number. A change of it would change the digests.
         const SEED: u64 = 0x666f_7267_6f74_7465;
         xxh3_128_with_seed(&key.to_bytes(), self.forgotten_through ^ SEED)

@@ -198,7 +198,7 @@ impl Tree {
 }
 
 /// The term of the takeover in the digest.
-fn digest_term(takeover: &Takeover) -> u128 {
+pub(crate) fn digest_term(takeover: &Takeover) -> u128 {
     let mut bytes = Vec::with_capacity(64);
     put_takeover(&mut bytes, takeover);
     xxh3_128(&bytes)

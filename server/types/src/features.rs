@@ -74,6 +74,12 @@ impl Features {
     /// A server sends filler on request, and a leader accepts the report that other links are faster than its own.
     pub const LINK_COMPARISONS: Features = Features(1 << 19);
 
+    /// A server announces the [`crate::FoundingId`] of its history, and keeps it in its snapshots.
+    pub const FOUNDINGS: Features = Features(1 << 20);
+
+    /// A server takes part in polls, in which all servers check their states at one zxid.
+    pub const POLLS: Features = Features(1 << 21);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -93,6 +99,8 @@ impl Features {
             | Features::EXTENDING_CLAIMS.0
             | Features::ORDERED_ANSWERS.0
             | Features::LINK_COMPARISONS.0
+            | Features::FOUNDINGS.0
+            | Features::POLLS.0
             | Features::LOG_LOANS.0,
     );
 

@@ -13,6 +13,10 @@ impl fmt::Display for ClusterId {
     }
 }
 
+/// Tells ensembles with the same [`ClusterId`] apart: a random number that an ensemble chooses once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FoundingId(pub u64);
+
 /// The id of a server within its ensemble, 1 to 255.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServerId(pub u8);

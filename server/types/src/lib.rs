@@ -55,7 +55,7 @@ pub use event::{AclChange, Change, ChangeKind, Event};
 pub use explanation::{ExplanationQuery, Permit, Verdict};
 pub use features::Features;
 pub use frame::{Frame, FrameKind};
-pub use id::{ClusterId, OutboxId, ServerId, SessionId, SessionSecret, Tag, WatchId};
+pub use id::{ClusterId, FoundingId, OutboxId, ServerId, SessionId, SessionSecret, Tag, WatchId};
 pub use log::{LogHints, LogPosition};
 pub use members::{Member, MemberRole, Members, MembersChange, NewMember};
 pub use memory::HeapBytes;

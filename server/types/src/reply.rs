@@ -229,6 +229,14 @@ pub struct Status {
     pub outboxes: u64,
     /// Hash of the replicated state.
     pub digest: u128,
+    /// The state in memory does not have its digest, and is served nevertheless, because no repair would help.
+    pub is_unsound: bool,
+    /// The zxid since which the digest is not the leader's.
+    pub differs_since: Option<Zxid>,
+    /// How often this process has replaced a wrong state, from its files or from other servers.
+    pub repairs: u32,
+    /// The members whose data was last seen to belong to another founding of an ensemble with this name.
+    pub foreign_members: Vec<ServerId>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

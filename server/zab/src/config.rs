@@ -1,6 +1,6 @@
 //! `Config`: the settings that do not change while a server runs.
 
-use quorate_types::{Members, ServerId};
+use quorate_types::{FoundingId, Members, ServerId};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -10,6 +10,8 @@ pub struct Config {
     /// ensemble has to start amnesiac. If the log names this server as the only member, the others are added to the
     /// ensemble: see `expansion`.
     pub founding: Members,
+    /// The id that this server, as a leader, gives to a history without one. Has to be random in production.
+    pub founding_id: FoundingId,
     /// Breaks ties in an election between logs that end at the same zxid: the greater priority leads.
     pub priority: u8,
     /// A leader whose counter reaches this value begins a new epoch, without an election. Less than `u32::MAX`, because
@@ -29,6 +31,7 @@ impl Config {
         Config {
             server,
             founding,
+            founding_id: FoundingId(server.0.into()),
             priority: 0,
             counter_soft_max: Config::COUNTER_SOFT_MAX,
             timing: Timing::default(),

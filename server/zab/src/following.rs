@@ -111,6 +111,7 @@ impl Follower {
             accepted_epoch: local.promise.epoch,
             config_version: local.committed_version(),
             voting_status: local.voting_status,
+            founding_id: local.founding_id(),
         };
         local.send(connection, info, out);
     }

@@ -63,6 +63,7 @@ mod disk_queue;
 mod election;
 mod expansion;
 mod following;
+mod founding;
 pub mod history;
 pub mod input;
 mod leading;

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use quorate_types::{Epoch, Features, Role, ServerId, Zxid};
+use quorate_types::{Epoch, Features, FoundingId, Role, ServerId, Zxid};
 
 use crate::input::Origin;
 use crate::message::{ConnectionId, Notification, VotingStatus};
@@ -13,6 +13,7 @@ pub(crate) struct FollowerInfo {
     pub(crate) accepted_epoch: Epoch,
     pub(crate) config_version: Zxid,
     pub(crate) voting_status: VotingStatus,
+    pub(crate) founding_id: Option<FoundingId>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -29,6 +30,8 @@ struct Peer {
     unreachable: Vec<ServerId>,
     /// Announced when the last connection was opened.
     features: Option<Features>,
+    /// From the last notification or connection.
+    founding_id: Option<FoundingId>,
     /// When the server was sent the oldest notification that it has not answered.
     asked_ms: Option<u64>,
     /// The last contact, if a connection was ended because of the server's silence, and it has not been heard since.
@@ -99,6 +102,14 @@ impl Links {
     /// The features that a server has announced; `None` if it has not been connected since this process started.
     pub(crate) fn features(&self, peer: ServerId) -> Option<Features> {
         self.peers.get(&peer)?.features
+    }
+
+    pub(crate) fn set_founding_id(&mut self, peer: ServerId, id: Option<FoundingId>) {
+        self.peers.entry(peer).or_default().founding_id = id;
+    }
+
+    pub(crate) fn founding_id(&self, peer: ServerId) -> Option<FoundingId> {
+        self.peers.get(&peer)?.founding_id
     }
 
     /// Discards all notifications, which are out of date.

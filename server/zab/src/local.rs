@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use quorate_types::{Epoch, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid};
+use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid};
 
 use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
@@ -386,7 +386,8 @@ impl Local {
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
         let (round, may_vote, unreachable) = (self.round, Some(self.may_vote()), self.unreachable());
-        Notification { role, round, vote, epoch, members, is_blank, is_answer: false, may_vote, unreachable }
+        let (is_answer, founding_id) = (false, self.founding_id());
+        Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable, founding_id }
     }
 
     /// The known servers to which this server's links are down.
@@ -409,8 +410,8 @@ impl Local {
     }
 
     /// The payload of this leader's marker: the leader's id in the first byte, then the active configurations.
-    pub(crate) fn marker_payload(&self) -> Bytes {
-        [&[self.me().0][..], &self.configs.encode()].concat().into()
+    pub(crate) fn marker_payload(&self, founding_id: Option<FoundingId>) -> Bytes {
+        [&[self.me().0][..], &self.configs.clone().or_founding_id(founding_id).encode()].concat().into()
     }
 }
 

@@ -117,4 +117,6 @@ pub enum Halt {
     },
     /// This server ran as an ensemble of one, and `server` has a different history.
     OtherHistory { server: ServerId },
+    /// A quorum of the members has a history from another founding than this server's.
+    OtherFounding,
 }

@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::codec::{DecodeError, Reader};
-use quorate_types::{Frame, FrameKind, Member, Members, ServerId, Zxid};
+use quorate_types::{FoundingId, Frame, FrameKind, Member, Members, ServerId, Zxid};
 
 /// The active configurations: one, or two during the joint phase of a reconfiguration. If there is none, no set of
 /// servers is a quorum.
@@ -13,7 +13,10 @@ use quorate_types::{Frame, FrameKind, Member, Members, ServerId, Zxid};
 /// Invariant: once the log has a configuration, the active configurations depend only on the log. A configuration takes
 /// effect when its record is logged, committed or not, and is undone when this record is truncated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Configs(Vec<Members>);
+pub struct Configs {
+    active: Vec<Members>,
+    founding_id: Option<FoundingId>,
+}
 
 impl Configs {
     /// The first configuration of an ensemble with these voters.
@@ -32,7 +35,19 @@ impl Configs {
     #[must_use]
     pub fn of(members: Members) -> Configs {
         assert!(members.voters().next().is_some(), "a configuration without voters");
-        Configs(vec![members])
+        Configs { active: vec![members], founding_id: None }
+    }
+
+    /// The ensemble to which these configurations belong: see `founding`.
+    #[must_use]
+    pub fn founding_id(&self) -> Option<FoundingId> {
+        self.founding_id
+    }
+
+    /// Sets the id, unless there is one.
+    #[must_use]
+    pub fn or_founding_id(self, id: Option<FoundingId>) -> Configs {
+        Configs { founding_id: self.founding_id.or(id), ..self }
     }
 
     /// The configurations that are active after the record `frame`; `None` if the record does not change them.
@@ -46,11 +61,12 @@ impl Configs {
             // The first byte is the id of the leader.
             FrameKind::Marker => Configs::decode(&mut Reader::new(frame.payload().slice(1..))),
             FrameKind::Reconfig => Members::decode(&mut Reader::new(frame.payload()))
-                .map(|new| Configs(self.0.last().cloned().into_iter().chain([new]).collect())),
+                .map(|new| self.active.last().cloned().into_iter().chain([new]).collect())
+                .map(|active| Configs { active, founding_id: None }),
             FrameKind::ConfigFinal => Members::decode(&mut Reader::new(frame.payload())).map(Configs::of),
         };
         match read {
-            Ok(configs) => Some(configs),
+            Ok(configs) => Some(configs.or_founding_id(self.founding_id)),
             Err(error) => panic!("the configuration at {:?} cannot be read: {error}", frame.zxid()),
         }
     }
@@ -65,7 +81,7 @@ impl Configs {
             }
             2 * present > voters
         };
-        !self.0.is_empty() && self.0.iter().all(has_majority)
+        !self.active.is_empty() && self.active.iter().all(has_majority)
     }
 
     /// The greatest zxid that a quorum of every active configuration has reached. `has` returns the last zxid of a
@@ -76,23 +92,23 @@ impl Configs {
             zxids.sort_unstable_by(|a, b| b.cmp(a));
             zxids[zxids.len() / 2]
         };
-        self.0.iter().map(reached_by_majority).min().unwrap_or(Zxid::ZERO)
+        self.active.iter().map(reached_by_majority).min().unwrap_or(Zxid::ZERO)
     }
 
     #[must_use]
     pub fn is_voter(&self, server: ServerId) -> bool {
-        self.0.iter().any(|members| members.is_voter(server))
+        self.active.iter().any(|members| members.is_voter(server))
     }
 
     /// Whether `server` belongs to an active configuration, with or without a vote.
     #[must_use]
     pub fn is_member(&self, server: ServerId) -> bool {
-        self.0.iter().any(|members| members.servers.contains_key(&server))
+        self.active.iter().any(|members| members.servers.contains_key(&server))
     }
 
     /// The voters of all active configurations.
     pub fn voters(&self) -> impl Iterator<Item = ServerId> {
-        let voters: alloc::collections::BTreeSet<ServerId> = self.0.iter().flat_map(Members::voters).collect();
+        let voters: alloc::collections::BTreeSet<ServerId> = self.active.iter().flat_map(Members::voters).collect();
         voters.into_iter()
     }
 
@@ -100,32 +116,33 @@ impl Configs {
     /// configuration that names it.
     #[must_use]
     pub fn servers(&self) -> BTreeMap<ServerId, Member> {
-        self.0.iter().flat_map(|members| members.servers.clone()).collect()
+        self.active.iter().flat_map(|members| members.servers.clone()).collect()
     }
 
     /// The configuration in force; during a reconfiguration, the old one.
     #[must_use]
     pub fn present(&self) -> Option<&Members> {
-        self.0.first()
+        self.active.first()
     }
 
     #[must_use]
     pub fn newest(&self) -> Option<&Members> {
-        self.0.last()
+        self.active.last()
     }
 
     /// The new configuration during a reconfiguration. The old one remains active, too, until the
     /// [`FrameKind::ConfigFinal`] record.
     #[must_use]
     pub fn pending(&self) -> Option<&Members> {
-        self.0.get(1)
+        self.active.get(1)
     }
 
-    /// The binary format: `count u8 | members ...`.
+    /// The binary format: `count u8 | members ... | founding id u64, if any`. Earlier releases stop before the id.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let mut bytes = vec![self.0.len() as u8];
-        self.0.iter().for_each(|members| members.encode(&mut bytes));
+        let mut bytes = vec![self.active.len() as u8];
+        self.active.iter().for_each(|members| members.encode(&mut bytes));
+        bytes.extend(self.founding_id.iter().flat_map(|id| id.0.to_le_bytes()));
         Bytes::from(bytes)
     }
 
@@ -138,7 +155,8 @@ impl Configs {
         if configs.iter().any(|members| members.voters().next().is_none()) {
             return Err(DecodeError::Invalid("configuration without voters"));
         }
-        Ok(Configs(configs))
+        let founding_id = (reader.remaining() > 0).then(|| reader.u64().map(FoundingId)).transpose()?;
+        Ok(Configs { active: configs, founding_id })
     }
 }
 
@@ -149,7 +167,8 @@ mod tests {
     /// The old and the new configuration with these voters, or only the old one if `new` is empty.
     fn joint(old: &[u8], new: &[u8]) -> Configs {
         let members = |ids: &[u8]| Members::founding(ids.iter().map(|id| ServerId(*id)));
-        Configs([old, new].into_iter().filter(|ids| !ids.is_empty()).map(members).collect())
+        let active = [old, new].into_iter().filter(|ids| !ids.is_empty()).map(members).collect();
+        Configs { active, founding_id: Some(FoundingId(7)) }
     }
 
     #[test]

@@ -47,6 +47,12 @@ impl Zab {
         reported_members.keys().flat_map(links_of).collect()
     }
 
+    /// The members whose histories were last seen to be from another founding.
+    #[must_use]
+    pub fn foreign_members(&self) -> Vec<ServerId> {
+        self.local.foreign_members()
+    }
+
     /// Returns the servers among `servers` that would delay commits if they were voters now, because they do not keep
     /// up with this leader. Empty if this server does not lead.
     #[must_use]

@@ -188,7 +188,13 @@ impl Zab {
             }
             Input::LinkUp(peer) => self.on_link_change(peer, true, out),
             Input::LinkDown(peer) => self.on_link_change(peer, false, out),
-            Input::Notified { from, notification } => self.on_notification(from, notification, out),
+            Input::Notified { from, notification } => {
+                self.local.links.set_founding_id(from, notification.founding_id);
+                match self.local.is_foreign(notification.founding_id) {
+                    true => self.on_foreign_notification(from, notification, out),
+                    false => self.on_notification(from, notification, out),
+                }
+            }
             Input::Connected { connection, peer, origin, features } => {
                 self.local.links.set_features(peer, features);
                 self.on_connected(connection, peer, origin, out);
@@ -296,6 +302,23 @@ impl Zab {
         }
     }
 
+    fn on_foreign_notification(
+        &mut self,
+        from: ServerId,
+        notification: Notification,
+        out: &mut Vec<Output>,
+    ) -> Option<Transition> {
+        // A server that is alone in its log needs no vote, so the others cannot keep it from leading.
+        let is_looking = matches!(self.state, State::Looking(_));
+        if is_looking && self.local.has_other_history(&notification) || self.local.yields_to(from, &notification) {
+            return Some(Transition::Halt(Halt::OtherHistory { server: from }));
+        }
+        if self.local.is_stray_among(notification.founding_id) {
+            return Some(Transition::Halt(Halt::OtherFounding));
+        }
+        self.on_notification(from, self.local.without_standing(notification), out)
+    }
+
     fn on_connected(&mut self, connection: ConnectionId, peer: ServerId, origin: Origin, out: &mut Vec<Output>) {
         self.local.links.add_connection(connection, peer, origin);
         match (&mut self.state, origin) {
@@ -325,8 +348,12 @@ impl Zab {
     fn on_message(&mut self, connection: ConnectionId, message: Message, out: &mut Vec<Output>) -> Option<Transition> {
         let (peer, origin) = self.local.links.peer_and_origin(connection)?;
         match (message, origin) {
-            (Message::FollowerInfo { accepted_epoch, config_version, voting_status }, Origin::Accepted) => {
-                let info = FollowerInfo { accepted_epoch, config_version, voting_status };
+            (
+                Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id },
+                Origin::Accepted,
+            ) => {
+                self.local.links.set_founding_id(peer, founding_id);
+                let info = FollowerInfo { accepted_epoch, config_version, voting_status, founding_id };
                 match &mut self.state {
                     State::Leading(leader) => leader.add_learner(connection, peer, &info, &mut self.local, out),
                     State::Looking(_) | State::Following(_) | State::Halted => {

@@ -176,6 +176,7 @@ fn open(
                 ensemble.members.iter().map(|(server, member)| (server, member.address.peer.clone())).collect()
             }),
             peer_address: |address| member_address(address).map(|address| address.peer),
+            repairs: config.repairs,
             snapshot_records: limits.snapshot_records,
             snapshot_bytes: limits.snapshot_bytes,
             ..defaults

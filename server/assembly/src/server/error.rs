@@ -96,9 +96,18 @@ pub enum Failure {
         server: ServerId,
         other: ServerId,
     },
-    /// The same txns have led to a different state than on the leader.
-    #[error("after zxid {0} the state of this server differs from the leader's: report this as a bug")]
-    Diverged(Zxid),
+    #[error(
+        "the data of this server is from another ensemble with the same name, such as an earlier installation: a \
+         majority of the servers has a history from another founding. The data is unchanged"
+    )]
+    OtherFounding,
+    #[error("the state in memory is damaged, and is loaded again from the data directory: check this host's memory")]
+    Unsound,
+    #[error(
+        "a majority of the servers has another state after the same txns, so this server sets its data aside and \
+         copies theirs: check this host's memory, and report this as a bug if it recurs"
+    )]
+    Outvoted,
     /// The leader has a later release.
     #[error(transparent)]
     UnknownTxn(UnknownTxn),

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
 use quorate_types::codec::Reader;
-use quorate_types::{Epoch, Frame, LogPosition, Role, ServerId, Zxid};
+use quorate_types::{Epoch, FoundingId, Frame, LogPosition, Role, ServerId, Zxid};
 use quorate_zab::{Digest, Members, Message, Notification, Plan, Refusal, Vote, VotingStatus};
 
 use super::DecodeError;
@@ -18,6 +18,7 @@ pub(crate) fn message_from_learner(bytes: Bytes) -> Result<Message, DecodeError>
             accepted_epoch: epoch(info.accepted_epoch)?,
             config_version: Zxid(info.config_version),
             voting_status: voting_status(info.standing)?,
+            founding_id: info.founding_id.map(FoundingId),
         },
         Some(Request::AckEpoch(ack)) => Message::AckEpoch {
             epoch: epoch(ack.epoch)?,
@@ -107,6 +108,7 @@ pub(crate) fn notification(wire: v1::Notification) -> Result<Notification, Decod
         members,
         is_blank: wire.is_blank,
         is_answer: wire.is_answer,
+        founding_id: wire.founding_id.map(FoundingId),
         may_vote: wire.may_vote,
         unreachable: wire.unreachable_ids.into_iter().filter_map(super::server_id).collect(),
     })

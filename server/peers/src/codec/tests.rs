@@ -6,7 +6,7 @@ use proptest::option;
 use proptest::prelude::*;
 use prost::Message as _;
 use quorate_proto::peer::v1;
-use quorate_types::{Epoch, Frame, FrameKind, LogPosition, Role, ServerId, Zxid};
+use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Role, ServerId, Zxid};
 use quorate_zab::{Digest, Member, MemberRole, Members, Message, Notification, Plan, Refusal, Vote, VotingStatus};
 
 use super::assembler::PREFIX_BYTES;
@@ -53,11 +53,17 @@ fn frame() -> impl Strategy<Value = Frame> {
         .prop_map(|(kind, zxid, chain, payload)| Frame::encode(kind, zxid, chain, &payload))
 }
 
+fn founding_id() -> impl Strategy<Value = Option<FoundingId>> {
+    option::of(any::<u64>().prop_map(FoundingId))
+}
+
 fn from_learner() -> impl Strategy<Value = Message> {
     prop_oneof![
-        (epoch(), zxid(), voting_status()).prop_map(|(accepted_epoch, config_version, voting_status)| {
-            Message::FollowerInfo { accepted_epoch, config_version, voting_status }
-        }),
+        (epoch(), zxid(), voting_status(), founding_id()).prop_map(
+            |(accepted_epoch, config_version, voting_status, founding_id)| {
+                Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id }
+            }
+        ),
         (epoch(), any::<bool>(), position(), zxid(), vec((epoch(), any::<u32>()), 0..20)).prop_map(
             |(epoch, is_counted, last, delivered, epochs)| Message::AckEpoch {
                 epoch,
@@ -129,9 +135,9 @@ fn any_notification() -> impl Strategy<Value = Notification> {
     });
     let members =
         (zxid(), btree_map(server(), member, 0..8)).prop_map(|(version, servers)| Members { version, servers });
-    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4));
+    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4), founding_id());
     (role, any::<u64>(), option::of(vote), option::of(epoch()), members, flags).prop_map(
-        |(role, round, vote, epoch, members, (is_blank, is_answer, may_vote, unreachable))| Notification {
+        |(role, round, vote, epoch, members, (is_blank, is_answer, may_vote, unreachable, founding_id))| Notification {
             role,
             round,
             vote,
@@ -141,6 +147,7 @@ fn any_notification() -> impl Strategy<Value = Notification> {
             is_answer,
             may_vote,
             unreachable,
+            founding_id,
         },
     )
 }

@@ -146,10 +146,11 @@ fn key(field: u32) -> usize {
 
 fn from_learner(message: &Message) -> Option<Request> {
     let body = match message {
-        Message::FollowerInfo { accepted_epoch, config_version, voting_status } => {
+        Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id } => {
             Request::FollowerInfo(v1::FollowerInfo {
                 accepted_epoch: accepted_epoch.0,
                 config_version: config_version.0,
+                founding_id: founding_id.map(|id| id.0),
                 standing: wire_voting_status(*voting_status),
             })
         }
@@ -210,7 +211,8 @@ fn from_leader(message: &Message) -> Option<Response> {
 
 /// Encodes a notification. Both servers of a link send this message.
 pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification {
-    let Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable } = notification;
+    let Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable, founding_id } =
+        notification;
     let role = match role {
         Role::Looking => v1::Role::Looking,
         Role::Following => v1::Role::Following,
@@ -230,6 +232,7 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
         epoch: epoch.map(|epoch| epoch.0),
         members: bytes.into(),
         is_answer: *is_answer,
+        founding_id: founding_id.map(|id| id.0),
         is_blank: *is_blank,
         may_vote: *may_vote,
         unreachable_ids: unreachable.iter().map(|server| server.0.into()).collect(),

@@ -877,7 +877,7 @@ fn nothing_is_applied_after_an_unknown_txn() {
     }
     let before = log[unknown - 1].zxid();
     let mut second = Server::start(config(), log, server.promise, before);
-    second.replica.digests.add(digest);
+    second.replica.integrity.on_leader_digest(digest, &mut second.replica.cx);
     second.sync_all();
     let (halted, applied) = (second.replica.effects().halted, second.replica.tree().applied());
     assert_eq!(applied, before);

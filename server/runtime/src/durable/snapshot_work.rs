@@ -158,6 +158,11 @@ impl<D: Disk> SnapshotWork<D> {
                 }
                 Ok(Some(DiskInput::SnapshotWritten { position, oldest_kept }))
             }
+            SnapshotOp::Abandon => {
+                tracing::error!("snapshot discarded: the state in memory does not have its digest. Check the memory");
+                self.writer = None;
+                Ok(None)
+            }
             SnapshotOp::SaveAges(ages) => {
                 if let Err(error) = self.snapshots.write_ages(&ages) {
                     tracing::warn!(%error, "ages of txns not saved: TTL znodes may be deleted late after a restart");

@@ -1,4 +1,6 @@
 //! `SnapshotEncoder`: encodes the state at one zxid in slices, while the tree continues to change.
+//!
+//! It also sums up the digest of what it encodes, which shows whether the memory still holds what the txns put there.
 
 use alloc::sync::Arc;
 use alloc::vec::{self, Vec};
@@ -8,8 +10,10 @@ use quorate_types::{Acl, Zxid, codec};
 
 use super::CHUNK_BYTES_MAX;
 use super::record::{self, Header, Kind};
+use crate::acl_table::content_hash;
+use crate::digest::{self, Digest, PathHash};
 use crate::stored_results::{ClientKey, ClientResults};
-use crate::{GradualMap, Session, Tree, ViewId, Walk};
+use crate::{GradualMap, Session, Tree, ViewId, Walk, sessions, takeover};
 
 /// Holds a view of the tree until [`SnapshotEncoder::close`].
 #[derive(Debug)]
@@ -22,8 +26,11 @@ pub struct SnapshotEncoder {
     /// Copied at the beginning, except for the results, which are shared with the tree.
     clients: vec::IntoIter<(ClientKey, Arc<ClientResults>)>,
     walk: Walk,
-    /// Numbers of the encoded ACLs.
-    acls: GradualMap<Acl, u32>,
+    /// The number and the hash of each encoded ACL.
+    acls: GradualMap<Acl, (u32, u128)>,
+    open_acl_hash: u128,
+    /// The sum of the terms that are still to be encoded, if the state has its digest.
+    unread: Digest,
     /// Encoded bytes that were not returned yet.
     buffer: Vec<u8>,
     /// Precedes `buffer`: whole chunks of a long record, whose rest is not copied again for each of them.
@@ -36,7 +43,7 @@ enum EncoderState {
     Sessions,
     Clients,
     /// The client's results, and the index of the next result.
-    Results(Arc<ClientResults>, usize),
+    Results(ClientKey, Arc<ClientResults>, usize),
     Znodes,
     Done,
 }
@@ -57,7 +64,9 @@ impl SnapshotEncoder {
         if let Some(timeline) = tree.timeline {
             record::put(&mut buffer, Kind::Timeline, |out| record::put_timeline(out, timeline));
         }
+        let mut unread = tree.digest;
         if let Some(takeover) = &tree.takeover {
+            unread.subtract(takeover::digest_term(takeover));
             record::put(&mut buffer, Kind::Takeover, |out| codec::takeover::put_takeover(out, takeover));
         }
         let walk = tree.walk(view, "/").expect("the root always exists");
@@ -73,6 +82,8 @@ impl SnapshotEncoder {
             clients,
             walk,
             acls,
+            open_acl_hash: content_hash(&Acl::OPEN),
+            unread,
             buffer,
             long: Bytes::new(),
         }
@@ -102,6 +113,12 @@ impl SnapshotEncoder {
         (!self.long.is_empty()).then(|| self.long.split_to(bytes_max.min(self.long.len())))
     }
 
+    /// After the last chunk: the digest of the state, if the encoded content has it. Otherwise no decoder accepts it.
+    #[must_use]
+    pub fn verified_digest(&self) -> Option<u128> {
+        (self.unread == Digest::default()).then_some(self.header.digest)
+    }
+
     /// Closes the view, whether or not the snapshot is complete.
     pub fn close(self, tree: &mut Tree) {
         tree.close_view(self.view);
@@ -112,26 +129,32 @@ impl SnapshotEncoder {
         let out = &mut self.buffer;
         match &mut self.state {
             EncoderState::Sessions => match self.sessions.next() {
-                Some(session) => record::put(out, Kind::Session, |out| record::put_session(out, &session)),
+                Some(session) => {
+                    record::put(out, Kind::Session, |out| record::put_session(out, &session));
+                    let Session { id, timeout_ms, secret, tenant, ephemerals: _ } = session;
+                    self.unread.subtract(sessions::digest_term(id, timeout_ms, secret, tenant));
+                }
                 None => self.state = EncoderState::Clients,
             },
             EncoderState::Clients => match self.clients.next() {
                 Some((key, client)) => {
                     record::put(out, Kind::Client, |out| record::put_client(out, &key, client.forgotten_through));
-                    self.state = EncoderState::Results(client, 0);
+                    self.unread.subtract(client.digest_term(key));
+                    self.state = EncoderState::Results(key, client, 0);
                 }
                 None => self.state = EncoderState::Znodes,
             },
-            EncoderState::Results(client, at) => match client.results.get(*at) {
+            EncoderState::Results(key, client, at) => match client.results.get(*at) {
                 Some(result) => {
                     record::put(out, Kind::Result, |out| record::put_result(out, result));
+                    self.unread.subtract(result.digest_term(*key));
                     *at += 1;
                 }
                 None => self.state = EncoderState::Clients,
             },
             EncoderState::Znodes => {
-                if !put_znode(tree, &mut self.walk, &mut self.acls, out) {
-                    record::put(out, Kind::End, |_| {});
+                if !self.put_znode(tree) {
+                    record::put(&mut self.buffer, Kind::End, |_| {});
                     self.state = EncoderState::Done;
                 }
             }
@@ -139,23 +162,26 @@ impl SnapshotEncoder {
         }
         true
     }
-}
 
-/// Encodes the next znode, after its ACL if no earlier znode had it. Returns `false` at the end of the walk.
-fn put_znode(tree: &Tree, walk: &mut Walk, acls: &mut GradualMap<Acl, u32>, out: &mut Vec<u8>) -> bool {
-    let Some(visit) = tree.visit_next(walk) else { return false };
-    let acl = match acls.get(visit.acl) {
-        _ if visit.acl.is_open() => 0,
-        Some(number) => *number,
-        None => {
-            let number = acls.len() as u32 + 1;
-            acls.insert(visit.acl.clone(), number);
-            record::put(out, Kind::Acl, |out| codec::put_acl(out, visit.acl));
-            number
-        }
-    };
-    record::put(out, Kind::Znode, |out| record::put_znode(out, visit.depth, acl, visit.znode));
-    true
+    /// Encodes the next znode, after its ACL if no earlier znode had it. Returns `false` at the end of the walk.
+    fn put_znode(&mut self, tree: &Tree) -> bool {
+        let Some(visit) = tree.visit_next(&mut self.walk) else { return false };
+        let (acl, acl_hash) = match self.acls.get(visit.acl) {
+            _ if visit.acl.is_open() => (0, self.open_acl_hash),
+            Some(known) => *known,
+            None => {
+                let new = (self.acls.len() as u32 + 1, content_hash(visit.acl));
+                self.acls.insert(visit.acl.clone(), new);
+                record::put(&mut self.buffer, Kind::Acl, |out| codec::put_acl(out, visit.acl));
+                new
+            }
+        };
+        record::put(&mut self.buffer, Kind::Znode, |out| record::put_znode(out, visit.depth, acl, visit.znode));
+        let path = PathHash::of(self.walk.path());
+        self.unread.subtract(digest::stat_term(path, visit.znode, acl_hash));
+        self.unread.subtract(digest::data_term(path, visit.znode));
+        true
+    }
 }
 
 #[cfg(test)]

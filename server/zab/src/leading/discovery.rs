@@ -118,7 +118,7 @@ impl Leader {
         assert_eq!(local.promise, own, "ElectionSafety: begins an epoch without its own promise");
         (self.marker, self.borrower, local.has_met_quorum) = (Some(marker), None, true);
         self.enter_stage(Stage::Synchronizing, local);
-        let payload = local.marker_payload();
+        let payload = local.marker_payload(self.missing_founding_id(local));
         local.extend(FrameKind::Marker, marker, &payload, out);
         let connections: Vec<ConnectionId> = self.learners.keys().copied().collect();
         for connection in connections {

@@ -145,6 +145,7 @@ fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank:
         is_answer: true,
         may_vote: None,
         unreachable: Vec::new(),
+        founding_id: None,
     };
     Input::Notified { from, notification }
 }
