@@ -49,12 +49,6 @@ pub enum RecoverError {
         /// Last record of the log.
         last: Zxid,
     },
-    /// The replayed state differs from the recorded digest.
-    #[error(
-        "after replaying the log, the state at zxid {zxid} does not match its digest, so this server must not serve \
-         it: report this as a bug"
-    )]
-    Digest { zxid: Zxid },
 }
 
 impl RecoverError {
@@ -64,8 +58,7 @@ impl RecoverError {
         match self {
             RecoverError::Open(OpenError::Corrupt(_) | OpenError::Meta(MetaError::Damaged))
             | RecoverError::State { .. }
-            | RecoverError::Promise { .. }
-            | RecoverError::Digest { .. } => true,
+            | RecoverError::Promise { .. } => true,
             RecoverError::Open(_)
             | RecoverError::Log(_)
             | RecoverError::Snapshot(_)
@@ -134,19 +127,19 @@ pub fn recover<D: Disk>(
     let log_start = log.start().zxid;
     let state = RecoveredState { promise, voting_status, may_bootstrap, base, commit: found.commit, log_start };
     let mut recovery = Recovery::new(config, state, tree);
-    let (digest_zxid, digest) = found.digest;
+    // The zxid is zero if no digest is known.
+    let mut hinted = Some(found.digest).filter(|(zxid, _)| *zxid != Zxid::ZERO);
     loop {
         let frames = log.read(after, READ_BYTES)?;
         let Some(last) = frames.last() else { break };
         after = last.zxid();
         for frame in frames {
             recovery.push(frame)?;
-            // The zxid is zero if no digest is known.
-            if digest_zxid != Zxid::ZERO
-                && recovery.tree().applied() == digest_zxid
+            if let Some((zxid, digest)) = hinted.take_if(|(zxid, _)| *zxid == recovery.tree().applied())
                 && recovery.tree().digest() != digest
             {
-                return Err(RecoverError::Digest { zxid: digest_zxid });
+                // The hint came from memory, whereas the snapshot and the records have checksums.
+                tracing::warn!(%zxid, "the last run had another state than its files, which count. Check the memory");
             }
         }
         progress(after, found.last.zxid);
