@@ -115,6 +115,7 @@ impl Local {
         let reported_role = notification.map(|notification| notification.role);
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);
+        let is_foreign = self.is_foreign(self.links.founding_id(server));
         // A voter of an older release votes while it looks for a leader, unless it is amnesiac.
         let has_no_vote =
             |last: &Notification| last.role == Role::Looking && !last.may_vote.unwrap_or(last.vote.is_some());
@@ -129,7 +130,7 @@ impl Local {
                 Some(role) => state(role),
                 None => MemberState::Unknown,
             },
-            is_amnesiac: votes && !self.has_leader && notification.is_some_and(has_no_vote),
+            is_amnesiac: votes && !is_foreign && !self.has_leader && notification.is_some_and(has_no_vote),
             is_synchronizing: false,
             zxid: None,
             behind: None,
