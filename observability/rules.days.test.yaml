@@ -43,3 +43,14 @@ tests:
           - { labels: '{alertname="QuorateBackupOld", job="quorate"}', value: 1 }
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 31h
+
+  # The only backup is forgotten in a restart, and is then older than any range in the rules.
+  - interval: 1h
+    input_series:
+      - { series: 'quorate_backup_timestamp_seconds{job="quorate", instance="a"}', values: "0 3600 0x360" }
+      - { series: 'up{job="quorate", instance="a"}', values: "1x362" }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 15d
+        exp_samples:
+          - { labels: '{alertname="QuorateBackupOld", job="quorate"}', value: 1 }

@@ -331,3 +331,24 @@ tests:
         eval_time: 8m
         exp_samples:
           - { labels: '{alertname="QuorateClockWrong", instance="b"}', value: 1 }
+
+  # Server a repairs itself, while b differs from it for a moment. Then the state of c stays damaged, that of d stays
+  # different, and two servers see a stray disk.
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_state_repairs_total{job="quorate", instance="a"}', values: "0 0 1x8" }
+      - { series: 'quorate_state_differs{job="quorate", instance="b"}', values: "0 1 0x8" }
+      - { series: 'quorate_state_unsound{job="quorate", instance="c"}', values: "0x4 1x5" }
+      - { series: 'quorate_state_differs{job="quorate", instance="d"}', values: "0x4 1x5" }
+      - { series: 'quorate_foreign_members{job="quorate", instance="a"}', values: "0x4 1x5" }
+      - { series: 'quorate_foreign_members{job="quorate", instance="b"}', values: "0x4 1x5" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateStateRepaired", instance="a"}', value: 1 }
+          - { labels: '{alertname="QuorateStateWrong", instance="c"}', value: 1 }
+          - { labels: '{alertname="QuorateStateWrong", instance="d"}', value: 1 }
+          - { labels: '{alertname="QuorateForeignMember"}', value: 1 }

@@ -125,6 +125,8 @@ async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManage
     let mut signals = Signals::new().context("cannot listen for signals")?;
     while let Some(Restart(addresses)) = run_once(&config, parent, &mut signals, &mut service_manager).await? {
         config.repairs += 1;
+        // A server that has set its data aside is not new, and must not vote.
+        config.ensemble.iter_mut().for_each(|ensemble| ensemble.initialize = false);
         // The addresses stay the same, because clients use them, and they are already printed.
         (config.http, config.grpc) = (addresses.http, addresses.grpc);
         config.health = addresses.health;

@@ -354,7 +354,15 @@ type ServerFigures struct {
 	// The memory within which the process stays; 0 for no limit.
 	ProcessMemoryLimitBytes uint64 `protobuf:"varint,14,opt,name=process_memory_limit_bytes,json=processMemoryLimitBytes,proto3" json:"process_memory_limit_bytes,omitempty"`
 	// What the process uses its memory for, by its own estimate.
-	MemoryUses    []*MemoryUse `protobuf:"bytes,15,rep,name=memory_uses,json=memoryUses,proto3" json:"memory_uses,omitempty"`
+	MemoryUses []*MemoryUse `protobuf:"bytes,15,rep,name=memory_uses,json=memoryUses,proto3" json:"memory_uses,omitempty"`
+	// The state in the server's memory does not have its digest, and is not repaired yet.
+	Unsound bool `protobuf:"varint,16,opt,name=unsound,proto3" json:"unsound,omitempty"`
+	// The zxid since which the server's digest is not the leader's. Absent while they are equal.
+	DiffersSinceZxid *uint64 `protobuf:"varint,17,opt,name=differs_since_zxid,json=differsSinceZxid,proto3,oneof" json:"differs_since_zxid,omitempty"`
+	// How often the process has replaced a wrong state, from its files or from other servers.
+	Repairs uint32 `protobuf:"varint,18,opt,name=repairs,proto3" json:"repairs,omitempty"`
+	// The members that this server last saw with data from another founding of an ensemble with the same name.
+	ForeignIds    []uint32 `protobuf:"varint,19,rep,packed,name=foreign_ids,json=foreignIds,proto3" json:"foreign_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -490,6 +498,34 @@ func (x *ServerFigures) GetProcessMemoryLimitBytes() uint64 {
 func (x *ServerFigures) GetMemoryUses() []*MemoryUse {
 	if x != nil {
 		return x.MemoryUses
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetUnsound() bool {
+	if x != nil {
+		return x.Unsound
+	}
+	return false
+}
+
+func (x *ServerFigures) GetDiffersSinceZxid() uint64 {
+	if x != nil && x.DiffersSinceZxid != nil {
+		return *x.DiffersSinceZxid
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetRepairs() uint32 {
+	if x != nil {
+		return x.Repairs
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetForeignIds() []uint32 {
+	if x != nil {
+		return x.ForeignIds
 	}
 	return nil
 }
@@ -1225,7 +1261,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x91\x05\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xb0\x06\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1244,7 +1280,13 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x0eunusable_files\x18\r \x03(\tR\runusableFiles\x12;\n" +
 	"\x1aprocess_memory_limit_bytes\x18\x0e \x01(\x04R\x17processMemoryLimitBytes\x126\n" +
 	"\vmemory_uses\x18\x0f \x03(\v2\x15.quorate.v1.MemoryUseR\n" +
-	"memoryUses\"5\n" +
+	"memoryUses\x12\x18\n" +
+	"\aunsound\x18\x10 \x01(\bR\aunsound\x121\n" +
+	"\x12differs_since_zxid\x18\x11 \x01(\x04H\x00R\x10differsSinceZxid\x88\x01\x01\x12\x18\n" +
+	"\arepairs\x18\x12 \x01(\rR\arepairs\x12\x1f\n" +
+	"\vforeign_ids\x18\x13 \x03(\rR\n" +
+	"foreignIdsB\x15\n" +
+	"\x13_differs_since_zxid\"5\n" +
 	"\tMemoryUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x8e\x04\n" +
@@ -1392,6 +1434,7 @@ func file_quorate_v1_monitor_proto_init() {
 	}
 	file_quorate_v1_cluster_proto_init()
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
 	file_quorate_v1_monitor_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -230,7 +230,10 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         watches,
         outboxes,
         digest,
-        ..
+        is_unsound: _,
+        differs_since: _,
+        repairs: _,
+        foreign_members: _,
     } = *status;
     // Zxid of the described state: the server may have applied further txns since.
     let header = header.map(|header| v1::ReplyHeader { zxid: applied.0, ..header });

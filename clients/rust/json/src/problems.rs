@@ -89,19 +89,25 @@ impl Ensemble {
         let lacks_servers = problems.is_empty() && !status.serving && !status.disk_full;
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, &figures.storage?)));
+        problems.extend(self.figures().filter_map(|(id, figures)| of_state(id, figures)));
+        let foundings = self.of_foundings();
+        // The advice for missing servers compares zxids, which mean nothing between two foundings.
+        let missing = status.missing_servers_with(details).filter(|_| foundings.is_empty());
+        problems.extend(foundings);
         if lacks_servers {
             let page = if status.awaited_ids.is_empty() {
                 "operating/trouble.md#no-quorum"
             } else {
                 "operating/starting.md#three-servers"
             };
-            problems.push(match status.missing_servers_with(details) {
+            problems.push(match missing {
                 Some(text) => problem(Critical, None, page, text),
                 None => why_not_serving(status),
             });
         }
-        problems.extend(status.members.iter().filter_map(|member| self.of_member(member)));
-        problems.extend(status.members.iter().filter_map(|member| self.of_cut_links(member)));
+        let members = || status.members.iter().filter(|member| !self.is_stray(member.server_id));
+        problems.extend(members().filter_map(|member| self.of_member(member)));
+        problems.extend(members().filter_map(|member| self.of_cut_links(member)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
         problems.extend(self.figures().flat_map(|(id, figures)| of_files(id, figures)));
         problems.extend(self.of_clocks(clock_ahead_ms));
@@ -157,6 +163,31 @@ impl Ensemble {
             failure.running && (failure.server_id == own || self.status.members.iter().any(is_cut_off))
         };
         self.details.connection_failures.iter().filter(is_mistake).map(describe).collect()
+    }
+
+    /// Two servers call each other foreign, so only the word of one that has a quorum counts.
+    fn is_stray(&self, id: u32) -> bool {
+        self.figures().any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
+    }
+
+    fn of_foundings(&self) -> Vec<ClusterProblem> {
+        let page = "operating/wrong-data.md#a-disk-of-another-ensemble";
+        let of_stray = |id: u32| {
+            let text = format!(
+                "server {id} has data from another founding of an ensemble with this name, and does not count: start \
+                 it with its right disk, or with a new data directory (keep the old one)"
+            );
+            self.is_stray(id).then(|| problem(Warning, id, page, text))
+        };
+        let undecided = self.figures().filter(|(id, _)| !self.is_stray(*id)).find_map(|(id, figures)| {
+            let other = figures.foreign_ids.iter().find(|other| !self.is_stray(**other))?;
+            let text = format!(
+                "servers {id} and {other} have data from different foundings of an ensemble with this name: keep all \
+                 data directories, and start the other servers, so that a majority decides"
+            );
+            Some(problem(Critical, None, page, text))
+        });
+        self.status.members.iter().filter_map(|member| of_stray(member.server_id)).chain(undecided).collect()
     }
 
     fn of_disk(&self, id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
@@ -264,6 +295,30 @@ fn of_damage(id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
         count_of(disk.damaged_files, "file")
     );
     (disk.damaged_files > 0).then(|| problem(Warning, id, "operating/disks.md", text))
+}
+
+fn of_state(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let undecided = "operating/wrong-data.md#a-difference-that-stays";
+    if figures.unsound {
+        let text = format!(
+            "the state in the memory of server {id} is damaged, so its clients may read wrong data: if that lasts, \
+             save its znodes with `quorate export`, and restart it, but only one server at a time"
+        );
+        Some(problem(Critical, id, undecided, text))
+    } else if let Some(zxid) = figures.differs_since_zxid {
+        let text = format!(
+            "the state of server {id} differs from the leader's since zxid {zxid:#x}, and either may be wrong: keep \
+             all data directories, and start and update all servers, so that a majority decides"
+        );
+        Some(problem(Critical, id, undecided, text))
+    } else {
+        let text = format!(
+            "server {id} has replaced a wrong state {} since its process began: check the memory of its host, \
+             beginning with `dmesg`",
+            count_of(figures.repairs.into(), "time")
+        );
+        (figures.repairs > 0).then(|| problem(Warning, id, "operating/wrong-data.md#damaged-memory", text))
+    }
 }
 
 fn of_files(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterProblem> {
@@ -377,6 +432,15 @@ mod tests {
         check(|all| figures(all, 2).quotas_exceeded = 2, Warning, None, "2 quotas are exceeded");
         check(|all| figures(all, 3).clock_ahead_ms = 9_000, Warning, Some(3), "9 s ahead of that of server 2");
         check(|all| (2..=3).for_each(|id| figures(all, id).clock_ahead_ms = 9_000), Warning, Some(1), "9 s behind");
+        check(|all| figures(all, 2).unsound = true, Critical, Some(2), "memory of server 2 is damaged");
+        check(|all| figures(all, 2).differs_since_zxid = Some(26), Critical, Some(2), "since zxid 0x1a");
+        check(|all| figures(all, 2).repairs = 2, Warning, Some(2), "a wrong state 2 times");
+        fn estrange(all: &mut proto::ListServersResponse, has_quorum: bool) {
+            (figures(all, 2).foreign_ids, figures(all, 3).foreign_ids) = (vec![3], vec![2]);
+            figures(all, 2).serving = has_quorum;
+        }
+        check(|all| estrange(all, true), Warning, Some(3), "server 3 has data from another founding");
+        check(|all| estrange(all, false), Critical, None, "servers 2 and 3 have data from different foundings");
         check(|all| all.reconfiguring = true, Warning, None, "not complete");
         check(|all| absent(all, AbsenceReason::NoAnswer), Warning, Some(3), "has not reported");
         check(

@@ -143,12 +143,29 @@ groups:
             can be refused.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-wrong-clock
 
-      - alert: QuorateBackupOld
-        # Only the server that was asked knows of a backup, and only until it restarts. So Prometheus has to remember.
-        # The limit suits daily backups.
+      - alert: QuorateForeignMember
+        expr: max by (job) (quorate_foreign_members) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "a server of {{ $labels.job }} has the data of another ensemble with the same name"
+          action: >-
+            `quorate status` names the server, which does not count. Start it with its right disk, or with a new data
+            directory, and keep the old one.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#a-disk-of-another-ensemble
+
+      - record: job:quorate_backup_timestamp_seconds:max
+        # Only the server that was asked knows of a backup, and only until it restarts. So this rule carries its own
+        # result forward, beyond Prometheus' retention, unless a wrong clock has put that into the future.
         expr: |
-          time() - max by (job) (max_over_time(quorate_backup_timestamp_seconds[2w]) > 0) > 26 * 3600
+          max by (job) (
+            max_over_time(quorate_backup_timestamp_seconds[2w]) > 0
+            or last_over_time(job:quorate_backup_timestamp_seconds:max[2w]) < time()
+          )
           and on (job) up
+
+      - alert: QuorateBackupOld
+        # The limit suits daily backups.
+        expr: time() - job:quorate_backup_timestamp_seconds:max > 26 * 3600
         labels: { severity: warning }
         annotations:
           summary: "the last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
@@ -289,6 +306,24 @@ groups:
             The server replaces the file by a new snapshot, and its log output names the file. Check the disk with
             `dmesg` and `smartctl`.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
+
+      - alert: QuorateStateRepaired
+        expr: increase(quorate_state_repairs_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} found its state wrong, and has replaced it"
+          action: "Look for memory errors with `dmesg`, and replace the host if this happens again."
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#damaged-memory
+
+      - alert: QuorateStateWrong
+        expr: quorate_state_unsound == 1 or quorate_state_differs == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "the state of {{ $labels.instance }} is damaged or differs from the leader's, and is not repaired"
+          action: >-
+            Clients may read wrong data. `quorate status` says what differs, and what to do. Keep all data directories.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#a-difference-that-stays
 
       - alert: QuorateInternalErrors
         expr: increase(quorate_replies_total{result="INTERNAL"}[10m]) > 0

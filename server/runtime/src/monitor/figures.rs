@@ -117,6 +117,10 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         certificates: metrics.files.expiries().into_iter().map(certificate).collect(),
         history,
         unusable_files: metrics.files.problems().into_iter().collect(),
+        unsound: status.is_unsound,
+        differs_since_zxid: status.differs_since.map(|zxid| zxid.0),
+        repairs: status.repairs,
+        foreign_ids: status.foreign_members.iter().map(|server| server.0.into()).collect(),
     }
 }
 

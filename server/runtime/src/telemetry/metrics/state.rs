@@ -1,8 +1,9 @@
 //! `StateGauges`: the gauges that are updated for each scrape.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_types::Status;
@@ -20,6 +21,10 @@ pub(super) struct StateGauges {
     snapshot: Gauge<u64, AtomicU64>,
     history: Gauge<u64, AtomicU64>,
     voters: Gauge<u64, AtomicU64>,
+    foreign_members: Gauge<u64, AtomicU64>,
+    unsound: Gauge<u64, AtomicU64>,
+    differs: Gauge<u64, AtomicU64>,
+    repairs: Counter,
     znodes: Gauge<u64, AtomicU64>,
     data_bytes: Gauge<u64, AtomicU64>,
     memory_bytes: Gauge<u64, AtomicU64>,
@@ -65,6 +70,9 @@ impl StateGauges {
             ("snapshot_zxid", "Zxid of the newest snapshot", &gauges.snapshot),
             ("history_zxid", "Oldest zxid from which a watch can resume", &gauges.history),
             ("voters", "Voters in the current configuration", &gauges.voters),
+            ("foreign_members", "Members last seen with data from another founding", &gauges.foreign_members),
+            ("state_unsound", "Whether the state in memory is damaged", &gauges.unsound),
+            ("state_differs", "Whether the digest of the state is not the leader's", &gauges.differs),
             ("znodes", "Znodes", &gauges.znodes),
             ("ephemerals", "Ephemeral znodes", &gauges.ephemerals),
             ("sessions", "Open sessions", &gauges.sessions),
@@ -76,6 +84,7 @@ impl StateGauges {
         ] {
             registry.register(name, help, gauge.clone());
         }
+        registry.register("state_repairs", "Wrong states that this process has replaced", gauges.repairs.clone());
         registry.register_with_unit("data", "Total data size of the znodes", Unit::Bytes, gauges.data_bytes.clone());
         let help = "Memory of the replicated state";
         registry.register_with_unit("state_memory", help, Unit::Bytes, gauges.memory_bytes.clone());
@@ -101,6 +110,10 @@ impl StateGauges {
         self.snapshot.set(status.snapshot.0);
         self.history.set(status.history.0);
         self.voters.set(status.voters);
+        self.foreign_members.set(status.foreign_members.len() as u64);
+        self.unsound.set(status.is_unsound.into());
+        self.differs.set(status.differs_since.is_some().into());
+        self.repairs.inner().store(status.repairs.into(), Ordering::Relaxed);
         self.znodes.set(status.znodes);
         self.data_bytes.set(status.data_bytes);
         self.memory_bytes.set(status.memory_bytes);
