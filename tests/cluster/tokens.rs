@@ -45,6 +45,7 @@ mod providers;
 mod proxies;
 mod quick_start;
 mod rest;
+mod restarts;
 mod rights;
 mod rights_model;
 mod secrets;

@@ -195,7 +195,7 @@ impl Settings {
         const MIB: u64 = 1024 * 1024;
         let tls = tls::tls_files(TlsSettings::from(&self))?;
         let is_insecure = self.insecure.unwrap_or(false);
-        let authenticator = self.auth.as_deref().map(Authenticator::load).transpose()?;
+        let authenticator = self.auth.as_deref().map(Authenticator::load_for_start).transpose()?;
         let has_authentication = authenticator.as_ref().is_some_and(|authenticator| !authenticator.allows_anonymous());
         // Without TLS, tokens could be read on the network.
         let has_tokens = has_authentication && tls.is_some();

@@ -65,8 +65,10 @@ pub struct Server {
 }
 
 impl Server {
-    /// Checks that the certificates and keys of the configuration can be used. [`Server::start`] checks them, too.
+    /// Checks that the certificates and keys of the configuration can be used. For the keys of issuers, this is
+    /// stricter than [`Server::start`].
     pub fn check_certificates(config: &Config) -> Result<(), StartError> {
+        auth::check(config)?;
         grpc::load_acceptor(config)?;
         zookeeper::check_certificates(config)?;
         peers::check_certificates(config)

@@ -57,6 +57,7 @@ pub use self::file_info::AuthFileInfo;
 pub use self::grants::{Grant, Placement};
 pub use self::held_token::HeldToken;
 pub use self::logins::Logins;
+use self::named_file::Faults;
 pub use self::rights::Rights;
 use self::rule_changes::RuleChanges;
 pub use self::rule_changes::RuleListener;
@@ -152,21 +153,30 @@ impl Authenticator {
     /// # Errors
     /// If one of the files cannot be used.
     pub fn load(file: &Path) -> Result<Authenticator, AuthFileError> {
-        Authenticator::load_with(file, None, |_| Ok(()))
+        Authenticator::load_with(file, None, Faults::Refused, |_| Ok(()))
     }
 
-    /// As [`Authenticator::load`]. Keys at URLs are kept in `data_dir`, for the next start. With `requires_credentials`,
-    /// an auth file that gives any scope to callers without a token is an error, also when the file changes.
+    /// As [`Authenticator::load`], but accepts the faults in keys and users with which a running server goes on.
     ///
     /// # Errors
-    /// As for [`Authenticator::load`].
+    /// If the auth file cannot be used, or if it is unknown what is left in a file that it names.
+    pub fn load_for_start(file: &Path) -> Result<Authenticator, AuthFileError> {
+        Authenticator::load_with(file, None, Faults::Reported, |_| Ok(()))
+    }
+
+    /// As [`Authenticator::load_for_start`]. Keys at URLs are kept in `data_dir`, for the next start. With
+    /// `requires_credentials`, an auth file that gives any scope to callers without a token is an error, also when the
+    /// file changes.
+    ///
+    /// # Errors
+    /// As for [`Authenticator::load_for_start`].
     pub fn load_for_server(
         file: &Path,
         data_dir: &Path,
         requires_credentials: bool,
     ) -> Result<Authenticator, AuthFileError> {
         let path = file.to_owned();
-        Authenticator::load_with(file, Some(data_dir), move |rules| {
+        Authenticator::load_with(file, Some(data_dir), Faults::Reported, move |rules| {
             if !requires_credentials || rules.anonymous.is_empty() {
                 return Ok(());
             }
@@ -179,6 +189,7 @@ impl Authenticator {
     fn load_with(
         file: &Path,
         data_dir: Option<&Path>,
+        first_faults: Faults,
         check: impl Fn(&Rules) -> Result<(), AuthFileError> + Send + Sync + 'static,
     ) -> Result<Authenticator, AuthFileError> {
         tokens::crypto::install();
@@ -186,7 +197,8 @@ impl Authenticator {
         let status = FileStatus::default();
         let of_named_files = status.clone();
         let rules = Rotating::<Arc<Rules>, AuthFileError>::load("auth file", &status, move |files, previous| {
-            let rules = Rules::load(&file, data_dir.as_deref(), &of_named_files, files, previous)?;
+            let faults = if previous.is_some() { Faults::Refused } else { first_faults };
+            let rules = Rules::load(&file, data_dir.as_deref(), &of_named_files, faults, files, previous)?;
             check(&rules)?;
             if previous.is_some() {
                 rules.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));

@@ -7,9 +7,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_net::tls::FileStatus;
-use quorate_net::tls::rotating::Rotating;
+use quorate_net::tls::rotating::{FileList, Rotating};
 
 use crate::AuthFileError;
+
+/// What an unusable file means for the auth file that names it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Faults {
+    /// The auth file is invalid. This is for checks and for changes, so that a mistyped path takes no access away.
+    Refused,
+    /// A starting server goes on as a running one does, and reports the problem.
+    Reported,
+}
 
 /// Clones share their state.
 #[derive(Clone)]
@@ -20,27 +29,30 @@ pub(crate) struct NamedFile<T> {
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> NamedFile<T> {
     /// `salvage` returns what still counts of a content that `read` refuses, or `None` if that is unknown. To it, a
-    /// deleted file is an empty one. A file that is unusable is an error, unless it is among those `in_use`.
+    /// deleted file is an empty one. A file among those `in_use` is never an error.
     pub(crate) fn load<'a>(
         path: &Path,
         status: &FileStatus,
+        faults: Faults,
         mut in_use: impl Iterator<Item = &'a NamedFile<T>>,
         read: fn(&Path) -> Result<T, AuthFileError>,
         salvage: fn(&[u8]) -> Option<T>,
     ) -> Result<NamedFile<T>, AuthFileError> {
+        if faults == Faults::Refused
+            && let Err(error) = read(path)
+        {
+            return in_use.find(|known| known.path == path).cloned().ok_or(error);
+        }
         let (loaded, salvaged) = (path.to_owned(), path.to_owned());
-        let content = Rotating::load("auth file", status, move |files, _previous| {
+        let load = move |files: &mut FileList, _previous: Option<&Arc<T>>| {
             files.add(&loaded);
             read(&loaded).map(Arc::new)
-        });
-        let content = match content {
-            Ok(content) => content,
-            Err(error) => return in_use.find(|known| known.path == path).cloned().ok_or(error),
         };
-        let content = content.with_fallback(move || match quorate_text::read(&salvaged) {
+        let fallback = move || match quorate_text::read(&salvaged) {
             Err(error) if error.kind() != ErrorKind::NotFound => None,
             bytes => salvage(&bytes.unwrap_or_default()).map(Arc::new),
-        });
+        };
+        let content = Rotating::with_fallback("auth file", status, load, fallback)?;
         Ok(NamedFile { path: path.to_owned(), content: Arc::new(content) })
     }
 

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::file::{AuthFile, IssuerSettings};
 use super::grants::Grants;
-use super::named_file::NamedFile;
+use super::named_file::{Faults, NamedFile};
 use super::rule_changes::RuleChanges;
 use super::tenant::{IgnoredTenants, TENANT_SCOPES};
 use super::{AuthFileError, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken};
@@ -40,6 +40,7 @@ impl Rules {
         path: &Path,
         data_dir: Option<&Path>,
         status: &FileStatus,
+        faults: Faults,
         files: &mut FileList,
         previous: Option<&Arc<Rules>>,
     ) -> Result<Rules, AuthFileError> {
@@ -47,7 +48,7 @@ impl Rules {
         let AuthFile { hash, anonymous, sasl_users, mut issuers, grants, mut warnings } = AuthFile::read(path)?;
         let sasl_users = sasl_users.map(|file| {
             let in_use = previous.into_iter().flat_map(|rules| &rules.sasl_users);
-            NamedFile::load(&file, status, in_use, SaslUsers::read_for_server, SaslUsers::salvage)
+            NamedFile::load(&file, status, faults, in_use, SaslUsers::read_for_server, SaslUsers::salvage)
         });
         let sasl_users = sasl_users.transpose()?;
         warnings.extend(sasl_users.as_ref().and_then(|users| users.current().keytab_warning()));
@@ -59,7 +60,8 @@ impl Rules {
         }
         let reports = ClaimReports::new(&issuers);
         let earlier = previous.map_or(&[][..], |rules| &rules.issuers);
-        let issuers = issuers.into_iter().map(|settings| Issuer::load(settings, data_dir, status, files, earlier));
+        let issuers =
+            issuers.into_iter().map(|settings| Issuer::load(settings, data_dir, status, faults, files, earlier));
         let issuers = issuers.collect::<Result<Vec<Issuer>, _>>()?;
         for IssuerSettings { name, .. } in issuers.iter().map(Issuer::settings).filter(|issuer| issuer.takes_over()) {
             warnings.push(format!(

@@ -5,10 +5,15 @@ use std::time::Duration;
 
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_types::{Features, ServerId};
+use quorate_zab::RememberedFeatures;
+use tokio::sync::watch;
 
 use super::limits::CONNECTIONS_MAX;
 use super::names::{self, LastAddresses, LookUp};
 use super::tls::PeerTlsFiles;
+
+/// What this server remembers of the features of the others. A receiver records it for the next start.
+pub type LastFeatures = watch::Sender<Option<RememberedFeatures>>;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -18,6 +23,8 @@ pub struct Config {
     pub recorded_addresses: BTreeMap<ServerId, String>,
     /// The addresses that host names had before the start. The transport keeps them up to date.
     pub last_addresses: LastAddresses,
+    /// As of the last run. The driver keeps them up to date.
+    pub last_features: LastFeatures,
     pub look_up: LookUp,
     /// `None` to use no TLS. Any host on the network can then pose as a server.
     pub tls: Option<PeerTlsFiles>,
@@ -63,6 +70,7 @@ impl Config {
             addresses,
             recorded_addresses: BTreeMap::new(),
             last_addresses: LastAddresses::default(),
+            last_features: LastFeatures::default(),
             look_up: names::ask_system,
             tls: None,
             snapshot_bytes_per_second: 100 * 1024 * 1024,

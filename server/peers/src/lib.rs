@@ -60,7 +60,7 @@ mod zookeeper_id;
 
 pub use address_book::member_address;
 pub use codec::round_trip;
-pub use config::{Config, Timing};
+pub use config::{Config, LastFeatures, Timing};
 pub use configured_member::ConfiguredMember;
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};
 pub use names::{LastAddresses, LookUp};

@@ -94,7 +94,9 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                 }
                 // Queued notifications were for the previous connection. The peer may have restarted since.
                 link.outbound.clear();
-                link.features.send_replace(Some(Features(reply.features)));
+                let features = Features(reply.features);
+                link.features.send_replace(Some(features));
+                shared.sink.push(Input::Announced { peer, features });
                 shared.sink.push(Input::LinkUp(peer));
                 call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
                 let direction = Direction::Outgoing;

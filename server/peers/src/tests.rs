@@ -54,7 +54,9 @@ impl Sink for Recorder {
     fn push(&self, input: Input) {
         let mut inputs = self.inputs.lock();
         match input {
-            Input::RoundTrip { .. } | Input::Arriving(_) => self.measurements.lock().push((inputs.len(), input)),
+            Input::RoundTrip { .. } | Input::Announced { .. } | Input::Arriving(_) => {
+                self.measurements.lock().push((inputs.len(), input))
+            }
             _ => inputs.push_back(input),
         }
         self.pushed.notify_one();

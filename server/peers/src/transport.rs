@@ -18,12 +18,13 @@ use super::query::{Answerer, Queries};
 use super::shared::Shared;
 use super::sink::Sink;
 use super::tls::Tls;
-use super::{Config, accept, session, snapshot};
+use super::{Config, LastFeatures, accept, session, snapshot};
 use crate::server_lines;
 
 pub struct Peers {
     pub(super) shared: Arc<Shared>,
     pub(super) listeners: Arc<ListenerSet>,
+    pub last_features: LastFeatures,
 }
 
 impl Peers {
@@ -43,6 +44,7 @@ impl Peers {
     ) -> Result<Peers, TlsError> {
         assert_eq!(identity.cluster, snapshots.cluster_id(), "the snapshots belong to another ensemble");
         let tls = config.tls.as_ref().map(Tls::load).transpose()?;
+        let last_features = config.last_features.clone();
         let shared = Arc::new(Shared::new(identity, config, tls, snapshots, sink));
         if let Some(tls) = shared.tls.clone() {
             shared.tasks.spawn_on(tls.keep_fresh(shared.stop.clone().cancelled_owned()), &shared.runtime);
@@ -56,7 +58,7 @@ impl Peers {
                 closed
             }
         };
-        Ok(Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)) })
+        Ok(Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)), last_features })
     }
 
     /// Returns the status of the certificate for connections between servers.

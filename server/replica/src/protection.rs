@@ -22,8 +22,7 @@ pub(crate) fn for_older_leader(request: &Request<Proposal>, cx: &Context) -> Opt
     Some(request)
 }
 
-/// On a leader: refuses to protect a subtree until all members support that. Once there is a protected subtree, further
-/// ones are possible even while some members are disconnected.
+/// On a leader: refuses to protect a subtree until all members support that.
 pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
     let protects = match op {
         Update::Write(op) => op.protects_subtree(),
@@ -31,10 +30,7 @@ pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
         _ => false,
     };
     let zab = &cx.agreement.zab;
-    if !protects
-        || zab.common_features().contains(Features::PROTECTED_SUBTREES)
-        || cx.tree.has_protected_subtree() && !zab.any_member_lacks(Features::PROTECTED_SUBTREES)
-    {
+    if !protects || zab.all_members_support(Features::PROTECTED_SUBTREES, cx.tree.has_protected_subtree()) {
         return Ok(());
     }
     let detail = "not all servers support protected subtrees: update them first, and start those that are stopped";

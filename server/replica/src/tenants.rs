@@ -15,8 +15,7 @@ pub(crate) fn check_leader(request: &Request<Proposal>, cx: &Context) -> Result<
     Err(unsupported())
 }
 
-/// On a leader: rejects changes of tenants, and backups with tenants, until all members support tenants. Once there is
-/// a tenant, changes are possible even while some members are disconnected.
+/// On a leader: rejects changes of tenants, and backups with tenants, until all members support tenants.
 pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
     let concerns_tenants = match op {
         Update::Tenant(_) => true,
@@ -26,9 +25,7 @@ pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
     if !concerns_tenants {
         return Ok(());
     }
-    let zab = &cx.agreement.zab;
-    let is_supported = zab.common_features().contains(Features::TENANTS)
-        || !cx.tree.tenants().is_empty() && !zab.any_member_lacks(Features::TENANTS);
+    let is_supported = cx.agreement.zab.all_members_support(Features::TENANTS, !cx.tree.tenants().is_empty());
     if is_supported { Ok(()) } else { Err(unsupported()) }
 }
 

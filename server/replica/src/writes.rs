@@ -197,13 +197,10 @@ pub(crate) fn check_server_ids(servers: &BTreeMap<ServerId, Member>, cx: &Contex
     Err(Error::new(Code::Unimplemented, detail))
 }
 
-/// Whether all members support higher limits. It is unknown what a member supports until the member has connected. But
-/// the state gets a timeline id only once all members support timelines, and every server that supports timelines also
-/// supports higher limits.
+/// Whether all members support higher limits. The state gets a timeline id only once all members support timelines, and
+/// every server that supports timelines also supports higher limits.
 fn is_supported(cx: &Context) -> bool {
-    let zab = &cx.agreement.zab;
-    zab.common_features().contains(Features::HIGHER_LIMITS)
-        || cx.tree.timeline().is_some() && !zab.any_member_lacks(Features::HIGHER_LIMITS)
+    cx.agreement.zab.all_members_support(Features::HIGHER_LIMITS, cx.tree.timeline().is_some())
 }
 
 #[cfg(test)]

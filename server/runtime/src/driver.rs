@@ -79,7 +79,7 @@ impl Driver {
         let (calls, audit) = (handles.inbox.calls_outbox(), handles.audit.clone().map(RequestTracker::new));
         let scheduler = Scheduler::new(calls, blocked_max.as_millis() as u64, &mut replica, handles.clock.now());
         Driver {
-            peering: Peering::new(peers, relocation, &replica),
+            peering: Peering::new(peers, relocation, &mut replica, handles.clock.now()),
             status_reporter: StatusReporter::new(Arc::clone(&handles.metrics)),
             tenants: Arc::clone(replica.tree().tenants()),
             takeover: TakeoverView::of(&replica, false),
@@ -183,6 +183,7 @@ impl Driver {
         // The published list of members is checked only at ticks, because a check formats the whole list.
         self.peering.publish_members(ticked > Ticked::No, &mut self.replica, now);
         self.peering.relocate(&self.replica);
+        self.peering.remember_features(&self.replica);
         self.choose_timeline_id(now);
         self.finish_turn(now);
         if ticked > Ticked::No {

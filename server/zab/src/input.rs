@@ -5,6 +5,7 @@ use bytes::Bytes;
 use quorate_types::{Epoch, Features, Frame, LogPosition, ServerId, Zxid};
 
 use crate::message::{ConnectionId, Message, Notification};
+use crate::support::RememberedFeatures;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
@@ -24,6 +25,10 @@ pub enum Input {
     LinkDown(ServerId),
     /// The transport has measured the round trip to a server: before [`Input::LinkUp`], and then now and then.
     RoundTrip { peer: ServerId, ms: u64 },
+    /// A server has announced its features in the hello of the link to it: before [`Input::LinkUp`].
+    Announced { peer: ServerId, features: Features },
+    /// What [`crate::Zab::remembered_features`] returned before this process started.
+    Recalled(RememberedFeatures),
     /// A server has sent a notification on its link to this one.
     Notified { from: ServerId, notification: Notification },
     /// A connection between a learner and its leader was opened, by this server or by the other one.

@@ -24,6 +24,7 @@
 //! | `requests`, `status`, `view` | the methods of [`Zab`] that the replica calls: requests, and queries |
 //! | `election/` | phase 0: which server should try to lead |
 //! | `expansion` | the growth from one server to several |
+//! | `founding` | how a server tells its own ensemble from another one with the same name |
 //! | `leading/` | the leader's side of phases 1 to 3, and what only a leader does |
 //! | `following/` | the learner's side of phases 1 to 3 |
 //! | `local` | the state that does not depend on the role |
@@ -34,6 +35,7 @@
 //! | [`quorum`] | the one quorum predicate of all decisions |
 //! | `peer_configs` | configurations that peers have reported |
 //! | `links` | the links to other servers, and the connections with them |
+//! | `support` | the features that the other servers support |
 //! | [`config`] | the settings |
 //!
 //! The phases are those of the paper. Discovery: a quorum promises an epoch above every earlier epoch. Synchronization:
@@ -77,6 +79,7 @@ mod peer_configs;
 pub mod quorum;
 mod requests;
 mod status;
+mod support;
 mod view;
 pub mod zab;
 
@@ -90,4 +93,5 @@ pub use output::{Halt, Output, PeerOutput, Promise};
 pub use quorate_types::{Member, MemberRole, Members};
 pub use quorum::Configs;
 pub use requests::NotProposed;
+pub use support::RememberedFeatures;
 pub use zab::{DurableState, Phase, Zab};

@@ -4,7 +4,9 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid};
+use quorate_types::{
+    Epoch, Features, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid,
+};
 
 use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
@@ -18,6 +20,7 @@ use crate::pace::Pace;
 use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
 use crate::quorum::Configs;
+use crate::support::Support;
 
 /// The state that does not depend on the role.
 ///
@@ -74,6 +77,7 @@ pub(crate) struct Local {
     /// A leader with a quorum has planned a synchronization in which this process took part.
     pub(crate) has_met_quorum: bool,
     pub(crate) links: Links,
+    pub(crate) support: Support,
     pub(crate) patience: Patience,
 }
 
@@ -251,6 +255,10 @@ impl Local {
         self.log_start = zxid;
         self.snapshot = Some(base.position);
         out.push(Output::Restored(base.position));
+        if self.history.configs() != Some(&self.configs) {
+            // In the records that the snapshot skips, a new member may have taken the id of a removed one.
+            self.support.remembered = None;
+        }
         self.update_configs(out);
     }
 
@@ -304,6 +312,16 @@ impl Local {
         let version = self.newest_version();
         self.peer_configs.remove_through(version);
         self.report_members(out);
+        self.update_support();
+    }
+
+    pub(crate) fn on_announced(&mut self, server: ServerId, features: Features) {
+        self.support.announce(server, features);
+        self.update_support();
+    }
+
+    pub(crate) fn update_support(&mut self) {
+        self.support.update(self.config.server, self.history.configs());
     }
 
     /// Reports the servers to keep links with, if they differ from the last report.
@@ -311,6 +329,8 @@ impl Local {
         let members = self.known_servers();
         if members != self.reported_members {
             self.reported_members.clone_from(&members);
+            // The transport closes the other links without a report.
+            self.support.linked.retain(|server| members.contains_key(server));
             out.push(Output::Peer(PeerOutput::MembersChanged(members)));
         }
     }

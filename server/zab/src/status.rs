@@ -7,6 +7,7 @@ use quorate_types::{Epoch, Features, Member, Members, Role, ServerId, Zxid};
 use crate::history::History;
 use crate::message::{ConnectionId, VotingStatus};
 use crate::output::Promise;
+use crate::support::RememberedFeatures;
 use crate::zab::{Phase, State, Zab};
 
 impl Zab {
@@ -34,18 +35,24 @@ impl Zab {
         }
     }
 
-    /// The features that every member supports, observers included. Only a leader knows the features of all connected
-    /// members. Any other server knows only its leader's features, so its result may lack some.
+    /// The features that every member is known to support, observers included.
     #[must_use]
     pub fn common_features(&self) -> Features {
-        self.other_members().map(|server| self.features_of(server)).fold(Features::ALL, |common, one| common & one)
+        self.other_members().fold(Features::ALL, |common, server| common & self.local.support.of(server))
     }
 
-    /// Whether a member has announced features that do not include all of `wanted`.
+    /// Whether all members support `wanted`. If the replicated state shows that it `is_in_use`, an earlier leader has
+    /// found that out, which then counts for the members that have announced nothing to this process.
     #[must_use]
-    pub fn any_member_lacks(&self, wanted: Features) -> bool {
-        let announced = |server| self.local.links.features(server);
-        self.other_members().filter_map(announced).any(|features| !features.contains(wanted))
+    pub fn all_members_support(&self, wanted: Features, is_in_use: bool) -> bool {
+        self.common_features().contains(wanted)
+            || is_in_use && self.other_members().all(|server| !self.local.support.has_denied(server, wanted))
+    }
+
+    /// What to keep for [`crate::Input::Recalled`] at the next start.
+    #[must_use]
+    pub fn remembered_features(&self) -> Option<&RememberedFeatures> {
+        self.local.support.remembered.as_ref()
     }
 
     fn other_members(&self) -> impl Iterator<Item = ServerId> + '_ {

@@ -20,6 +20,7 @@ use crate::output::{Halt, Output, Promise};
 use crate::pace::Pace;
 use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
+use crate::support::Support;
 
 /// The data that a server finds on its disk when it starts.
 #[derive(Clone, Debug)]
@@ -120,6 +121,7 @@ impl Zab {
             failures: None,
             avoided_leader: None,
             links: Links::default(),
+            support: Support::default(),
             patience: Patience::new(config.timing),
             history,
             config,
@@ -186,8 +188,21 @@ impl Zab {
                 self.local.patience.record_round_trip(peer, ms, self.local.now_ms);
                 None
             }
+            Input::Announced { peer, features } => {
+                self.local.support.linked.insert(peer);
+                self.local.on_announced(peer, features);
+                None
+            }
+            Input::Recalled(remembered) => {
+                self.local.support.remembered = Some(remembered);
+                self.local.update_support();
+                None
+            }
             Input::LinkUp(peer) => self.on_link_change(peer, true, out),
-            Input::LinkDown(peer) => self.on_link_change(peer, false, out),
+            Input::LinkDown(peer) => {
+                self.local.support.linked.remove(&peer);
+                self.on_link_change(peer, false, out)
+            }
             Input::Notified { from, notification } => {
                 self.local.links.set_founding_id(from, notification.founding_id);
                 match self.local.is_foreign(notification.founding_id) {
@@ -197,6 +212,7 @@ impl Zab {
             }
             Input::Connected { connection, peer, origin, features } => {
                 self.local.links.set_features(peer, features);
+                self.local.on_announced(peer, features);
                 self.on_connected(connection, peer, origin, out);
                 None
             }

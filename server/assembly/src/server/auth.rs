@@ -8,6 +8,11 @@ use super::StartError;
 use super::tasks::Tasks;
 use crate::config::Config;
 
+/// Also refuses the faults in keys and users with which a server starts.
+pub(super) fn check(config: &Config) -> Result<(), StartError> {
+    config.auth.as_deref().map(Authenticator::load).transpose().map(drop).map_err(StartError::Auth)
+}
+
 pub(super) fn load(config: &Config) -> Result<Authenticator, StartError> {
     let Some(file) = &config.auth else { return Ok(Authenticator::disabled()) };
     Authenticator::load_for_server(file, &config.data_dir, config.requires_credentials).map_err(StartError::Auth)

@@ -66,12 +66,13 @@ fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tas
     // The settings may lack members that `reconfig` has added.
     let mut addresses = server_lines::parse_addresses(&replica.published_config().unwrap_or_default());
     addresses.extend(ensemble.members.iter().map(|(server, member)| (server, member.address.clone())));
-    let (last_addresses, record_addresses) = recorded_addresses::last_addresses(config.data_dir.clone());
-    tasks.spawn_until_stop(record_addresses);
+    let (last_addresses, last_features, recording) = recorded_addresses::follow(config.data_dir.clone());
+    tasks.spawn_until_stop(recording);
     quorate_peers::Config {
         tls: ensemble.tls.clone(),
         recorded_addresses: recorded_addresses::update(&config.data_dir, &addresses, replica.members().into_keys()),
         last_addresses,
+        last_features,
         features: if config.enforce_quotas { Features::ALL | Features::QUOTA_ENFORCEMENT } else { Features::ALL },
         ..quorate_peers::Config::new(addresses)
     }

@@ -1,5 +1,5 @@
 //! Addresses that the next start may not find otherwise: of members that the settings no longer list, and of host names
-//! while no name server answers.
+//! while no name server answers. The same record has the features of the members, which may be down at the next start.
 //!
 //! A server that is removed from the settings remains a member until the ensemble has adopted the change, and may lead
 //! until then. So each start records the addresses of all members for the next one.
@@ -9,19 +9,25 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use quorate_peers::LastAddresses;
+use quorate_peers::{LastAddresses, LastFeatures};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_storage::replace_record;
-use quorate_types::ServerId;
+use quorate_types::{Features, FoundingId, ServerId};
+use quorate_zab::RememberedFeatures;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 
 /// Name of the record in the data directory.
 const FILE: &str = "peer-addresses.toml";
 
+/// The key of the remembered features. It is among the addresses because earlier releases write those anew at each
+/// start. So a return to such a release erases the features: the other members may have gone back, too.
+const FEATURES: &str = "features";
+
 /// Content of the record.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Record {
-    /// `host:port` by server id.
+    /// `host:port` by server id, and [`FEATURES`].
     peers: BTreeMap<String, String>,
     /// The address at which each `host:port` last answered.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -38,26 +44,47 @@ pub(super) fn update(
     let recorded = |server: ServerId| Some((server, before.peers.get(&server.to_string())?.clone()));
     let missing: BTreeMap<_, _> = members.filter(|server| !known.contains_key(server)).filter_map(recorded).collect();
     let known = known.iter().map(|(server, address)| (server, &address.peer));
-    let peers = known.chain(&missing).map(|(server, peer)| (server.to_string(), peer.clone())).collect();
+    let peers = known.chain(&missing).map(|(server, peer)| (server.to_string(), peer.clone()));
+    let peers = peers.chain(before.peers.clone().remove_entry(FEATURES)).collect();
     write(data_dir, &before, &Record { peers, names: before.names.clone() });
     missing
 }
 
-/// Returns the recorded addresses of host names, and a task that records their changes.
-pub(super) fn last_addresses(data_dir: PathBuf) -> (LastAddresses, impl Future<Output = ()>) {
-    let (last_addresses, mut changes) = tokio::sync::watch::channel(read(&data_dir).names);
+/// Returns the recorded addresses of host names, the recorded features, and a task that records their changes.
+pub(super) fn follow(data_dir: PathBuf) -> (LastAddresses, LastFeatures, impl Future<Output = ()>) {
+    let Record { peers, names } = read(&data_dir);
+    let (last_addresses, mut names) = watch::channel(names);
+    let (last_features, mut features) = watch::channel(peers.get(FEATURES).and_then(|text| parse_features(text)));
     let recording = async move {
-        while changes.changed().await.is_ok() {
-            let (data_dir, names) = (data_dir.clone(), changes.borrow_and_update().clone());
+        while let Ok(()) = tokio::select! { next = names.changed() => next, next = features.changed() => next } {
+            let (data_dir, names) = (data_dir.clone(), names.borrow_and_update().clone());
+            let features = features.borrow_and_update().as_ref().map(format_features);
             let record = move || {
                 let before = read(&data_dir);
-                write(&data_dir, &before, &Record { peers: before.peers.clone(), names });
+                let addresses = before.peers.clone().into_iter().filter(|(key, _)| key != FEATURES);
+                let peers = addresses.chain(features.map(|text| (FEATURES.to_owned(), text))).collect();
+                write(&data_dir, &before, &Record { peers, names });
             };
             // A panic is logged, and the next change is recorded again.
             let _ = tokio::task::spawn_blocking(record).await;
         }
     };
-    (last_addresses, recording)
+    (last_addresses, last_features, recording)
+}
+
+/// The format is `FEATURES/MEMBER,../FOUNDING`, in decimal. The last part is empty for a history without an id.
+fn format_features(RememberedFeatures { features, members, founding_id }: &RememberedFeatures) -> String {
+    let members: Vec<String> = members.iter().map(ServerId::to_string).collect();
+    format!("{}/{}/{}", features.0, members.join(","), founding_id.map(|id| id.0.to_string()).unwrap_or_default())
+}
+
+fn parse_features(text: &str) -> Option<RememberedFeatures> {
+    let [features, members, founding_id] = text.split('/').collect::<Vec<_>>()[..] else { return None };
+    Some(RememberedFeatures {
+        features: Features(features.parse().ok()?),
+        members: members.split(',').filter_map(|id| id.parse().ok().map(ServerId)).collect(),
+        founding_id: founding_id.parse().ok().map(FoundingId),
+    })
 }
 
 /// Returns the record; an empty one if it is missing or damaged.
@@ -71,7 +98,7 @@ fn write(data_dir: &Path, before: &Record, record: &Record) {
     if record != before
         && let Err(error) = toml::to_string(record).map_err(io::Error::other).and_then(replace)
     {
-        tracing::warn!(%error, "cannot record the addresses of the other servers in the data directory");
+        tracing::warn!(%error, "cannot record the addresses and features of the other servers in the data directory");
     }
 }
 
@@ -83,12 +110,29 @@ mod tests {
     async fn addresses_of_names_outlast_starts_with_other_members() {
         let dir = tempfile::tempdir().unwrap();
         let names = BTreeMap::from([("host:2".to_owned(), SocketAddr::from(([192, 0, 2, 2], 2)))]);
-        let (last, recording) = last_addresses(dir.path().to_owned());
+        let (last, _features, recording) = follow(dir.path().to_owned());
         last.send_replace(names.clone());
         drop(last);
         recording.await;
         update(dir.path(), &[(ServerId(3), MemberAddress::default())].into(), [].into_iter());
-        assert_eq!(*last_addresses(dir.path().to_owned()).0.borrow(), names);
+        assert_eq!(*follow(dir.path().to_owned()).0.borrow(), names);
+    }
+
+    #[tokio::test]
+    async fn features_outlast_starts_until_they_are_forgotten() {
+        let dir = tempfile::tempdir().unwrap();
+        let remembered = |members: &[u8], founding_id| {
+            let members = members.iter().copied().map(ServerId).collect();
+            Some(RememberedFeatures { features: Features::ALL, members, founding_id })
+        };
+        for features in [remembered(&[2, 255], Some(FoundingId(u64::MAX))), remembered(&[], None), None] {
+            let (_addresses, last, recording) = follow(dir.path().to_owned());
+            last.send_replace(features.clone());
+            drop(last);
+            recording.await;
+            update(dir.path(), &[(ServerId(3), MemberAddress::default())].into(), [].into_iter());
+            assert_eq!(*follow(dir.path().to_owned()).1.borrow(), features);
+        }
     }
 
     #[test]

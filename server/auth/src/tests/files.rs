@@ -123,6 +123,8 @@ async fn changed_users_of_sasl_are_used() {
     dir.write("jaas.conf", "Client {};");
     assert!(dir.load().err().unwrap().contains("the section Server is missing"));
     wait_until(|| !has_user("alice")).await;
+    let restarted = Authenticator::load_for_start(&dir.path("auth.toml")).unwrap();
+    assert_eq!(restarted.file_status().unwrap().problems(), authenticator.file_status().unwrap().problems());
 }
 
 #[tokio::test(start_paused = true)]

@@ -195,8 +195,32 @@ async fn restarted_server_uses_the_last_keys_for_a_day() {
     }
 }
 
+#[tokio::test]
+async fn restarted_server_uses_the_rest_of_a_faulty_list_even_without_its_token_file() {
+    let (server, signer, dir) = (KeyServer::start().await, Signer::ed25519(), AuthDir::new(""));
+    dir.write("auth.toml", &format!("[issuer.test]\nkeys = '{}'\nkeys_token_file = 'token'", server.url("/keys")));
+    dir.write("token", "token");
+    dir.write_keys(std::slice::from_ref(&signer));
+    let list: Value = serde_json::from_slice(&std::fs::read(dir.path("keys.json")).unwrap()).unwrap();
+    let mut private = list["keys"][0].clone();
+    private["d"] = json!("c2VjcmV0");
+    server.respond("/keys", "200 OK", json!({"keys": [list["keys"][0], private]}));
+    let load = || Authenticator::load_for_server(&dir.path("auth.toml"), dir.0.path(), false).unwrap();
+    tokio::spawn(load().keep_fresh(std::future::pending()));
+    let record = dir.path("issuer-keys.test.json");
+    super::files::wait_until(|| record.exists()).await;
+    assert!(!std::fs::read_to_string(record).unwrap().contains("c2VjcmV0"));
+
+    std::fs::remove_file(dir.path("token")).unwrap();
+    assert!(dir.load().is_err());
+    let restarted = load();
+    tokio::spawn(restarted.clone().keep_fresh(std::future::pending()));
+    super::files::wait_until(|| restarted.file_status().unwrap().problems().concat().contains("cannot fetch")).await;
+    assert!(verify(&restarted, &signer.token(&json!({}), &json!({}))).is_ok());
+}
+
 fn remote_keys(server: &KeyServer, known: Option<Arc<KeySet>>) -> RemoteKeys {
-    RemoteKeys::new("corp", server.location("/keys"), known, None, &FileStatus::default()).unwrap()
+    RemoteKeys::new("corp", server.location("/keys"), known, None, &FileStatus::default())
 }
 
 #[tokio::test]
@@ -283,11 +307,11 @@ async fn token_without_key_id_may_have_a_newer_key() {
 async fn requests_have_the_headers_that_firewalls_and_proxies_expect() {
     let server = KeyServer::start().await;
     server.publish("/keys", &Signer::ed25519());
-    KeyClient::new(server.location("/keys")).unwrap().fetch().await.unwrap();
+    KeyClient::new(server.location("/keys")).fetch().await.unwrap();
     let head = server.requests.lock().join("").to_ascii_lowercase();
     assert!(head.contains("\r\nuser-agent: quorate/") && head.contains("\r\naccept-encoding: identity\r\n"), "{head}");
     server.respond("/keys", "200 OK\r\nContent-Encoding: gzip", "");
-    let error = KeyClient::new(server.location("/keys")).unwrap().fetch().await.unwrap_err();
+    let error = KeyClient::new(server.location("/keys")).fetch().await.unwrap_err();
     assert!(error.contains("gzip"), "{error}");
 }
 
@@ -301,7 +325,7 @@ async fn unusable_responses_are_explained() {
     for (path, part) in
         [("/moved", "redirects"), ("/missing", "404"), ("/long", "1 MiB"), ("/text", "not a JSON Web Key Set")]
     {
-        let error = KeyClient::new(server.location(path)).unwrap().fetch().await.unwrap_err();
+        let error = KeyClient::new(server.location(path)).fetch().await.unwrap_err();
         assert!(error.contains(part) && error.contains(path), "{error}");
     }
     assert_eq!(server.request_count(), 4);
@@ -313,7 +337,7 @@ async fn discovery_requires_the_configured_issuer() {
     server.publish("/keys", &Signer::ed25519());
     let openid_issuer = Some("https://a.example".to_owned());
     let location = KeyLocation { openid_issuer, ..server.location("/openid") };
-    let client = KeyClient::new(location).unwrap();
+    let client = KeyClient::new(location);
     for (issuer, keys, part) in [
         ("https://a.example/", server.url("/keys"), "is for the issuer"),
         ("https://a.example", "http://a.example/keys".to_owned(), "jwks_uri"),
@@ -333,9 +357,9 @@ async fn only_the_configured_server_gets_the_token() {
     server.respond("/openid", "200 OK", json!({"issuer": "a", "jwks_uri": other.url("/keys")}));
     let (openid_issuer, token_file) = (Some("a".to_owned()), Some(dir.path("token")));
     let location = KeyLocation { openid_issuer, token_file, ..server.location("/openid") };
-    assert!(KeyClient::new(location.clone()).err().unwrap().to_string().contains("token"));
+    assert!(location.check_files().unwrap_err().to_string().contains("token"));
     dir.write("token", "first\n");
-    let client = KeyClient::new(location).unwrap();
+    let client = KeyClient::new(location);
     client.fetch().await.unwrap();
     // The token is read again for each fetch.
     dir.write("token", "second\n");
@@ -349,7 +373,7 @@ async fn only_the_configured_server_gets_the_token() {
 #[tokio::test]
 async fn empty_list_withdraws_all_keys_and_an_error_page_none() {
     let (server, status) = (KeyServer::start().await, FileStatus::default());
-    let keys = RemoteKeys::new("corp", server.location("/keys"), None, None, &status).unwrap();
+    let keys = RemoteKeys::new("corp", server.location("/keys"), None, None, &status);
     let valid = json!({"keys": [Signer::ed25519().jwk()]}).to_string();
     for (body, has_keys) in
         [(&*valid, true), ("", true), ("<html>", true), ("{}", true), (r#"{"keys":[]}"#, false), (&valid, true)]

@@ -60,7 +60,7 @@ impl TlsServer {
     async fn fetch(&self, ca: &Path) -> Result<(), String> {
         let url = KeyUrl::parse(&format!("https://localhost:{}/keys", self.port)).unwrap();
         let location = KeyLocation { url, openid_issuer: None, ca: Some(ca.to_owned()), token_file: None };
-        KeyClient::new(location).unwrap().fetch().await.map(|_keys| ())
+        KeyClient::new(location).fetch().await.map(|_keys| ())
     }
 }
 

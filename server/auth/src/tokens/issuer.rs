@@ -16,7 +16,7 @@ use super::remote_keys::RemoteKeys;
 use super::token::{UnverifiedToken, quote};
 use super::verified_tokens::Fingerprint;
 use crate::file::{IssuerSettings, KeySource};
-use crate::named_file::NamedFile;
+use crate::named_file::{Faults, NamedFile};
 use crate::tenant::{IgnoredTenants, TENANT_SCOPES};
 use crate::{AuthFileError, LEEWAY, Provider, Rights, TokenError, VerifiedToken};
 
@@ -80,6 +80,7 @@ impl Issuer {
         settings: IssuerSettings,
         data_dir: Option<&Path>,
         status: &FileStatus,
+        faults: Faults,
         files: &mut FileList,
         earlier: &[Issuer],
     ) -> Result<Issuer, AuthFileError> {
@@ -89,16 +90,19 @@ impl Issuer {
                     Keys::File(file) => Some(file),
                     Keys::Remote(_) => None,
                 });
-                Keys::File(NamedFile::load(path, status, in_use, KeySet::read, KeySet::salvage)?)
+                Keys::File(NamedFile::load(path, status, faults, in_use, KeySet::read, KeySet::salvage)?)
             }
             KeySource::Remote(location) => {
                 location.ca.iter().for_each(|ca| files.add(ca));
+                if faults == Faults::Refused {
+                    location.check_files()?;
+                }
                 let known = earlier.iter().find_map(|issuer| match &issuer.keys {
                     Keys::Remote(keys) if keys.location() == location => keys.current(),
                     Keys::File(_) | Keys::Remote(_) => None,
                 });
                 let kept = data_dir.map(|dir| KeptKeys::new(dir, &settings.name));
-                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept, status)?))
+                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept, status)))
             }
         };
         Ok(Issuer { settings, keys })

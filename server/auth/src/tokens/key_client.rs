@@ -67,7 +67,7 @@ pub(crate) struct KeyClient {
 #[derive(Debug)]
 pub(crate) struct FetchedKeys {
     pub(crate) keys: KeySet,
-    /// To keep for the next start. Empty if there is a fault.
+    /// To keep for the next start. If there is a fault, it has only the usable keys.
     pub(crate) document: Bytes,
     /// What is wrong with the issuer's list. The keys that it lacks are withdrawn all the same.
     pub(crate) fault: Option<String>,
@@ -80,14 +80,20 @@ struct OpenIdConfiguration {
     jwks_uri: String,
 }
 
-impl KeyClient {
-    /// Checks the CA certificate, and that there is a token.
-    pub(crate) fn new(location: KeyLocation) -> Result<KeyClient, AuthFileError> {
-        location.ca.as_deref().map_or(Ok(()), key_server_tls::check)?;
-        if let Some(file) = &location.token_file {
+impl KeyLocation {
+    /// Checks the CA certificate, and that there is a token. Each fetch reads both again.
+    pub(crate) fn check_files(&self) -> Result<(), AuthFileError> {
+        self.ca.as_deref().map_or(Ok(()), key_server_tls::check)?;
+        if let Some(file) = &self.token_file {
             read_token(file).map_err(|error| AuthFileError::new(file, error))?;
         }
-        Ok(KeyClient { location, endpoints: Mutex::default() })
+        Ok(())
+    }
+}
+
+impl KeyClient {
+    pub(crate) fn new(location: KeyLocation) -> KeyClient {
+        KeyClient { location, endpoints: Mutex::default() }
     }
 
     /// Fetches the document with the current keys. The error says what failed, for the log.
@@ -106,7 +112,7 @@ impl KeyClient {
         match KeySet::parse(&document).map_err(|reason| format!("{url}: {reason}")) {
             Ok(keys) => Ok(FetchedKeys { keys, document, fault: None }),
             Err(fault) => match KeySet::salvage_response(&document) {
-                Some(keys) => Ok(FetchedKeys { keys, document: Bytes::new(), fault: Some(fault) }),
+                Some((keys, usable)) => Ok(FetchedKeys { keys, document: usable.into(), fault: Some(fault) }),
                 None => Err(fault),
             },
         }

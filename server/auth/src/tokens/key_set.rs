@@ -5,7 +5,7 @@ use std::path::Path;
 use jsonwebtoken::Algorithm;
 use rustls::pki_types::pem::{PemObject, SectionKind};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::public_key::{Jwk, PublicKey};
 use crate::AuthFileError;
@@ -71,21 +71,20 @@ impl KeySet {
     pub(crate) fn salvage(bytes: &[u8]) -> Option<KeySet> {
         match as_json(bytes) {
             Some(json) => {
-                Some(KeySet::usable_in(&serde_json::from_slice::<Value>(json).ok()?["keys"]).unwrap_or_default())
+                let document: Value = serde_json::from_slice(json).ok()?;
+                Some(KeySet(document["keys"].as_array().into_iter().flatten().filter_map(usable_key).collect()))
             }
             None => Some(KeySet(parse_pem(bytes).into_iter().flatten().collect())),
         }
     }
 
     /// The same for a response. Only a list of keys withdraws any: all else may be the error page of a proxy.
-    pub(crate) fn salvage_response(bytes: &[u8]) -> Option<KeySet> {
-        KeySet::usable_in(&serde_json::from_slice::<Value>(as_json(bytes)?).ok()?["keys"])
-    }
-
-    fn usable_in(list: &Value) -> Option<KeySet> {
-        let public =
-            list.as_array()?.iter().filter_map(|jwk| Jwk::deserialize(jwk).ok()).filter(|jwk| !jwk.is_private());
-        Some(KeySet(public.filter_map(|jwk| PublicKey::from_jwk(&jwk).ok()).collect()))
+    /// Also returns a document with only these keys, so that no private key is written to the disk.
+    pub(crate) fn salvage_response(bytes: &[u8]) -> Option<(KeySet, String)> {
+        let document: Value = serde_json::from_slice(as_json(bytes)?).ok()?;
+        let usable = document["keys"].as_array()?.iter().filter_map(|jwk| Some((usable_key(jwk)?, jwk)));
+        let (keys, jwks): (Vec<PublicKey>, Vec<&Value>) = usable.unzip();
+        Some((KeySet(keys), json!({ "keys": jwks }).to_string()))
     }
 
     /// Returns the key for a token with this key id and algorithm. The only key of an issuer needs no id, in the token or
@@ -110,6 +109,10 @@ impl KeySet {
     pub(crate) fn ids_missing_in<'a>(&'a self, newer: &'a KeySet) -> impl Iterator<Item = &'a str> {
         self.0.iter().flat_map(PublicKey::ids).filter(|id| !newer.0.iter().any(|key| key.has_id(id)))
     }
+}
+
+fn usable_key(jwk: &Value) -> Option<PublicKey> {
+    PublicKey::from_jwk(&Jwk::deserialize(jwk).ok().filter(|jwk| !jwk.is_private())?).ok()
 }
 
 fn as_json(bytes: &[u8]) -> Option<&[u8]> {
@@ -157,8 +160,6 @@ fn parse_jwk_set(bytes: &[u8]) -> Result<Vec<PublicKey>, String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     const X: &str = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";

@@ -17,7 +17,6 @@ use super::key_client::{FetchedKeys, KeyClient, KeyLocation};
 use super::key_set::KeySet;
 use super::provider::Endpoints;
 use super::verified_tokens::Fingerprint;
-use crate::AuthFileError;
 
 /// Maximum number of unknown keys that are remembered. Callers with others are told to retry.
 const UNKNOWN_MAX: usize = 1_000;
@@ -56,10 +55,10 @@ impl RemoteKeys {
         known: Option<Arc<KeySet>>,
         kept: Option<KeptKeys>,
         status: &FileStatus,
-    ) -> Result<RemoteKeys, AuthFileError> {
-        let client = KeyClient::new(location)?;
+    ) -> RemoteKeys {
+        let client = KeyClient::new(location);
         let known = known.or_else(|| kept.as_ref()?.read(issuer, &client.location).map(Arc::new));
-        Ok(RemoteKeys {
+        RemoteKeys {
             issuer: issuer.to_owned(),
             client,
             kept,
@@ -67,7 +66,7 @@ impl RemoteKeys {
             unknown: Mutex::default(),
             schedule: FetchSchedule::new(),
             problem: status.add_file(),
-        })
+        }
     }
 
     pub(crate) fn location(&self) -> &KeyLocation {

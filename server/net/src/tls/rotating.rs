@@ -116,19 +116,41 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
         load: impl Fn(&mut FileList, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Rotating<T, E>, E> {
         let mut files = FileList::default();
-        let current = RwLock::new(load(&mut files, None)?);
-        let seen = Mutex::new(Seen { last: files.fingerprints.clone(), loaded: files, failures: 0 });
-        let (problem, is_new) = (status.add_file(), AtomicBool::new(false));
-        Ok(Rotating { purpose, load: Box::new(load), fallback: None, problem, is_new, current, seen })
+        let value = load(&mut files, None)?;
+        Ok(Rotating::begin(purpose, status, Box::new(load), files, value))
     }
 
-    /// For files that give access: what the operator has removed from them must not stay in use because of an error.
-    #[must_use]
-    pub fn with_fallback(self, fallback: impl Fn() -> Option<T> + Send + Sync + 'static) -> Rotating<T, E>
+    /// For files that give access: what the operator has removed from them must not stay in use because of an error. If
+    /// the files are unusable already, the fallback applies at once, so that a server starts as it ran.
+    pub fn with_fallback(
+        purpose: &'static str,
+        status: &FileStatus,
+        load: impl Fn(&mut FileList, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
+        fallback: impl Fn() -> Option<T> + Send + Sync + 'static,
+    ) -> Result<Rotating<T, E>, E>
     where
         T: PartialEq,
     {
-        Rotating { fallback: Some((Box::new(fallback), T::eq)), ..self }
+        let mut files = FileList::default();
+        let (value, error) = match load(&mut files, None) {
+            Ok(value) => (value, None),
+            Err(error) => match fallback() {
+                Some(remains) => (remains, Some(error)),
+                None => return Err(error),
+            },
+        };
+        let rotating = Rotating::begin(purpose, status, Box::new(load), files, value);
+        if let Some(error) = error {
+            rotating.seen.lock().failures = GRACE_CHECKS + 1;
+            rotating.report(&error, true);
+        }
+        Ok(Rotating { fallback: Some((Box::new(fallback), T::eq)), ..rotating })
+    }
+
+    fn begin(purpose: &'static str, status: &FileStatus, load: Load<T, E>, files: FileList, value: T) -> Self {
+        let seen = Mutex::new(Seen { last: files.fingerprints.clone(), loaded: files, failures: 0 });
+        let (problem, is_new) = (status.add_file(), AtomicBool::new(false));
+        Rotating { purpose, load, fallback: None, problem, is_new, current: RwLock::new(value), seen }
     }
 
     pub fn current(&self) -> T {
@@ -186,7 +208,8 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
         // Errors of TOML quote the line between their first and their last one, and it may have a secret.
         let error = error.to_string();
         let summary: Vec<&str> = error.lines().take(1).chain(error.lines().skip(1).last()).collect();
-        let text = format!("{}; {effect}. Correct the file, or the server will not start again", summary.join(": "));
+        let risk = if uses_fallback { "" } else { ", or the server will not start again" };
+        let text = format!("{}; {effect}. Correct the file{risk}", summary.join(": "));
         if self.problem.lock().replace(text.clone()) != Some(text) {
             tracing::error!(purpose = self.purpose, %error, "cannot use a changed file; {effect}");
         }
@@ -251,8 +274,11 @@ mod tests {
     fn fallback_applies_once_to_a_file_that_stays_unusable() {
         let (file, status) = (tempfile::NamedTempFile::new().unwrap(), FileStatus::default());
         let path = file.path().to_owned();
-        let rotating = Rotating::new("a test", &status, vec![path.clone()], move || even_length(path.clone()));
-        let rotating = rotating.unwrap().with_fallback(|| Some(7));
+        let load = move |files: &mut FileList, _: Option<&_>| {
+            files.add(&path);
+            even_length(path.clone())
+        };
+        let rotating = Rotating::with_fallback("a test", &status, load, || Some(7)).unwrap();
         fs::write(&file, "1").unwrap();
         let checks: Vec<Check> = (0..6).map(|_| rotating.check()).collect();
         assert_eq!(format!("{checks:?}"), "[Changing, Unusable, Unusable, Unusable, Reloaded, Unusable]");

@@ -96,7 +96,5 @@ fn path() -> Path {
 /// members are disconnected.
 fn writes_mzxid(present: &[u8], mzxid: Zxid, cx: &Context) -> bool {
     let is_written = present.ends_with(format!("version={:x}", mzxid.0).as_bytes());
-    let zab = &cx.agreement.zab;
-    zab.common_features().contains(Features::CONFIG_VERSIONS)
-        || is_written && !zab.any_member_lacks(Features::CONFIG_VERSIONS)
+    cx.agreement.zab.all_members_support(Features::CONFIG_VERSIONS, is_written)
 }

@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_tree::Tree;
 use quorate_types::ServerId;
-use quorate_zab::{Member, Members};
+use quorate_zab::{Member, Members, RememberedFeatures};
 
 use super::Replica;
 use crate::membership::config_znode;
@@ -40,6 +40,11 @@ impl Replica {
     #[must_use]
     pub fn configured_members(&self) -> Option<&Members> {
         self.cx.agreement.zab.history().configs().and_then(|configs| configs.newest())
+    }
+
+    #[must_use]
+    pub fn remembered_features(&self) -> Option<&RememberedFeatures> {
+        self.cx.agreement.zab.remembered_features()
     }
 
     /// The servers to connect to at start-up. May include this server.

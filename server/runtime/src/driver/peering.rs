@@ -20,8 +20,16 @@ pub(crate) struct Peering {
 
 impl Peering {
     /// Starts the connections to the other members.
-    pub(crate) fn new(peers: Option<Peers>, relocation: Option<Relocation>, replica: &Replica) -> Peering {
+    pub(crate) fn new(
+        peers: Option<Peers>,
+        relocation: Option<Relocation>,
+        replica: &mut Replica,
+        now: Now,
+    ) -> Peering {
         if let Some(peers) = &peers {
+            if let Some(remembered) = peers.last_features.borrow().clone() {
+                replica.step(Input::Peer(quorate_zab::Input::Recalled(remembered)), now);
+            }
             peers.carry_out(&mut vec![PeerOutput::MembersChanged(replica.members())]);
         }
         Peering { peers, relocation, relocated_to: None }
@@ -54,6 +62,14 @@ impl Peering {
         if let Some(members) = replica.settled_members().filter(|members| self.relocated_to != Some(members.version)) {
             self.relocated_to = Some(members.version);
             peers.relocate(members, relocation);
+        }
+    }
+
+    /// Has the features of the other members recorded for the next start, if they have changed.
+    pub(crate) fn remember_features(&self, replica: &Replica) {
+        let Some(Peers { last_features, .. }) = &self.peers else { return };
+        if last_features.borrow().as_ref() != replica.remembered_features() {
+            last_features.send_replace(replica.remembered_features().cloned());
         }
     }
 

@@ -20,11 +20,17 @@ impl World {
         let was_up = self.network.links_up.contains(&(from, to));
         if is_up && !was_up {
             self.network.links_up.insert((from, to));
+            let (now_ms, announced) = (self.clock(from), Input::Announced { peer: to, features: self.features(to) });
+            self.with(from, |zab, out| zab.step(now_ms, announced, out));
             self.step(from, Input::LinkUp(to));
         } else if was_up && !is_up {
             self.network.links_up.remove(&(from, to));
             self.step(from, Input::LinkDown(to));
         }
+    }
+
+    fn features(&self, id: ServerId) -> Features {
+        if self.config.first_release.contains(&id) { Features::NONE } else { Features::ALL }
     }
 
     pub(crate) fn dial(&mut self, from: ServerId, to: ServerId) {
@@ -33,13 +39,9 @@ impl World {
             return self.step(from, Input::DialFailed { peer: to });
         }
         let connection = self.network.open(from, to);
-        let first_release = self.config.first_release.clone();
-        let connected = |peer, origin| {
-            let features = if first_release.contains(&peer) { Features::NONE } else { Features::ALL };
-            Input::Connected { connection, peer, origin, features }
-        };
-        self.step(to, connected(from, Origin::Accepted));
-        self.step(from, connected(to, Origin::Dialed));
+        for (id, peer, origin) in [(to, from, Origin::Accepted), (from, to, Origin::Dialed)] {
+            self.step(id, Input::Connected { connection, peer, origin, features: self.features(peer) });
+        }
     }
 
     pub(crate) fn send(&mut self, id: ServerId, connection: ConnectionId, message: Message) {

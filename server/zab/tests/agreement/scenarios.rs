@@ -6,6 +6,7 @@ mod elections;
 mod expansion;
 mod features;
 mod founding;
+mod founding_ids;
 mod histories;
 mod membership;
 mod service;
@@ -42,6 +43,26 @@ fn start(world: &mut World, ids: &[ServerId]) {
 /// Crashes servers. All their disk operations in flight are lost.
 fn crash(world: &mut World, ids: &[ServerId]) {
     ids.iter().for_each(|id| world.crash_keeping(*id, 0, 0));
+}
+
+/// Restarts a server with the present release, and waits until its links are up.
+fn update(world: &mut World, id: ServerId) {
+    crash(world, &[id]);
+    world.config.first_release.retain(|server| *server != id);
+    world.start(id);
+    rest(world);
+}
+
+/// As [`settle`], after enough time for links to change, and for a new epoch in place.
+fn rest(world: &mut World) -> ServerId {
+    world.run(500);
+    settle(world)
+}
+
+/// Replaces the log of a server by a snapshot.
+fn compact(world: &mut World, id: ServerId) {
+    world.take_snapshot(id);
+    world.purge(id);
 }
 
 /// Waits until all running servers follow one leader and have delivered everything. Returns the leader.

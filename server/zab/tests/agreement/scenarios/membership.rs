@@ -11,7 +11,7 @@ use quorate_zab::{
 
 use super::*;
 
-fn participants(ids: &[ServerId]) -> BTreeMap<ServerId, Member> {
+pub(super) fn participants(ids: &[ServerId]) -> BTreeMap<ServerId, Member> {
     let member = || Member { role: MemberRole::Participant, address: Bytes::new() };
     ids.iter().map(|id| (*id, member())).collect()
 }
@@ -31,11 +31,11 @@ fn with_joiners() -> World {
     world
 }
 
-fn reconfigure(world: &mut World, to: &[ServerId]) -> Result<Zxid, NotReconfigured> {
+pub(super) fn reconfigure(world: &mut World, to: &[ServerId]) -> Result<Zxid, NotReconfigured> {
     reconfigure_to(world, participants(to))
 }
 
-fn reconfigure_to(world: &mut World, to: BTreeMap<ServerId, Member>) -> Result<Zxid, NotReconfigured> {
+pub(super) fn reconfigure_to(world: &mut World, to: BTreeMap<ServerId, Member>) -> Result<Zxid, NotReconfigured> {
     let leader = world.leader().unwrap();
     let version = world.with(leader, |zab, out| zab.reconfigure(to, None, b"", out)).unwrap();
     world.flush(leader);

@@ -1,0 +1,137 @@
+//! How a history gets the id of its founding, and which servers are foreign. A leader here chooses its own server id.
+
+use quorate_types::{Epoch, Features, FoundingId};
+use quorate_zab::{ConnectionId, Input, Message, Origin, Output, PeerOutput, VotingStatus};
+
+use super::membership::reconfigure;
+use super::*;
+
+/// The ids at the end of the logs of the running servers.
+fn ids(world: &World) -> Vec<Option<u64>> {
+    let running = world.servers.values().filter_map(|server| server.zab.as_ref());
+    running.map(|zab| Some(zab.history().configs()?.founding_id()?.0)).collect()
+}
+
+/// Three servers, of which server 2 has founded the ensemble, and server 3 leads it.
+fn founded() -> World {
+    let mut world = three_servers();
+    start_and_settle(&mut world, &[ONE, TWO]);
+    start_and_settle(&mut world, &[THREE]);
+    rest(&mut world);
+    assert_eq!(ids(&world), [Some(2); 3]);
+    world
+}
+
+/// Stops all servers. Those in `losers` have only a snapshot of an earlier release, which has no id.
+fn stopped_without_id(losers: &[ServerId]) -> World {
+    let mut world = founded();
+    losers.iter().for_each(|id| compact(&mut world, *id));
+    crash(&mut world, &[ONE, TWO, THREE]);
+    for id in losers {
+        let configs = &mut world.server(*id).disk.snapshots[0].configs;
+        configs.truncate(configs.len() - size_of::<FoundingId>());
+    }
+    world
+}
+
+#[test]
+fn first_marker_has_the_id_and_needs_no_further_epoch() {
+    let mut world = three_servers();
+    start_and_settle(&mut world, &[ONE, TWO]);
+    assert_eq!(ids(&world), [Some(2); 2]);
+    world.start(THREE);
+    rest(&mut world);
+    assert_eq!(event_count(&world, "epoch begun"), 1);
+}
+
+#[test]
+fn first_leaders_with_uncommitted_ids_are_not_foreign() {
+    let mut world = three_servers();
+    for leader in [THREE, TWO] {
+        start(&mut world, &[ONE, leader]);
+        assert!(world.run_until(SETTLE_MS, |world| ids(world) != [None; 2]));
+        block_outgoing(&mut world, leader);
+        world.run(10);
+        crash(&mut world, &[leader, ONE]);
+        heal(&mut world);
+    }
+    start(&mut world, &[TWO, THREE]);
+    assert_eq!(ids(&world), [Some(2), Some(3)]);
+    settle(&mut world);
+    assert_eq!(ids(&world), [Some(2); 2]);
+}
+
+#[test]
+fn history_gets_an_id_once_all_members_are_connected_and_updated() {
+    let mut world = stopped_without_id(&[ONE, TWO, THREE]);
+    world.config.first_release = vec![TWO];
+    start_and_settle(&mut world, &[ONE, TWO, THREE]);
+    rest(&mut world);
+    assert_eq!(ids(&world), [None; 3], "server 2 is not updated");
+    crash(&mut world, &[ONE]);
+    rest(&mut world);
+    update(&mut world, TWO);
+    assert_eq!(ids(&world), [None; 2], "server 1 was connected, but no longer is");
+    world.start(ONE);
+    rest(&mut world);
+    assert_eq!(ids(&world), [Some(3); 3]);
+}
+
+#[test]
+fn id_of_a_member_outlasts_a_marker_without_one_and_is_adopted() {
+    let mut world = stopped_without_id(&[TWO, THREE]);
+    world.config.first_release = vec![TWO];
+    start_and_settle(&mut world, &[TWO, THREE]);
+    world.start(ONE);
+    assert_eq!(rest(&mut world), THREE);
+    assert_eq!(ids(&world), [Some(2), None, None]);
+    update(&mut world, TWO);
+    assert_eq!(ids(&world), [Some(2); 3]);
+}
+
+#[test]
+fn server_without_an_id_forms_a_quorum_with_one_that_has_it() {
+    for loser in [ONE, THREE] {
+        let mut world = stopped_without_id(&[loser]);
+        start(&mut world, &[ONE, THREE]);
+        assert_eq!(settle(&mut world), THREE);
+    }
+}
+
+#[test]
+fn id_outlasts_reconfigurations_and_snapshots() {
+    let mut world = founded();
+    crash(&mut world, &[ONE]);
+    reconfigure(&mut world, &[TWO, THREE]).unwrap();
+    assert_eq!(ids(&world), [Some(2); 2], "in the joint phase");
+    rest(&mut world);
+    [TWO, THREE].into_iter().for_each(|id| compact(&mut world, id));
+    crash(&mut world, &[TWO, THREE]);
+    start(&mut world, &[TWO, THREE]);
+    assert_eq!(ids(&world), [Some(2); 2], "from their own snapshots");
+    world.wipe(ONE);
+    world.start(ONE);
+    assert!(world.run_until(SETTLE_MS, |world| delivered(world, ONE) > Zxid::ZERO));
+    assert_eq!(ids(&world), [Some(2); 3], "from the leader's snapshot");
+}
+
+#[test]
+fn foreign_learner_is_refused_without_a_notification() {
+    let mut world = founded();
+    crash(&mut world, &[ONE]);
+    rest(&mut world);
+    for (id, is_refused) in [(Some(77), true), (Some(2), false), (None, false)] {
+        let (mut leader, now_ms, mut out) = (world.zab(THREE).unwrap().clone(), world.clock(THREE), Vec::new());
+        let (connection, origin) = (ConnectionId(u64::MAX), Origin::Accepted);
+        leader.step(now_ms, Input::Connected { connection, peer: ONE, origin, features: Features::ALL }, &mut out);
+        let message = Message::FollowerInfo {
+            accepted_epoch: Epoch(1),
+            config_version: Zxid::ZERO,
+            voting_status: VotingStatus::Voter,
+            founding_id: id.map(FoundingId),
+        };
+        leader.step(now_ms, Input::Message { connection, message }, &mut out);
+        assert_eq!(matches!(out[..], [Output::Peer(PeerOutput::Close { .. })]), is_refused, "{id:?}: {out:?}");
+        assert_eq!(leader.connection_with(ONE).is_none(), is_refused, "{id:?}");
+    }
+}
