@@ -174,7 +174,7 @@ impl Recovery {
         // state.
         let commit = if is_quorum { self.log.last() } else { commit };
         let zab_config = quorate_zab::Config {
-            founding_id: FoundingId(FixedState::with_seed(self.config.hash_seed).hash_one(self.config.incarnation)),
+            founding_id: FoundingId(FixedState::default().hash_one((self.config.hash_seed, self.config.incarnation))),
             counter_soft_max: self.config.counter_soft_max,
             timing: self.config.timing,
             limits: self.config.agreement_limits,
