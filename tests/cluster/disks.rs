@@ -3,6 +3,7 @@
 mod compacted;
 mod durability;
 mod failing_disk;
+mod flipped_bits;
 mod full_disk;
 mod last_batch;
 mod malformed_data;

@@ -166,9 +166,10 @@ pub enum SnapshotOp {
     },
     /// Give the log some of the space that is reserved for the next snapshot.
     YieldReserve,
-    /// Read the whole snapshot at `zxid`. Answered by [`crate::DiskInput::SnapshotChecked`].
+    /// Verify the next part of the server's files. Answered by [`crate::DiskInput::Checked`].
     Check {
-        zxid: Zxid,
+        /// Verify this whole snapshot instead, because a read has failed.
+        suspect: Option<Zxid>,
     },
     /// Load the next part of the state in the snapshot from a leader. Answered by
     /// [`crate::DiskInput::SnapshotLoading`] or [`crate::DiskInput::SnapshotLoaded`]. If the snapshot cannot be loaded,

@@ -108,15 +108,40 @@ pub enum DiskInput {
     /// everything.
     SnapshotFailed,
     /// Answers [`crate::DiskOp::Read`] if the records are damaged.
-    LogDamaged { token: u64 },
+    LogDamaged {
+        token: u64,
+        /// No earlier report covers this damage.
+        is_new: bool,
+    },
     /// A backup could not read a snapshot.
     SnapshotUnreadable,
     /// Answers [`crate::SnapshotOp::Check`].
-    SnapshotChecked { zxid: Zxid, is_damaged: bool },
+    Checked(Checked),
     /// Answers [`crate::SnapshotOp::Load`] if more parts follow.
     SnapshotLoading,
     /// Answers the last [`crate::SnapshotOp::Load`].
     SnapshotLoaded(LoadedState),
+}
+
+/// The result of one step of the check of files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Checked {
+    pub bytes: u64,
+    /// The next step begins another pass over all files.
+    pub ends_pass: bool,
+    /// Damage that no earlier report covers.
+    pub damage: Option<Damage>,
+}
+
+/// The kind of a damaged file, in the order of what it takes to replace it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Damage {
+    /// The check has written it again.
+    Meta,
+    Snapshot,
+    /// The new snapshot has to be the only one, so that the log before it is removed. Records that are submitted after
+    /// the report go to a new segment.
+    Log,
 }
 
 /// The state in a snapshot from a leader.

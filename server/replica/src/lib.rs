@@ -92,7 +92,7 @@ mod writes;
 
 pub use config::Config;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
-pub use input::{ClientInput, Control, DiskInput, Input, LoadedState, Order, SpaceLevel};
+pub use input::{Checked, ClientInput, Control, Damage, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;
 pub use memory::{Footprint, SpareMemory};
 pub use outbox::Outbox;

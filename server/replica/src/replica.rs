@@ -359,11 +359,9 @@ impl Replica {
             }
             DiskInput::SnapshotsThinned { oldest_kept } => self.snapshots.on_thinned(oldest_kept, &mut self.cx),
             DiskInput::SnapshotFailed => self.snapshots.on_failed(self.disk_space.is_full(), &mut self.cx),
-            DiskInput::LogDamaged { token } => self.snapshots.on_log_damaged(token, &self.cx),
+            DiskInput::LogDamaged { token, is_new } => self.snapshots.on_log_damaged(token, is_new, &self.cx),
             DiskInput::SnapshotUnreadable => self.snapshots.on_unreadable(None, &mut self.cx),
-            DiskInput::SnapshotChecked { zxid, is_damaged } => {
-                self.snapshots.on_checked(zxid, is_damaged, &mut self.cx);
-            }
+            DiskInput::Checked(checked) => self.snapshots.on_checked(checked, &mut self.cx),
             DiskInput::SnapshotLoading => self.on_loaded(None),
             DiskInput::SnapshotLoaded(LoadedState(tree)) => self.on_loaded(Some(tree)),
         }

@@ -16,12 +16,12 @@ use quorate_tree::{SnapshotEncoder, Tree};
 use quorate_types::{Code, Error, LogPosition, OutboxId, Reply, Response, Tag, Zxid};
 use quorate_zab::{ConnectionId, Input, LogRead};
 
-use self::repair::{Damage, Repair};
+use self::repair::Repair;
 use crate::context::Context;
 use crate::disk_space::DiskSpace;
 use crate::effect::{DiskOp, SnapshotOp};
 use crate::in_flight::InFlightWrites;
-use crate::input::SpaceLevel;
+use crate::input::{Checked, Damage, SpaceLevel};
 use crate::limits::{
     RESERVE_BYTES_MIN, RESERVE_INTERVAL_MS, RESERVE_RETRY_MS, SHORT_SNAPSHOT_DIVISOR, SNAPSHOT_RETRY_MS,
     SNAPSHOT_SLICE_BYTES, SNAPSHOT_WAITERS_MAX, SNAPSHOT_ZNODE_BYTES,
@@ -123,7 +123,7 @@ impl Snapshots {
     /// the reserved space, so new space has to be reserved before the log takes the rest of the disk.
     pub(crate) fn on_snapshot_installed(&mut self, newest: Zxid) {
         (self.newest, self.state, self.oldest_kept) = (newest, State::Idle, None);
-        self.repair.on_new_snapshot();
+        self.repair.on_files_replaced();
         (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
     }
 
@@ -146,7 +146,7 @@ impl Snapshots {
         if cx.tree.restoring().is_some() {
             return Some(Err(restore_in_progress()));
         }
-        if zxid == self.newest && zxid != Zxid::ZERO && self.repair.is_intact() {
+        if zxid == self.newest && zxid != Zxid::ZERO && self.repair.has_usable_snapshot() {
             return Some(Ok(Reply::SnapshotTaken { zxid }));
         }
         if zxid == Zxid::ZERO {
@@ -172,7 +172,7 @@ impl Snapshots {
         };
         // A snapshot that does not fit into the reserved space would take the log space that deletes need, and fail.
         let fits = level < SpaceLevel::Low || self.reserved_bytes >= state_bytes(&cx.tree);
-        let damage = self.repair.due(cx.now_ms());
+        let damage = self.repair.due(cx);
         let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || !self.waiters.is_empty();
         if !is_due || !matches!(self.state, State::Idle) || cx.tree.applied() == self.newest && damage.is_none() {
             return;
@@ -189,6 +189,7 @@ impl Snapshots {
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
         cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
         let (zxid, znodes) = (cx.tree.applied(), cx.tree.znode_count() as u64);
+        self.repair.on_snapshot_begun(damage);
         self.state = State::Writing { encoder: Box::new(SnapshotEncoder::new(&mut cx.tree)), zxid, znodes };
         self.write_next_chunk(cx);
     }
@@ -229,7 +230,7 @@ impl Snapshots {
             return false;
         }
         (self.state, self.newest) = (State::Idle, position.zxid);
-        self.repair.on_new_snapshot();
+        self.repair.on_snapshot_written(position.zxid);
         self.answer_waiters(cx);
         cx.agreement.step(cx.now.monotonic_ms, Input::SnapshotTaken(position));
         // The snapshot has used the reserved space.
@@ -249,22 +250,24 @@ impl Snapshots {
 
     /// Handles a snapshot that could not be read for a backup, or for the learner of this connection.
     pub(crate) fn on_unreadable(&mut self, learner: Option<ConnectionId>, cx: &mut Context) {
-        self.repair.check(self.newest, cx);
+        self.repair.suspect(self.newest, cx);
         if let Some(connection) = learner {
             self.repair.hold(Input::SnapshotFailed(connection), cx.now_ms());
         }
     }
 
-    pub(crate) fn on_checked(&mut self, zxid: Zxid, is_damaged: bool, cx: &mut Context) {
-        self.repair.on_checked(is_damaged && zxid == self.newest);
-        if self.repair.is_intact() {
+    pub(crate) fn on_checked(&mut self, checked: Checked, cx: &mut Context) {
+        self.repair.on_checked(checked, cx);
+        if self.repair.has_usable_snapshot() {
             self.answer_waiters(cx);
         }
     }
 
     /// Handles records that could not be read for a learner, which gets a snapshot instead.
-    pub(crate) fn on_log_damaged(&mut self, token: u64, cx: &Context) {
-        self.repair.on_log_damaged();
+    pub(crate) fn on_log_damaged(&mut self, token: u64, is_new: bool, cx: &Context) {
+        if is_new {
+            self.repair.on_damage(Damage::Log, cx);
+        }
         self.repair.hold(Input::LogRead { token, read: LogRead::NotInLog }, cx.now_ms());
     }
 
@@ -272,6 +275,7 @@ impl Snapshots {
         // First, because learners that wait keep the log from being purged.
         self.repair.release(cx);
         self.purge_log(cx);
+        self.repair.check_if_due(cx);
         self.reserve_space(disk_space, cx);
     }
 

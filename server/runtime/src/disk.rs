@@ -251,7 +251,7 @@ impl LogThread {
                     tracing::warn!("disk space short: snapshots are taken early; free some space")
                 }
                 DiskInput::Space(SpaceLevel::Ample) => tracing::info!("space for the log available again"),
-                DiskInput::LogDamaged { .. } => _ = self.metrics.damaged_files.inc(),
+                DiskInput::LogDamaged { is_new: true, .. } => _ = self.metrics.damaged_files.inc(),
                 _ => {}
             }
             self.inbox.shared().report(input);
@@ -340,7 +340,7 @@ impl SnapshotThread {
             }
         };
         match &input {
-            DiskInput::SnapshotChecked { is_damaged: true, .. } => _ = self.metrics.damaged_files.inc(),
+            DiskInput::Checked(checked) if checked.damage.is_some() => _ = self.metrics.damaged_files.inc(),
             DiskInput::SnapshotWritten { position, .. } => {
                 let took = self.snapshot_began.elapsed();
                 let took_ms = took.as_millis() as u64;

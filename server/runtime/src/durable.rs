@@ -2,6 +2,7 @@
 //! the simulator runs it, too.
 
 mod confirmation;
+mod file_check;
 mod log_work;
 mod recover;
 mod snapshot_work;

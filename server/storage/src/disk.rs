@@ -83,7 +83,7 @@ pub trait DiskFile: Send + 'static {
 
     fn len(&self) -> io::Result<u64>;
 
-    /// Drops the content from the page cache, so that later reads come from the device. Begins to write content that
-    /// the device lacks, without waiting for that. Best effort.
-    fn drop_cache(&self);
+    /// Drops the content from the page cache, so that later reads come from the device: all of it, or the whole pages
+    /// before the offset `end`. Begins to write content that the device lacks, without waiting for that. Best effort.
+    fn drop_cache(&self, end: Option<u64>);
 }

@@ -34,7 +34,7 @@ mod storage;
 pub use bootstrap::{Bootstrap, Replacement};
 pub use disk::{Disk, DiskFile};
 pub use error::{Corruption, IoError};
-pub use log::{Log, LogError, Space, TornTail};
+pub use log::{Extent, Log, LogError, Space, TornTail};
 pub use meta::{Completeness, Meta, MetaError, MetaFile};
 pub use read_only_log::ReadOnlyLog;
 pub use real::{RealDisk, Volume};

@@ -8,6 +8,7 @@
 //! Invariant: `last` is durable, and every record from `start` to `last` continues the record before it.
 
 pub(crate) mod batch;
+mod extent;
 mod find;
 mod reader;
 mod recover;
@@ -22,6 +23,7 @@ use quorate_types::{ClusterId, Epoch, Frame, LogHints, LogPosition, Zxid};
 use thiserror::Error;
 
 use self::batch::{BatchHeader, BatchWriter};
+pub use self::extent::Extent;
 pub(crate) use self::find::{ReadError, find_position, visit_after};
 pub use self::recover::TornTail;
 pub(crate) use self::recover::{EpochTable, Scan, segment_ids};
@@ -101,11 +103,15 @@ impl LogError {
         }
     }
 
-    /// Whether a read has failed because the disk has damaged the records. Unlike after a failed write, the log can
-    /// still be used, so the error is not fatal for a caller who can do without these records.
+    /// The file, if a read has failed because the disk has damaged the records. Unlike after a failed write, the log
+    /// can still be used, so the error is not fatal for a caller who can do without these records.
     #[must_use]
-    pub fn is_damage(&self) -> bool {
-        matches!(self, LogError::Corrupt(_)) || matches!(self, LogError::Io(error) if error.is_device_error())
+    pub fn damaged_file(&self) -> Option<&str> {
+        match self {
+            LogError::Corrupt(corruption) => Some(&corruption.file),
+            LogError::Io(error) => error.is_device_error().then_some(&error.path),
+            LogError::Full(_) | LogError::TooManyFiles(_) | LogError::NotInLog(_) | LogError::Missing(_) => None,
+        }
     }
 
     #[must_use]
@@ -131,6 +137,7 @@ pub(crate) struct LogRecovered {
     pub(crate) hints: LogHints,
     /// The previous process has shut down cleanly.
     pub(crate) clean: bool,
+    pub(crate) damaged_history: Option<Corruption>,
     pub(crate) torn_tail: Option<TornTail>,
 }
 
@@ -146,6 +153,8 @@ pub struct Log<D: Disk> {
     segments: Vec<Segment<D::File>>,
     /// Files that are no longer part of the log, in order. They remain while the disk is too full to remove a file.
     replaced: Vec<Segment<D::File>>,
+    /// The ids of the files before the log that recovery has skipped because of damage, until the next purge.
+    skipped: Vec<u64>,
     spare: Option<Segment<D::File>>,
     space: Space,
     /// Why `space` is [`Space::Low`].
@@ -186,7 +195,12 @@ impl<D: Disk> Log<D> {
     ) -> Result<(Log<D>, LogRecovered), LogError> {
         let path = layout::generation_dir(identity.generation);
         let opened_dir = dir.disk.open_dir(&path).during("open", &path).map_err(LogError::retryable_or_fatal)?;
-        let scan = Scan::run(dir, identity, durable_batch)?;
+        let (scan, damaged_history) = Scan::run_past_covered_damage(dir, identity, durable_batch)?;
+        let mut skipped = Vec::new();
+        if damaged_history.is_some() {
+            skipped = segment_ids(dir, identity.generation)?;
+            skipped.retain(|id| *id < scan.segments[0].id);
+        }
         let ids = scan.segments.iter().chain(&scan.leftovers).map(|segment| segment.id);
         let mut log = Log {
             dir: dir.clone(),
@@ -196,6 +210,7 @@ impl<D: Disk> Log<D> {
             next_segment_id: ids.max().expect("a scan without segments fails") + 1,
             segments: scan.segments,
             replaced: scan.leftovers,
+            skipped,
             spare: None,
             space: Space::Unfinished,
             shortage: None,
@@ -220,6 +235,7 @@ impl<D: Disk> Log<D> {
             epochs: scan.epochs.entries,
             hints: scan.hints,
             clean: scan.clean,
+            damaged_history,
             torn_tail: scan.invalid_tail.map(TornTail::from),
         };
         Ok((log, recovered))
@@ -308,6 +324,24 @@ impl<D: Disk> Log<D> {
             rest = later;
         }
         Ok(())
+    }
+
+    /// Continues in a new segment, so that a snapshot of all records so far lets a purge remove the present one.
+    ///
+    /// # Errors
+    /// See [`Log::append`].
+    pub fn end_segment(&mut self) -> Result<(), LogError> {
+        // A failed batch may be on the disk with the next sequence number, so this number is skipped.
+        self.start_segment_after(self.last, self.next_sequence + 1, &[])
+    }
+
+    /// Durably withdraws the digest in the last hints. Releases up to 0.1.4 do not start if it is wrong.
+    ///
+    /// # Errors
+    /// See [`Log::append`].
+    pub fn withdraw_digest(&mut self) -> Result<(), LogError> {
+        let hints = LogHints { commit: self.hints.commit, ..LogHints::default() };
+        self.append_batch(&[], batch::batch_header(self.last, &[], &hints))
     }
 
     /// Marks the end of the log at a clean shutdown, so that the next start has nothing to repair.
@@ -401,6 +435,14 @@ impl<D: Disk> Log<D> {
         // While replaced segments are on the disk, the segments before them must stay: the next start looks there for
         // the record after which the replacement begins.
         self.remove_replaced()?;
+        while let Some(id) = self.skipped.first() {
+            match self.dir.remove(&layout::segment(self.identity.generation, *id)) {
+                // An operator has deleted the file.
+                Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => {}
+                removed => removed.map_err(LogError::retryable_or_fatal)?,
+            }
+            self.skipped.remove(0);
+        }
         while self.segments.get(1).is_some_and(|second| second.start.zxid <= oldest_snapshot) {
             // Each removal is durable before the next, so that a loss of power leaves no gap between segments.
             self.sync_dir().map_err(LogError::retryable_or_fatal)?;
@@ -418,8 +460,7 @@ impl<D: Disk> Log<D> {
         self.empty_spare()?;
         let fits = |log: &Log<D>| log.segments.last().is_some_and(|newest| newest.available() >= header.total_bytes());
         if self.has_failed_batch && !fits(self) {
-            // The failed batch may be on the disk with the next sequence number, so this number is skipped.
-            self.start_segment_after(self.last, self.next_sequence + 1, &[])?;
+            self.end_segment()?;
         }
         let (sequence, fits) = (self.next_sequence, fits(self));
         let hints = header.hints;

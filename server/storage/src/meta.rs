@@ -88,6 +88,8 @@ pub struct MetaFile<D: Disk> {
     meta: Meta,
     sequence: u64,
     failed: bool,
+    /// A crash or a full disk may have interrupted a write to the slot that does not have the record.
+    may_be_torn: bool,
 }
 
 impl<D: Disk> MetaFile<D> {
@@ -103,12 +105,12 @@ impl<D: Disk> MetaFile<D> {
         file.sync_data().during("sync", META_TMP)?;
         dir.disk.rename(META_TMP, META).during("rename", META_TMP)?;
         dir.sync_dir("")?;
-        Ok(MetaFile { file, meta, sequence: 1, failed: false })
+        Ok(MetaFile { file, meta, sequence: 1, failed: false, may_be_torn: false })
     }
 
     pub(crate) fn open(dir: &DataDir<D>) -> Result<MetaFile<D>, MetaError> {
         let (file, sequence, meta) = read_newest(dir)?;
-        let mut opened = MetaFile { file, meta, sequence, failed: false };
+        let mut opened = MetaFile { file, meta, sequence, failed: false, may_be_torn: true };
         // The record may be only in the page cache: the last process may have ended before its sync, or because of a
         // failed sync. The other slot then holds the only durable record. So the same bytes are written to the same
         // slot, which makes the record durable and cannot damage the other slot.
@@ -174,13 +176,33 @@ impl<D: Disk> MetaFile<D> {
         Ok(true)
     }
 
+    /// Reads the file from the device, without delaying its owner. `false` is only a reason to call
+    /// [`MetaFile::mend`], because the owner may be writing.
+    pub fn looks_intact(disk: &D) -> bool {
+        disk.open(META).is_ok_and(|file| (0..SLOTS).all(|slot| !is_damaged(&file, slot)))
+    }
+
+    /// Reads the file from the device, and writes it again if it is damaged. Returns whether it was.
+    ///
+    /// # Errors
+    /// See [`MetaFile::write`].
+    pub fn mend(&mut self) -> Result<bool, IoError> {
+        let is_written = |slot| slot == self.sequence as usize % SLOTS || !self.may_be_torn;
+        if !(0..SLOTS).any(|slot| is_written(slot) && is_damaged(&self.file, slot)) {
+            return Ok(false);
+        }
+        (0..SLOTS).try_for_each(|_| self.replace(&self.meta.clone())).map(|()| true)
+    }
+
     fn replace(&mut self, meta: &Meta) -> Result<(), IoError> {
         if self.failed {
             // No assertion: the thread whose write has failed may not have ended the process yet.
             return Err(std::io::Error::other("an earlier write has failed")).during("write", META);
         }
         let sequence = self.sequence + 1;
+        self.may_be_torn = true;
         self.write_slot(&encode_slot(meta, sequence), sequence)?;
+        self.may_be_torn = false;
         self.sequence = sequence;
         self.meta = meta.clone();
         Ok(())
@@ -196,6 +218,16 @@ impl<D: Disk> MetaFile<D> {
         // After a full disk the call may be repeated, because it writes the whole slot again.
         self.failed = written.as_ref().is_err_and(|error| !error.is_full());
         written
+    }
+}
+
+fn is_damaged(file: &impl DiskFile, slot: usize) -> bool {
+    let mut bytes = [0; SECTORS_PER_SLOT * SECTOR_BYTES];
+    let offset = (slot * bytes.len()) as u64;
+    file.drop_cache(None);
+    match file.read_at(&mut bytes, offset).during("read", META) {
+        Ok(len) => !decode_newest(&bytes).is_ok_and(|(sequence, meta)| encode_slot(&meta, sequence) == bytes[..len]),
+        Err(error) => error.is_device_error(),
     }
 }
 

@@ -81,30 +81,14 @@ impl<D: Disk> ReadOnlyLog<D> {
         identity: LogIdentity,
         damaged_after: Zxid,
     ) -> Result<Option<ReadOnlyLog<D>>, OpenError> {
-        let snapshots = SnapshotDir::new(dir.clone(), meta.cluster_id, meta.generation, 0);
-        for (zxid, _) in snapshots_of(dir, meta.generation)? {
-            if zxid <= damaged_after {
-                break;
-            }
-            let verified = snapshots.read(zxid).and_then(|reader| {
-                let position = reader.header().position;
-                SnapshotReader::read_to_end(reader).map(|_| position)
-            });
-            let at = match verified {
-                Ok(position) => position,
-                Err(SnapshotError::Corrupt(_) | SnapshotError::NotFound(_)) => continue,
-                Err(SnapshotError::Io(error)) if error.is_device_error() => continue,
-                Err(SnapshotError::Io(error) | SnapshotError::Full(error)) => return Err(error.into()),
-            };
-            let mut log = ReadOnlyLog::new(dir.clone(), meta.clone(), Scan::run_after(dir, identity, at)?);
-            if !matches!(log.position(zxid), Ok(Some(found)) if found == at) {
-                // The records there belong to another history.
-                log.segments.clear();
-                (log.start, log.last) = (at, at);
-            }
-            return Ok(Some(log));
+        let Some(at) = newest_valid_snapshot(dir, identity, damaged_after)? else { return Ok(None) };
+        let mut log = ReadOnlyLog::new(dir.clone(), meta.clone(), Scan::run_after(dir, identity, 0, at)?);
+        if !matches!(log.position(at.zxid), Ok(Some(found)) if found == at) {
+            // The records there belong to another history.
+            log.segments.clear();
+            (log.start, log.last) = (at, at);
         }
-        Ok(None)
+        Ok(Some(log))
     }
 
     fn new(dir: DataDir<D>, meta: Meta, (scan, damage): (Scan<D::File>, Option<Corruption>)) -> ReadOnlyLog<D> {
@@ -200,6 +184,31 @@ fn snapshots_of<D: Disk>(dir: &DataDir<D>, generation: u64) -> Result<Vec<(Zxid,
     let mut zxids: Vec<Zxid> = names.into_iter().filter_map(snapshot).collect();
     zxids.sort_unstable_by(|a, b| b.cmp(a));
     Ok(zxids.into_iter().map(|zxid| (zxid, layout::snapshot(generation, zxid))).collect())
+}
+
+/// The position of the newest snapshot after `after` whose checksums hold.
+pub(crate) fn newest_valid_snapshot<D: Disk>(
+    dir: &DataDir<D>,
+    identity: LogIdentity,
+    after: Zxid,
+) -> Result<Option<LogPosition>, IoError> {
+    let snapshots = SnapshotDir::new(dir.clone(), identity.cluster_id, identity.generation, 0);
+    for (zxid, _) in snapshots_of(dir, identity.generation)? {
+        if zxid <= after {
+            break;
+        }
+        let verified = snapshots.read(zxid).and_then(|reader| {
+            let position = reader.header().position;
+            SnapshotReader::read_to_end(reader).map(|_| position)
+        });
+        match verified {
+            Ok(position) => return Ok(Some(position)),
+            Err(SnapshotError::Corrupt(_) | SnapshotError::NotFound(_)) => {}
+            Err(SnapshotError::Io(error)) if error.is_device_error() => {}
+            Err(SnapshotError::Io(error) | SnapshotError::Full(error)) => return Err(error),
+        }
+    }
+    Ok(None)
 }
 
 #[cfg(test)]

@@ -300,10 +300,11 @@ impl DiskFile for RealFile {
         Ok(self.file.metadata()?.len())
     }
 
-    fn drop_cache(&self) {
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "only Linux has the call"))]
+    fn drop_cache(&self, end: Option<u64>) {
         #[cfg(target_os = "linux")]
         // Best effort: if the call fails, reads may come from the page cache.
-        let _ = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::DontNeed);
+        let _ = rustix::fs::fadvise(&self.file, 0, end.and_then(std::num::NonZero::new), rustix::fs::Advice::DontNeed);
     }
 }
 

@@ -354,7 +354,7 @@ impl DiskFile for SimFileHandle {
         Ok(machine.file(self.id).len())
     }
 
-    fn drop_cache(&self) {}
+    fn drop_cache(&self, _end: Option<u64>) {}
 }
 
 #[cfg(test)]

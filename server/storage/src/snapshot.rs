@@ -19,7 +19,7 @@ mod reader;
 pub(crate) mod reserve;
 mod writer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 
 use bytes::Bytes;
@@ -99,6 +99,8 @@ pub struct Snapshots<D: Disk> {
     infos: BTreeMap<Zxid, SnapshotInfo>,
     /// Invalid or unreadable files with a snapshot's name.
     damaged: Vec<Corruption>,
+    /// See [`Snapshots::condemn`].
+    condemned: BTreeSet<Zxid>,
     /// The newest snapshot whose header the device could not read, until [`Snapshots::take_unreadable`].
     unreadable: Option<(Zxid, IoError)>,
 }
@@ -120,8 +122,8 @@ impl<D: Disk> Snapshots<D> {
     ) -> Result<Snapshots<D>, IoError> {
         let SnapshotOptions { kept_min, flush_bytes, segment_bytes } = options;
         let dir = SnapshotDir::new(dir.clone(), cluster_id, generation, flush_bytes);
-        let (infos, damaged, unreadable) = (BTreeMap::new(), Vec::new(), None);
-        let mut snapshots = Snapshots { dir, kept_min, segment_bytes, infos, damaged, unreadable };
+        let (infos, damaged, condemned, unreadable) = (BTreeMap::new(), Vec::new(), BTreeSet::new(), None);
+        let mut snapshots = Snapshots { dir, kept_min, segment_bytes, infos, damaged, condemned, unreadable };
         snapshots.load()?;
         Ok(snapshots)
     }
@@ -175,8 +177,11 @@ impl<D: Disk> Snapshots<D> {
 
     /// Treats a snapshot that the device cannot read like a damaged one.
     pub(crate) fn ignore_unreadable(&mut self, zxid: Zxid, error: &IoError) {
+        self.ignore(zxid, format!("cannot {} the file: {}", error.operation, error.source));
+    }
+
+    pub(crate) fn ignore(&mut self, zxid: Zxid, reason: String) {
         let file = layout::snapshot(self.generation(), zxid);
-        let reason = format!("cannot {} the file: {}", error.operation, error.source);
         self.damaged.push(Corruption { file, offset: 0, batch: None, after: Zxid::ZERO, reason });
         self.infos.remove(&zxid);
     }
@@ -234,9 +239,30 @@ impl<D: Disk> Snapshots<D> {
         read
     }
 
-    /// Stops counting a snapshot that cannot be read among those that are kept. Its file stays for an operator.
-    pub fn forget(&mut self, zxid: Zxid) {
+    /// Verifies about `bytes` of a snapshot on the device, and advances `offset`, which is 0 at first. Returns whether
+    /// the end is reached. The file does not stay open, so that a purge frees its space at once.
+    ///
+    /// # Errors
+    /// See [`SnapshotError`]. `offset` may also be that of an earlier file with this name.
+    pub fn check(&self, zxid: Zxid, offset: &mut u64, bytes: u64) -> Result<bool, SnapshotError> {
+        let from = *offset;
+        if from == 0 {
+            self.dir.open(self.generation(), zxid)?.0.drop_cache(None);
+        }
+        let mut reader = self.read(zxid)?;
+        if from > 0 && !reader.skip_to(from)? {
+            return Err(reader.corrupt("a later chunk is not readable"));
+        }
+        while reader.next_chunk()?.is_some() && reader.offset() - from < bytes {}
+        *offset = reader.offset();
+        Ok(reader.footer().is_some())
+    }
+
+    /// Stops counting a damaged snapshot among those that are kept. A purge removes its file once there is a newer
+    /// snapshot. Returns whether the damage is news.
+    pub fn condemn(&mut self, zxid: Zxid) -> bool {
         self.infos.remove(&zxid);
+        self.condemned.insert(zxid)
     }
 
     /// Begins to write a snapshot of this server's own state.
@@ -272,6 +298,7 @@ impl<D: Disk> Snapshots<D> {
     /// Adds a snapshot that its writer has finished.
     pub fn add(&mut self, info: SnapshotInfo) {
         assert_eq!(info.generation, self.generation(), "{info:?} belongs to another generation");
+        self.condemned.remove(&info.position.zxid);
         self.infos.insert(info.position.zxid, info);
     }
 
@@ -284,6 +311,7 @@ impl<D: Disk> Snapshots<D> {
         assert!(info.generation > self.generation(), "{info:?} does not follow generation {}", self.generation());
         self.dir.set_generation(info.generation);
         self.infos.clear();
+        self.condemned.clear();
         self.damaged.clear();
         self.add(info);
         self.dir.data_dir().remove_other_generations(self.generation())
@@ -321,18 +349,24 @@ impl<D: Disk> Snapshots<D> {
         reserve::shorten(self.dir.data_dir(), self.generation(), YIELDED_BYTES)
     }
 
+    fn remove(&mut self, zxid: Zxid) -> Result<(), IoError> {
+        match self.dir.data_dir().remove(&layout::snapshot(self.generation(), zxid)) {
+            // An operator has deleted the file.
+            Err(error) if error.source.kind() == ErrorKind::NotFound => {}
+            removed => removed?,
+        }
+        self.infos.remove(&zxid);
+        self.condemned.remove(&zxid);
+        Ok(())
+    }
+
     fn purge_except(&mut self, kept: usize) -> Result<Option<Zxid>, SnapshotError> {
         let mut verified = 0;
         let mut oldest_kept = None;
         let newest_first: Vec<Zxid> = self.infos.keys().rev().copied().collect();
         for zxid in newest_first {
             if oldest_kept.is_some() {
-                match self.dir.data_dir().remove(&layout::snapshot(self.generation(), zxid)) {
-                    // An operator has deleted the file.
-                    Err(error) if error.source.kind() == ErrorKind::NotFound => {}
-                    removed => removed?,
-                }
-                self.infos.remove(&zxid);
+                self.remove(zxid)?;
                 continue;
             }
             let is_verified = self.infos.get(&zxid).is_some_and(|info| info.verified);
@@ -349,6 +383,11 @@ impl<D: Disk> Snapshots<D> {
             if verified == kept {
                 oldest_kept = Some(zxid);
             }
+        }
+        while let Some(&zxid) = self.condemned.first()
+            && self.infos.range(zxid..).any(|(_, newer)| newer.verified)
+        {
+            self.remove(zxid)?;
         }
         self.dir.data_dir().sync_dir(&layout::generation_dir(self.generation()))?;
         Ok(oldest_kept)

@@ -60,6 +60,8 @@ pub struct Recovered {
     pub clean: bool,
     /// The invalid end of the log, which recovery has removed.
     pub torn_tail: Option<TornTail>,
+    /// Damage in records that `snapshot` covers. The log begins after it.
+    pub damaged_history: Option<Corruption>,
     /// Unusable snapshots. They are not needed, but an operator should check the disk.
     pub damaged_snapshots: Vec<Corruption>,
 }
@@ -183,6 +185,18 @@ impl<D: Disk> Storage<D> {
         Storage::open_current(dir, meta, options)
     }
 
+    /// Replaces the snapshot in `found`, whose content is invalid, by an older one from which the log leads to the same
+    /// state, or by none if the log is complete.
+    ///
+    /// # Errors
+    /// [`OpenError::Corrupt`] if the log does not reach back that far.
+    pub fn skip_snapshot(&mut self, found: &mut Recovered, zxid: Zxid, reason: String) -> Result<(), OpenError> {
+        self.snapshots.ignore(zxid, reason);
+        found.snapshot = newest_snapshot_in_log(&mut self.snapshots, &self.log)?;
+        found.damaged_snapshots = self.snapshots.damaged().to_vec();
+        Ok(())
+    }
+
     fn open_current(
         dir: DataDir<D>,
         meta: MetaFile<D>,
@@ -231,6 +245,7 @@ impl<D: Disk> Storage<D> {
             digest: (found.hints.digest_zxid, found.hints.digest),
             clean: found.clean,
             torn_tail: found.torn_tail,
+            damaged_history: found.damaged_history,
             damaged_snapshots: snapshots.damaged().to_vec(),
         };
         Ok((Storage { log, meta, snapshots }, recovered))

@@ -196,6 +196,9 @@ fn log_recovery(recovered: &Recovered<RealDisk>, started: Instant) {
     for damage in &found.damaged_snapshots {
         tracing::error!(damage = %damage, "damaged snapshot ignored: the server does not need it, but check the disk");
     }
+    if let Some(damage) = &found.damaged_history {
+        tracing::error!(%damage, "damaged txns ignored: a snapshot covers them, but check the disk");
+    }
     if let Some(torn) = &found.torn_tail {
         tracing::warn!(
             file = torn.file,

@@ -681,7 +681,10 @@ impl Server {
             let manages_space = |op: &crate::SnapshotOp| {
                 matches!(
                     op,
-                    crate::SnapshotOp::Thin | crate::SnapshotOp::Reserve { .. } | crate::SnapshotOp::YieldReserve
+                    crate::SnapshotOp::Check { .. }
+                        | crate::SnapshotOp::Thin
+                        | crate::SnapshotOp::Reserve { .. }
+                        | crate::SnapshotOp::YieldReserve
                 )
             };
             let ops: Vec<_> = self.replica.effects_mut().snapshot.drain(..).filter(|op| !manages_space(op)).collect();

@@ -11,6 +11,7 @@ use quorate_types::{Frame, LogHints, ServerId, Zxid};
 use quorate_zab::LogRead;
 
 use super::confirmation::{Confirmation, ConfirmationTimer, NextConfirmation};
+use super::file_check::{Segments, report_log_damage};
 
 /// Number of batches without idle time after which the log thread reserves a spare segment anyway.
 const BUSY_BATCHES_MAX: u32 = 4;
@@ -28,7 +29,8 @@ const ROOM_BYTES_MAX: u64 = 1 << 30;
 pub struct LogWork<D: Disk> {
     log: Log<D>,
     /// Locked while a [`Confirmation`] is written. Only operations that have to change the record wait for that.
-    meta: Arc<Mutex<MetaFile<D>>>,
+    pub(super) meta: Arc<Mutex<MetaFile<D>>>,
+    pub(super) segments: Arc<Mutex<Segments>>,
     confirmation_timer: ConfirmationTimer,
     incarnation: u64,
     /// Operations that wait for disk space, in order.
@@ -62,8 +64,11 @@ pub struct LogDone {
 
 impl<D: Disk> LogWork<D> {
     pub(crate) fn new(log: Log<D>, meta: MetaFile<D>, incarnation: u64) -> LogWork<D> {
+        let mut segments = Segments::default();
+        segments.update(&log);
         LogWork {
             log,
+            segments: Arc::new(Mutex::new(segments)),
             meta: Arc::new(Mutex::new(meta)),
             confirmation_timer: ConfirmationTimer::default(),
             incarnation,
@@ -103,10 +108,12 @@ impl<D: Disk> LogWork<D> {
     /// The process must end, because the content of the disk is unknown.
     pub fn write(&mut self, ops: &mut Vec<DiskOp>, hints: &LogHints) -> Result<LogDone, LogError> {
         self.waiting.extend(ops.drain(..));
+        self.leave_condemned_segment()?;
         self.purge_first()?;
         self.refusal = None;
         let mut done = LogDone::default();
         let written = self.run_waiting(hints, &mut done.inputs);
+        self.segments.lock().update(&self.log);
         // Before the replica learns that the batch is durable: it then applies as much more as there is room for.
         let is_measurement_due = match &written {
             Ok(_) => self.room_bytes.is_none() || self.unmeasured_bytes >= self.log.segment_bytes(),
@@ -209,6 +216,14 @@ impl<D: Disk> LogWork<D> {
         self.log.close()
     }
 
+    /// Ends a segment that a snapshot is to replace. A full disk needs the rest of its space, so a later batch does it.
+    fn leave_condemned_segment(&mut self) -> Result<(), LogError> {
+        if self.is_low() || !self.segments.lock().are_all_condemned() {
+            return Ok(());
+        }
+        self.log.end_segment().or_else(|error| if error.is_fatal() { Err(error) } else { Ok(()) })
+    }
+
     /// Repeats a purge that has failed. On a full disk, also executes the waiting purges first, because the other
     /// operations wait for the freed space. If a snapshot from the leader has to be installed, all operations keep
     /// their order, because a purge after the installation belongs to the new generation of the log.
@@ -278,9 +293,8 @@ impl<D: Disk> LogWork<D> {
             DiskOp::Read { token, after, bytes_max } => {
                 let (token, after, bytes_max) = (*token, *after, *bytes_max);
                 inputs.push(match self.read(after, bytes_max) {
-                    Err(error) if error.is_damage() => {
-                        tracing::error!(%error, "log damaged: a new snapshot replaces it. Check the disk");
-                        DiskInput::LogDamaged { token }
+                    Err(error) if error.damaged_file().is_some() => {
+                        DiskInput::LogDamaged { token, is_new: report_log_damage(&self.segments, &error) }
                     }
                     read => DiskInput::LogRead { token, read: read? },
                 });

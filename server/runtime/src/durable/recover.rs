@@ -1,12 +1,15 @@
 //! Recovers a replica from the data directory.
 
 use quorate_replica::{Config, RecoveredState, Recovery, UnknownTxn};
-use quorate_storage::{Completeness, Disk, LogError, MetaError, OpenError, Options, RealDisk, SnapshotError, Storage};
+use quorate_storage::{
+    Completeness, Disk, LogError, MetaError, OpenError, Options, RealDisk, SnapshotError, Snapshots, Storage,
+};
 use quorate_tree::{SnapshotDecoder, Tree, TxnAges};
 use quorate_types::{ClusterId, Epoch, ServerId, Zxid};
 use quorate_zab::{Promise, SnapshotBase, VotingStatus};
 use thiserror::Error;
 
+use crate::durable::file_check::FileCheck;
 use crate::durable::{LogWork, SnapshotWork};
 
 /// Bytes of the log that are read at once.
@@ -86,29 +89,24 @@ pub fn recover<D: Disk>(
     config: impl FnOnce(ServerId, ClusterId) -> Config,
     mut progress: impl FnMut(Zxid, Zxid),
 ) -> Result<Recovered<D>, RecoverError> {
-    let (storage, found) = Storage::open(disk, options)?;
-    let Storage { log, meta, snapshots } = storage;
+    let (mut storage, mut found) = Storage::open(disk.clone(), options)?;
     let config = config(found.meta.server_id, found.meta.cluster_id);
-    let (mut tree, base) = match &found.snapshot {
-        None => (Tree::new(config.hash_seed), RecoveredState::empty().base),
-        Some((info, header, _)) => {
-            let zxid = info.position.zxid;
-            let mut decoder = SnapshotDecoder::new(config.hash_seed);
-            let mut reader = snapshots.read(zxid)?;
-            let invalid = |error: quorate_tree::SnapshotError| match error.is_of_later_release() {
-                true => RecoverError::LaterSnapshot { zxid, error },
-                false => RecoverError::State { zxid, reason: error.to_string() },
-            };
-            while let Some(chunk) = reader.next_chunk()? {
-                decoder.push(&chunk).map_err(invalid)?;
+    let (mut tree, base) = loop {
+        let Some((_, header, _)) = found.snapshot.clone() else {
+            break (Tree::new(config.hash_seed), RecoveredState::empty().base);
+        };
+        let base = SnapshotBase { position: header.position, epochs: header.epochs, configs: header.config };
+        match load(&storage.snapshots, base.position.zxid, config.hash_seed) {
+            Err(RecoverError::State { zxid, reason }) => {
+                match storage.skip_snapshot(&mut found, zxid, reason.clone()) {
+                    Err(OpenError::Corrupt(_)) => return Err(RecoverError::State { zxid, reason }),
+                    skipped => skipped?,
+                }
             }
-            let tree = decoder.finish().map_err(invalid)?;
-            (
-                tree,
-                SnapshotBase { position: info.position, epochs: header.epochs.clone(), configs: header.config.clone() },
-            )
+            tree => break (tree?, base),
         }
     };
+    let Storage { mut log, meta, snapshots } = storage;
     let ages = snapshots.read_ages().map_err(OpenError::Io)?.and_then(|ages| TxnAges::decode(&ages));
     tree.resume_ages(ages.unwrap_or_default());
     if found.meta.accepted_epoch < found.last.zxid.epoch() {
@@ -140,12 +138,29 @@ pub fn recover<D: Disk>(
             {
                 // The hint came from memory, whereas the snapshot and the records have checksums.
                 tracing::warn!(%zxid, "the last run had another state than its files, which count. Check the memory");
+                log.withdraw_digest().or_else(|error| if error.is_fatal() { Err(error) } else { Ok(()) })?;
             }
         }
         progress(after, found.last.zxid);
     }
     let log = LogWork::new(log, meta, incarnation);
-    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, cluster, hash_seed), found })
+    let mut check = FileCheck::new(disk, &log);
+    if found.damaged_history.is_some() {
+        check.condemn_log();
+    }
+    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, check, cluster, hash_seed), found })
+}
+
+fn load<D: Disk>(snapshots: &Snapshots<D>, zxid: Zxid, hash_seed: u64) -> Result<Tree, RecoverError> {
+    let (mut reader, mut decoder) = (snapshots.read(zxid)?, SnapshotDecoder::new(hash_seed));
+    let invalid = |error: quorate_tree::SnapshotError| match error.is_of_later_release() {
+        true => RecoverError::LaterSnapshot { zxid, error },
+        false => RecoverError::State { zxid, reason: error.to_string() },
+    };
+    while let Some(chunk) = reader.next_chunk()? {
+        decoder.push(&chunk).map_err(invalid)?;
+    }
+    decoder.finish().map_err(invalid)
 }
 
 #[cfg(test)]

@@ -9,12 +9,15 @@ use quorate_tree::SnapshotDecoder;
 use quorate_types::{ClusterId, Zxid};
 use quorate_zab::SnapshotBase;
 
+use super::file_check::FileCheck;
+
 /// Bytes of a snapshot that are loaded between two reports of progress: some milliseconds of work.
 const LOAD_STEP_BYTES: usize = 4 * 1024 * 1024;
 
 /// The state of the snapshot thread.
 pub struct SnapshotWork<D: Disk> {
     snapshots: Snapshots<D>,
+    check: FileCheck<D>,
     cluster: ClusterId,
     writer: Option<SnapshotWriter<D>>,
     /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
@@ -28,8 +31,22 @@ pub struct SnapshotWork<D: Disk> {
 }
 
 impl<D: Disk> SnapshotWork<D> {
-    pub(crate) fn new(snapshots: Snapshots<D>, cluster: ClusterId, hash_seed: u64) -> SnapshotWork<D> {
-        SnapshotWork { snapshots, cluster, writer: None, is_urgent: false, received: None, loading: None, hash_seed }
+    pub(super) fn new(
+        snapshots: Snapshots<D>,
+        check: FileCheck<D>,
+        cluster: ClusterId,
+        hash_seed: u64,
+    ) -> SnapshotWork<D> {
+        SnapshotWork {
+            snapshots,
+            check,
+            cluster,
+            writer: None,
+            is_urgent: false,
+            received: None,
+            loading: None,
+            hash_seed,
+        }
     }
 
     /// Whether disk space is short, so that the current snapshot must be written without pauses.
@@ -56,19 +73,6 @@ impl<D: Disk> SnapshotWork<D> {
             tracing::warn!(%error, "cannot remove older snapshots; trying again after the next one");
             None
         })
-    }
-
-    /// Reads a whole snapshot. Returns whether it is damaged or missing.
-    fn is_damaged(&mut self, zxid: Zxid) -> bool {
-        match self.snapshots.verify(zxid) {
-            Ok(_) => false,
-            Err(SnapshotError::Io(error)) if error.is_too_many_files() => false,
-            Err(error) => {
-                tracing::error!(%error, "snapshot damaged or missing: a new one is written. Check the disk");
-                self.snapshots.forget(zxid);
-                true
-            }
-        }
     }
 
     /// Loads the next part of the snapshot from the leader.
@@ -187,8 +191,8 @@ impl<D: Disk> SnapshotWork<D> {
                 }
                 Ok(reserved.map(|bytes| DiskInput::SnapshotSpace { bytes }))
             }
-            SnapshotOp::Check { zxid } => {
-                Ok(Some(DiskInput::SnapshotChecked { zxid, is_damaged: self.is_damaged(zxid) }))
+            SnapshotOp::Check { suspect } => {
+                Ok(Some(DiskInput::Checked(self.check.step(suspect, &mut self.snapshots))))
             }
             SnapshotOp::Load => self.load().map(Some),
             SnapshotOp::Adopt { zxid } => {

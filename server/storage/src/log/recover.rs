@@ -7,6 +7,7 @@
 //! these batches are synced together. `Meta::durable_batch` is a proof, too: the only one for the last batch, and the
 //! only one that survives the loss of the end of the log. Without a proof the batch counts as torn.
 
+use std::cmp::Ordering;
 use std::collections::VecDeque;
 
 use quorate_types::{ClusterId, Epoch, LogHints, LogPosition, Zxid};
@@ -20,6 +21,7 @@ use super::segment::{DATA_OFFSET, Index, Segment, SegmentHeader};
 use crate::bytes_le::is_zero;
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir, Name};
+use crate::read_only_log::newest_valid_snapshot;
 use crate::{Disk, DiskFile};
 
 /// Bytes per read: large enough for the device, small enough for the processor's cache.
@@ -136,38 +138,65 @@ impl<F: DiskFile> Scan<F> {
     }
 
     /// Reads the part of a damaged log after `at`, up to the next damage. The first segment may begin before `at`.
-    /// Without a record after `at`, there is no segment.
+    /// There is no segment if no header shows where that part begins.
     pub(crate) fn run_after<D: Disk<File = F>>(
         dir: &DataDir<D>,
         identity: LogIdentity,
+        durable_batch: u64,
         at: LogPosition,
     ) -> Result<(Scan<F>, Option<Corruption>), ReadError> {
         let ids = segment_ids(dir, identity.generation)?;
-        let mut scan = Scan::new(0);
+        let mut scan = Scan::new(durable_batch);
         scan.last = at;
         // A later segment replaces the records of earlier ones after its start, so the last suitable one counts.
         for (index, id) in ids.iter().enumerate().rev() {
             let mut segment = open_segment(dir, identity, *id)?;
             let mut block = [0; DATA_OFFSET as usize];
             let read = segment.file.read_at(&mut block, 0).during("read", &segment.path)?;
-            if SegmentHeader::decode(&block[..read]).is_none_or(|header| header.start.zxid > at.zxid) {
-                continue;
+            match SegmentHeader::decode(&block[..read]).map(|header| header.start.zxid.cmp(&at.zxid)) {
+                None | Some(Ordering::Greater) => continue,
+                Some(Ordering::Equal) => return scan.read_until_damage(dir, identity, &ids[index..]),
+                Some(Ordering::Less) => {}
             }
-            let mut found = None;
+            let mut found: Option<(u64, BatchHeader)> = None;
             segment.visit_headers(DATA_OFFSET, |offset, header| {
-                if found.is_none() && header.prev.zxid <= at.zxid && at.zxid < header.last.zxid {
+                scan.prove(header.durable_sequence);
+                let is_later = found.as_ref().is_none_or(|(_, found)| found.sequence < header.sequence);
+                if is_later && (header.prev.zxid..=header.last.zxid).contains(&at.zxid) {
                     found = Some((offset, header));
                 }
             })?;
-            let Some((offset, first)) = found else { break };
-            (segment.start, segment.last, segment.end) = (first.prev, first.prev, offset);
-            (scan.last, scan.next_sequence) = (first.prev, first.sequence);
+            let Some((offset, batch)) = found else { break };
+            (scan.last, scan.next_sequence, segment.end) = match batch.last.zxid == at.zxid {
+                true => (batch.last, batch.sequence + 1, offset + batch.total_bytes()),
+                false => (batch.prev, batch.sequence, offset),
+            };
+            segment.start = scan.last;
             scan.read_batches(&mut segment, true)?;
-            scan.search_for_proof(&segment)?;
             scan.segments.push(segment);
             return scan.read_until_damage(dir, identity, &ids[index + 1..]);
         }
         Ok((scan, None))
+    }
+
+    /// As [`Scan::run`], but the log begins at the newest valid snapshot if all damage lies before it. Also returns
+    /// that damage.
+    pub(crate) fn run_past_covered_damage<D: Disk<File = F>>(
+        dir: &DataDir<D>,
+        identity: LogIdentity,
+        durable_batch: u64,
+    ) -> Result<(Scan<F>, Option<Corruption>), ReadError> {
+        let damage = match Scan::run(dir, identity, durable_batch) {
+            Err(ReadError::Corrupt(damage)) => damage,
+            scan => return Ok((scan?, None)),
+        };
+        if let Some(at) = newest_valid_snapshot(dir, identity, Zxid::ZERO)?
+            && let (scan, None) = Scan::run_after(dir, identity, durable_batch, at)?
+            && find_position(&scan.segments, at.zxid, PIECE_BYTES)? == Some(at)
+        {
+            return Ok((scan, Some(damage)));
+        }
+        Err(ReadError::Corrupt(damage))
     }
 
     /// The greatest zxid in any batch of a generation, whether or not the batch continues the log.
@@ -421,7 +450,11 @@ pub(crate) fn segment_ids<D: Disk>(dir: &DataDir<D>, generation: u64) -> Result<
     Ok(ids)
 }
 
-fn open_segment<D: Disk>(dir: &DataDir<D>, identity: LogIdentity, id: u64) -> Result<Segment<D::File>, IoError> {
+pub(super) fn open_segment<D: Disk>(
+    dir: &DataDir<D>,
+    identity: LogIdentity,
+    id: u64,
+) -> Result<Segment<D::File>, IoError> {
     let path = layout::segment(identity.generation, id);
     let file = dir.disk.open(&path).during("open", &path)?;
     let allocated = file.len().during("read the length of", &path)?;

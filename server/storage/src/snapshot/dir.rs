@@ -98,7 +98,7 @@ impl<D: Disk> SnapshotDir<D> {
         SnapshotCopy::open(file, path, self.cluster_id, zxid, change)
     }
 
-    fn open(&self, generation: u64, zxid: Zxid) -> Result<(D::File, String), SnapshotError> {
+    pub(super) fn open(&self, generation: u64, zxid: Zxid) -> Result<(D::File, String), SnapshotError> {
         let path = layout::snapshot(generation, zxid);
         match self.dir.disk.open(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(SnapshotError::NotFound(zxid)),

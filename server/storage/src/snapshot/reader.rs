@@ -81,6 +81,11 @@ impl<F: DiskFile> SnapshotReader<F> {
         Ok(true)
     }
 
+    /// The offset of the next chunk in the file.
+    pub(crate) fn offset(&self) -> u64 {
+        self.offset
+    }
+
     pub(crate) fn totals(&self) -> &Totals {
         &self.totals
     }
@@ -152,7 +157,7 @@ impl<F: DiskFile> SnapshotReader<F> {
         Ok(())
     }
 
-    fn corrupt(&self, reason: &str) -> SnapshotError {
+    pub(super) fn corrupt(&self, reason: &str) -> SnapshotError {
         corrupt(&self.path, self.offset, self.header.position.zxid, reason)
     }
 }

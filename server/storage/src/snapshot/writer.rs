@@ -105,7 +105,7 @@ impl<D: Disk> SnapshotWriter<D> {
         let portions = self.len / PORTION_BYTES;
         self.write(&[&before, content])?;
         if self.len / PORTION_BYTES > portions {
-            self.file.drop_cache();
+            self.file.drop_cache(None);
         }
         if self.len - self.synced >= self.flush_bytes {
             self.sync()?;
@@ -142,7 +142,7 @@ impl<D: Disk> SnapshotWriter<D> {
 
     /// Reads the file back. Returns `false` if the snapshot is not wanted any more.
     fn verify(&mut self, footer: &SnapshotFooter, mut is_wanted: impl FnMut() -> bool) -> Result<bool, SnapshotError> {
-        self.file.drop_cache();
+        self.file.drop_cache(None);
         let file = self.dir.disk.open(&self.path).during("open", &self.path)?;
         let len = file_len(&file, &self.path)?;
         let mut reader = SnapshotReader::open(file, self.path.clone())?;

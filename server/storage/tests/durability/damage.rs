@@ -198,7 +198,7 @@ fn missing_file_with_proven_records_is_detected() {
 
 #[test]
 fn error_names_file_and_offset() {
-    let disk = SAMPLE.disk.fork();
+    let disk = without_snapshots();
     let path = disk.paths().into_iter().find(|path| path.ends_with(".qlog")).unwrap();
     let mut offset = 0;
     disk.tamper(&path, |content| {
@@ -285,8 +285,14 @@ fn outdated_meta_record_removes_no_data() {
     assert!(disk.paths().iter().any(is_snapshot), "{:?}", disk.paths());
 }
 
-fn damaged_segment() -> SimDisk {
+fn without_snapshots() -> SimDisk {
     let disk = SAMPLE.disk.fork();
+    disk.paths().iter().filter(|path| path.ends_with(".qsnap")).for_each(|path| disk.remove(path).unwrap());
+    disk
+}
+
+fn damaged_segment() -> SimDisk {
+    let disk = without_snapshots();
     let path = disk.paths().into_iter().find(|path| path.ends_with(".qlog")).unwrap();
     disk.tamper(&path, |content| content[SEGMENT_HEADER_BYTES + RECORD_BYTE] ^= 1);
     assert!(matches!(open(&disk), Err(OpenError::Corrupt(_))));

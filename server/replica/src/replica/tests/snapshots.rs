@@ -6,6 +6,7 @@ use quorate_zab::Output;
 
 use super::*;
 use crate::SnapshotOp;
+use crate::{Checked, Damage};
 
 impl Server {
     /// Lets the replica free its state, as if agreement had decided to install the snapshot at `base`.
@@ -63,17 +64,20 @@ fn unreadable_snapshot_is_checked_and_replaced() {
     let zxid = server.write_snapshot().unwrap();
     server.report_snapshot_written(zxid);
     server.take_replies();
-    let check = |server: &mut Server, tag, is_damaged| {
+    let check = |server: &mut Server, tag, damage| {
         server.step(Input::Disk(DiskInput::SnapshotUnreadable));
         server.step(Input::Disk(DiskInput::SnapshotUnreadable));
-        assert_eq!(core::mem::take(&mut server.replica.effects_mut().snapshot), [SnapshotOp::Check { zxid }]);
+        assert_eq!(
+            core::mem::take(&mut server.replica.effects_mut().snapshot),
+            [SnapshotOp::Check { suspect: Some(zxid) }]
+        );
         server.send(1, tag, LocalOp::Snapshot);
         assert_eq!(server.take_replies(), [], "the request waits for the check");
-        server.step(Input::Disk(DiskInput::SnapshotChecked { zxid, is_damaged }));
+        server.step(Input::Disk(DiskInput::Checked(Checked { damage, ..Checked::default() })));
     };
-    check(&mut server, 2, false);
+    check(&mut server, 2, None);
     assert_eq!((server.take_replies(), server.write_snapshot()), ([(2, None)].to_vec(), None));
-    check(&mut server, 3, true);
+    check(&mut server, 3, Some(Damage::Snapshot));
     assert_eq!(server.write_snapshot(), Some(zxid), "it is written again, although nothing has changed");
     server.step(Input::Disk(DiskInput::SnapshotFailed));
     assert_eq!(server.take_replies(), [(3, Some(Code::Unavailable))]);

@@ -12,6 +12,10 @@ const CLUSTER: ClusterId = ClusterId(1);
 const SERVER: ServerId = ServerId(1);
 const DAMAGED_BYTES: usize = 500_000;
 
+fn work_on(disk: SimDisk, Storage { log, meta, snapshots }: Storage<SimDisk>) -> SnapshotWork<SimDisk> {
+    SnapshotWork::new(snapshots, FileCheck::new(disk, &crate::durable::LogWork::new(log, meta, 1)), CLUSTER, 1)
+}
+
 /// Returns a full disk on which the server has set damaged data aside.
 fn full_disk_with_damaged_data() -> (SimDisk, SnapshotWork<SimDisk>) {
     let disk = SimDisk::new(1, Faults::default());
@@ -24,7 +28,7 @@ fn full_disk_with_damaged_data() -> (SimDisk, SnapshotWork<SimDisk>) {
     let (storage, _) = Storage::start_over(disk.clone(), &options, CLUSTER, SERVER, Salt(1)).unwrap();
     let capacity_bytes = disk.paths().iter().map(|path| disk.open(path).unwrap().len().unwrap()).sum();
     disk.set_faults(Faults { capacity_bytes, ..disk.faults() });
-    (disk, SnapshotWork::new(storage.snapshots, CLUSTER, 1))
+    (disk.clone(), work_on(disk, storage))
 }
 
 fn has_damaged_data(disk: &SimDisk) -> bool {
@@ -62,7 +66,7 @@ fn removes_damaged_data_for_snapshot_from_leader() {
 fn snapshot_that_does_not_match_its_digest_is_not_loaded() {
     let disk = SimDisk::new(1, Faults::default());
     Storage::initialize(disk.clone(), CLUSTER, SERVER, Completeness::Complete, Salt(1)).unwrap();
-    let mut work = SnapshotWork::new(Storage::open(disk, &Options::default()).unwrap().0.snapshots, CLUSTER, 1);
+    let mut work = work_on(disk.clone(), Storage::open(disk, &Options::default()).unwrap().0);
     let mut tree = quorate_tree::Tree::new(1);
     let position = LogPosition { zxid: Zxid::new(Epoch(1), 0), chain: 1 };
     tree.advance(position.zxid);

@@ -1,0 +1,83 @@
+//! `Extent`: the durable records of one segment, which another thread can verify while the log is written.
+//!
+//! No durable record is overwritten, not even by a truncation, and no name of a segment is used twice. So an extent
+//! stays valid for as long as its file exists.
+
+use quorate_types::Zxid;
+
+use super::reader::BatchReader;
+use super::recover::open_segment;
+use super::{DATA_OFFSET, Log, LogError, LogIdentity, READ_PIECE_BYTES_MIN, SegmentHeader};
+use crate::error::{Corruption, During};
+use crate::layout::{self, DataDir};
+use crate::{Disk, DiskFile};
+
+#[derive(Clone, Copy, Debug)]
+pub struct Extent {
+    identity: LogIdentity,
+    id: u64,
+    /// The records up to this one are verified, or in earlier segments.
+    after: Zxid,
+    last: Zxid,
+    /// Where the log goes on writing. The pages from there on stay cached, or an append would have to read them.
+    appends_at: Option<u64>,
+}
+
+impl<D: Disk> Log<D> {
+    /// The extents of all segments, oldest first.
+    pub fn extents(&self) -> impl Iterator<Item = Extent> {
+        self.segments.iter().enumerate().map(|(index, segment)| Extent {
+            identity: self.identity,
+            id: segment.id,
+            after: segment.start.zxid,
+            last: segment.last.zxid,
+            appends_at: (index + 1 == self.segments.len()).then_some(segment.end),
+        })
+    }
+}
+
+impl Extent {
+    /// The generation and the id of the segment, which are greater for each later segment.
+    #[must_use]
+    pub fn rank(&self) -> (u64, u64) {
+        (self.identity.generation, self.id)
+    }
+
+    #[must_use]
+    pub fn path(&self) -> String {
+        layout::segment(self.identity.generation, self.id)
+    }
+
+    /// Verifies about `bytes` of the segment on the device, and advances `offset`, which is 0 at first. Returns whether
+    /// the end is reached. The file does not stay open, so that a purge frees its space at once.
+    ///
+    /// # Errors
+    /// None is fatal, see [`LogError::damaged_file`]. Another call reads the same place from the device again.
+    pub fn check<D: Disk>(&mut self, disk: &D, offset: &mut u64, bytes: u64) -> Result<bool, LogError> {
+        let segment = open_segment(&DataDir::unlocked(disk.clone()), self.identity, self.id)?;
+        let (from, appends_at) = (*offset, self.appends_at);
+        let corrupt = |offset, after, what| {
+            segment.file.drop_cache(appends_at);
+            let reason = format!("the {what} differs from what was written");
+            LogError::Corrupt(Corruption { file: segment.path.clone(), offset, batch: None, after, reason })
+        };
+        if from == 0 {
+            segment.file.drop_cache(appends_at);
+            let mut block = [0; DATA_OFFSET as usize];
+            segment.file.read_at(&mut block, 0).during("read", &segment.path)?;
+            if SegmentHeader::decode(&block).is_none_or(|header| header.encode() != block) {
+                return Err(corrupt(0, self.after, "header"));
+            }
+            *offset = DATA_OFFSET;
+        }
+        let mut reader = BatchReader::new(&segment, *offset, READ_PIECE_BYTES_MIN);
+        while self.after < self.last && *offset - from < bytes {
+            match reader.next().during("read", &segment.path)? {
+                Ok(batch) if batch.header.prev.zxid == self.after => self.after = batch.header.last.zxid,
+                Ok(_) | Err(_) => return Err(corrupt(*offset, self.after, "batch")),
+            }
+            *offset = reader.offset();
+        }
+        Ok(self.after >= self.last)
+    }
+}
