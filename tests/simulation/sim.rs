@@ -27,6 +27,9 @@
 //! | `backup` | the content of a backup |
 //! | `client_links` | the network between clients and servers: latency, cuts, late requests |
 //! | `faults` | fault injection |
+//! | `flips` | bits that flip in the memory of a server, and its repair |
+//! | `strays` | disks from another founding under the same name |
+//! | `bad_servers` | scripted runs with these two faults |
 //! | `coverage` | the number of faults for each role of a server |
 //! | `slow_disks` | ensembles whose only fault are slow disks |
 //! | `pipelines` | clients that send many requests without waiting |
@@ -45,6 +48,7 @@ mod administrator;
 mod anonymous_reader;
 mod api;
 mod backup;
+mod bad_servers;
 mod client_links;
 mod clients;
 mod confirmations;
@@ -54,6 +58,7 @@ mod coverage;
 mod deposed_leader;
 mod driver;
 mod faults;
+mod flips;
 mod invariants;
 #[cfg(quorate_mutations)]
 mod mutations;
@@ -67,6 +72,7 @@ mod restorer;
 mod resumption;
 mod server;
 mod slow_disks;
+mod strays;
 mod swarm;
 mod takeover;
 mod transfer;
@@ -135,6 +141,17 @@ const REQUIRED_EVENTS: &[&str] = &[
     "parts of messages",
     "hole x leading",
     "handoffs for a loan",
+    "flip x leading",
+    "flip x following",
+    "unsound x leading",
+    "outvoted x leading",
+    "outvoted x following",
+    "stray disk x leading",
+    "stray disk x following",
+    "stray disks ahead",
+    "stray disks behind",
+    "strays halted",
+    "checks of all files",
 ];
 
 fn repeat_command(seed: u64) -> String {

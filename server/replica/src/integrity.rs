@@ -1,14 +1,14 @@
 //! `Integrity`: finds out whether the state in this server's memory is wrong, and halts the server for a repair if so.
 //!
-//! Each txn updates the digest of the state. From time to time, a server *reads* its whole state, in slices, and compares
-//! the sum with that digest. This finds a flipped bit even after its value was overwritten, because the txn has then
-//! subtracted the wrong value. A learner also compares its digest with the leader's, which tells only that one of the two
-//! is wrong. Either kind of mismatch begins a [`Poll`], in which all servers read their states at one zxid.
+//! Each txn updates the digest of the state. From time to time, a server *reads* its whole state, in slices, and
+//! compares the sum with that digest. This finds a flipped bit even after its value was overwritten, because the txn
+//! has then subtracted the wrong value. A learner also compares its digest with the leader's, which tells only that one
+//! of the two is wrong. Either mismatch begins a [`Poll`], in which all servers read their states at one zxid.
 //!
 //! | this server's reading | the others | what this server does |
 //! | --- | --- | --- |
 //! | unsound, twice in a row | too few are unsound to block a quorum | loads the state from its own files |
-//! | sound | a quorum agrees on another state | sets its files aside, and copies that state |
+//! | sound | a quorum has reached another state, each server by itself | sets its files aside, and copies that state |
 //!
 //! In all other cases, the server keeps its files, goes on serving, and reports the mismatch in its status.
 
@@ -24,7 +24,7 @@ use quorate_zab::Digest;
 
 use self::expected_digests::ExpectedDigests;
 use self::poll::Poll;
-use self::reading::{Reading, Readings};
+use self::reading::{Copied, Reading, Readings};
 use crate::agreement::Serving;
 use crate::config::Config;
 use crate::context::Context;
@@ -43,6 +43,9 @@ pub(crate) struct Integrity {
     expected: ExpectedDigests,
     /// The first state whose digest was not the leader's, until the digests are equal again.
     differs_since: Option<Zxid>,
+    /// The last state whose digest was the leader's.
+    matched: Zxid,
+    copied: Option<Copied>,
     /// Unsound readings since the last sound one.
     failures: u32,
     check: Option<Check>,
@@ -93,7 +96,7 @@ impl Integrity {
     pub(crate) fn on_applied(&mut self, cx: &mut Context) {
         self.begin_polled_check(cx);
         match self.expected.matches(&cx.tree) {
-            Some(true) => self.differs_since = None,
+            Some(true) => (self.differs_since, self.matched) = (None, cx.tree.applied()),
             Some(false) if self.differs_since.is_none() => {
                 self.differs_since = Some(cx.tree.applied());
                 self.request_poll(cx);
@@ -116,6 +119,10 @@ impl Integrity {
         }
     }
 
+    pub(crate) fn on_snapshot_fetched(&mut self, from: ServerId, zxid: Zxid) {
+        self.copied = Some(Copied { from, zxid });
+    }
+
     /// The view of a reading in progress has ended with the state.
     pub(crate) fn on_state_replaced(&mut self) {
         (self.check, self.failures, self.polled, self.poll) = Default::default();
@@ -123,7 +130,7 @@ impl Integrity {
 
     // ---- Readings --------------------------------------------------------------------------------------------------
 
-    /// Reads one slice, if a reading is due. One whose old versions of znodes exceed `spare_bytes` is begun anew later.
+    /// Reads one slice, if a reading is due. One whose old znodes exceed `spare_bytes` is begun anew later.
     pub(crate) fn work(&mut self, spare_bytes: usize, cx: &mut Context) {
         if self.check.is_none() && cx.now_ms() >= self.next_check_ms {
             self.begin_check(false, cx);
@@ -136,7 +143,8 @@ impl Integrity {
             return;
         }
         let Check { encoder, bytes, is_polled } = check;
-        let (zxid, reading) = (encoder.zxid(), encoder.verified_digest().map_or(Reading::Unsound, Reading::Sound));
+        let sound = |digest| Reading::Sound { digest, copied: self.copied };
+        let (zxid, reading) = (encoder.zxid(), encoder.verified_digest().map_or(Reading::Unsound, sound));
         encoder.close(&mut cx.tree);
         self.next_check_ms = cx.now_ms() + cx.config.check_pause_ms.max(bytes / CHECKED_BYTES_PER_MS);
         match chunk {
@@ -160,7 +168,7 @@ impl Integrity {
 
     fn on_own_reading(&mut self, zxid: Zxid, reading: Reading, is_polled: bool, cx: &mut Context) {
         match reading {
-            Reading::Sound(_) => self.failures = 0,
+            Reading::Sound { .. } => self.failures = 0,
             Reading::Unsound => self.failures += 1,
         }
         if self.failures == 0 && self.differs_since.is_none() && cx.agreement.serving() != Serving::No {
@@ -172,18 +180,25 @@ impl Integrity {
             }
         } else if self.poll.is_some() {
             self.on_reading(cx.config.server, zxid, reading, cx);
-        } else if has_polling_leader(cx) {
+        } else if has_polling_leader(cx) && !cx.agreement.zab.is_amnesiac_voter() {
+            // An outvoted server loses its vote for a while, so the quorum that outvotes it must be able to elect.
             cx.agreement.send_to_leader(&ToLeader::Reading { zxid, reading });
         }
     }
 
     // ---- Polls -----------------------------------------------------------------------------------------------------
 
-    pub(crate) fn request_poll(&mut self, cx: &mut Context) {
+    fn request_poll(&mut self, cx: &mut Context) {
         if has_polling_leader(cx) {
             cx.agreement.send_to_leader(&ToLeader::RequestPoll);
-        } else if self.poll.is_none() {
-            let zxid = self.poll.insert(Poll::begin(cx)).zxid;
+        } else {
+            self.begin_poll(cx.config.server, cx);
+        }
+    }
+
+    pub(crate) fn begin_poll(&mut self, requester: ServerId, cx: &mut Context) {
+        if self.poll.is_none() {
+            let zxid = self.poll.insert(Poll::begin(requester, cx)).zxid;
             self.on_polled(zxid, cx);
         }
     }
@@ -207,13 +222,18 @@ impl Integrity {
     /// Decides by the table above. A server with damaged files can be repaired only if a quorum has a sound state.
     pub(crate) fn judge(&mut self, readings: &Readings, has_intact_files: bool, cx: &mut Context) {
         let Some(configs) = cx.agreement.zab.history().configs() else { return };
-        let agreed = reading::agreed(readings, configs);
         let repair = match readings.get(&cx.config.server) {
-            Some(own @ Reading::Sound(_)) => agreed.filter(|agreed| agreed != own).map(|_| Halted::Outvoted),
-            Some(Reading::Unsound) if !self.is_unsound() => return self.request_poll(cx),
+            Some(_) if self.failures > 0 && !self.is_unsound() => return self.request_poll(cx),
+            Some(Reading::Sound { digest, .. }) => {
+                // A copy of a state that may have differed already only repeats the word of its source.
+                let is_trusted = |copied: Copied| copied.from == cx.config.server || copied.zxid <= self.matched;
+                let agreed = reading::agreed(readings, configs, is_trusted);
+                agreed.filter(|agreed| agreed != digest).map(|_| Halted::Outvoted)
+            }
             // This server's reading may have come too late for the poll.
             Some(Reading::Unsound) | None => {
-                let can_help = (has_intact_files || agreed.is_some()) && !reading::is_common_failure(readings, configs);
+                let has_source = has_intact_files || reading::agreed(readings, configs, |_| true).is_some();
+                let can_help = has_source && !reading::is_common_failure(readings, configs);
                 (self.is_unsound() && can_help).then_some(Halted::Unsound)
             }
         };

@@ -13,7 +13,7 @@ use quorate_types::codec::session_list::{put_client, read_client};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
 use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, ServerId, SessionId, Tag, Zxid};
 
-use crate::integrity::reading::{Reading, Readings};
+use crate::integrity::reading::{Copied, Reading, Readings};
 use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
 
@@ -346,13 +346,22 @@ fn read_grant(reader: &mut Reader) -> Result<Grant, DecodeError> {
 
 fn put_reading(out: &mut Vec<u8>, reading: Reading) {
     out.put_u8(u8::from(reading != Reading::Unsound));
-    if let Reading::Sound(digest) = reading {
-        out.put_u128_le(digest);
+    let Reading::Sound { digest, copied } = reading else { return };
+    out.put_u128_le(digest);
+    out.put_u8(u8::from(copied.is_some()));
+    if let Some(Copied { from, zxid }) = copied {
+        out.put_u8(from.0);
+        out.put_u64_le(zxid.0);
     }
 }
 
 fn read_reading(reader: &mut Reader) -> Result<Reading, DecodeError> {
-    Ok(if read_flag(reader)? { Reading::Sound(reader.u128()?) } else { Reading::Unsound })
+    if !read_flag(reader)? {
+        return Ok(Reading::Unsound);
+    }
+    let (digest, is_copied) = (reader.u128()?, read_flag(reader)?);
+    let copied = if is_copied { Some(Copied { from: ServerId(reader.u8()?), zxid: reader.zxid()? }) } else { None };
+    Ok(Reading::Sound { digest, copied })
 }
 
 fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {
@@ -396,7 +405,11 @@ mod tests {
         let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
         let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
         let client = SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true };
+        let sound = |copied| Reading::Sound { digest: u128::MAX - 1, copied };
+        let readings = [sound(None), sound(Some(Copied { from: ServerId(2), zxid: Zxid(5) })), Reading::Unsound];
         let to_leader = [
+            ToLeader::RequestPoll,
+            ToLeader::Reading { zxid: Zxid(6), reading: readings[1] },
             ToLeader::Clients(vec![ClientReport { session: SessionId(8), idle_ms: 5, client }]),
             ToLeader::Request { outbox, tag, remaining_ms: u64::MAX, owns_session: true, request },
             ToLeader::Touched(vec![SessionId(1), SessionId(u64::MAX)]),
@@ -419,6 +432,8 @@ mod tests {
         let answers_to_learner = answers.map(|response| ToLearner::Answer { outbox, tag, barrier: Zxid(3), response });
         let session = SessionId(9);
         let to_learner = [
+            ToLearner::Poll(Zxid(6)),
+            ToLearner::Readings((1..).map(ServerId).zip(readings).collect()),
             ToLearner::Granted { outbox, tag, session, grant: GRANT },
             ToLearner::Moved { session, outbox },
             ToLearner::Expiring { sessions: vec![session], through: Zxid(3) },

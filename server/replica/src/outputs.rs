@@ -72,6 +72,9 @@ impl Replica {
                 if let PeerOutput::MembersChanged(members) = &output {
                     self.cx.agreement.on_members_changed(members);
                 }
+                if let PeerOutput::ReceiveSnapshot { from, base, .. } = &output {
+                    self.integrity.on_snapshot_fetched(*from, base.zxid);
+                }
                 self.cx.effects.peers.push(output);
             }
         }
@@ -400,7 +403,7 @@ impl Replica {
             ToLeader::AddressChecked { number, refusal } => {
                 self.membership.on_address_checked(number, server, refusal, &mut self.cx);
             }
-            ToLeader::RequestPoll => self.integrity.request_poll(&mut self.cx),
+            ToLeader::RequestPoll => self.integrity.begin_poll(server, &mut self.cx),
             ToLeader::Reading { zxid, reading } => self.integrity.on_reading(server, zxid, reading, &self.cx),
             ToLeader::FasterLinks(faster) => self.cx.agreement.zab.on_faster_links(server, &faster),
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),

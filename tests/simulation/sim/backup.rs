@@ -78,8 +78,8 @@ impl Backup {
 
     fn new(content: Bytes) -> Backup {
         let mut decoder = SnapshotDecoder::new(0);
-        decoder.push(&content).expect("the snapshot is valid");
-        let mut tree = decoder.finish().expect("the snapshot is complete");
+        decoder.push(&content).expect("SnapshotTruth: the content is valid");
+        let mut tree = decoder.finish().expect("SnapshotTruth: the content is complete, and has its digest");
         let (ephemerals, mut znodes): (Vec<WalkItem>, _) = walk(&mut tree).into_iter().partition(is_ephemeral);
         let parents = ephemerals.iter().filter_map(|item| path::parent(&item.path)).map(str::to_owned).collect();
         clear_child_stats(&mut znodes, &parents);

@@ -120,9 +120,12 @@ impl World {
     /// Reads about `bytes_max` bytes of the deliveries of an outbox. `None` if its connection has ended.
     pub(crate) fn receive(&mut self, id: Id, outbox: OutboxId, bytes_max: usize) -> Option<Vec<Delivery>> {
         let api = &mut self.servers[id.0].process.as_mut()?.api;
-        let deliveries = api.receive(outbox, bytes_max)?;
+        let mut deliveries = api.receive(outbox, bytes_max)?;
         if api.has_arrivals() {
             self.wake(id);
+        }
+        if let Some(flipped) = &self.servers[id.0].flipped {
+            deliveries.iter_mut().for_each(|delivery| flipped.excuse(delivery));
         }
         Some(deliveries)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, Order};
 use quorate_simulation::report;
-use quorate_types::{Acl, Caller, Code, CreateMode, Path, Precondition, Request, Response, Tag, WriteOp};
+use quorate_types::{Acl, Caller, Code, CreateMode, Op, Path, Precondition, Request, Response, Tag, WriteOp};
 
 use super::server::Id;
 use super::world::World;
@@ -17,9 +17,9 @@ const SEEDS: u64 = 10;
 const PAUSE_US: u64 = 3_000_000;
 
 /// Returns the reply, unless the connection ends first or no reply comes.
-fn write(world: &mut World, server: Id, op: WriteOp) -> Option<Response> {
+pub(super) fn call(world: &mut World, server: Id, op: impl Into<Op>) -> Option<Response> {
     let connection = world.open_outbox(server, Order::Fifo, OutboxLimits::default());
-    world.deliver_to_server(connection, Tag(1), Request::new(op, Arc::new(Caller::anonymous())));
+    world.deliver_to_server(connection, Tag(1), Request::new(op.into(), Arc::new(Caller::anonymous())));
     let until_us = world.now_us + 2 * PAUSE_US;
     while world.now_us < until_us {
         world.advance_by(1_000);
@@ -41,9 +41,9 @@ fn run(seed: u64) {
 
     let (path, acl) = (Path::new("/new").unwrap(), Acl::OPEN.entries());
     let create = WriteOp::Create { path: path.clone(), data: None, acl, mode: CreateMode::Persistent, parents: false };
-    let created = write(world, Id((deposed.0 + 1) % 3), create);
+    let created = call(world, Id((deposed.0 + 1) % 3), create);
     assert!(matches!(created, Some(Ok(_))), "Progress: seed {seed}: {created:?}");
-    let deleted = write(world, deposed, WriteOp::Delete { path, precondition: Precondition::None });
+    let deleted = call(world, deposed, WriteOp::Delete { path, precondition: Precondition::None });
     let is_denied = matches!(deleted, Some(Err(error)) if error.code() == Code::NoNode);
     assert!(!is_denied, "Linearizable: seed {seed}: a deposed leader denies a znode whose creation is acknowledged");
 }

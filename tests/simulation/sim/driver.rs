@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_proto::peer::v1::MemberAddress;
-use quorate_replica::{Config, DiskInput, DiskOp, Effects, MemberLines, SnapshotOp, SpaceLevel};
+use quorate_replica::{Checked, Config, DiskInput, DiskOp, Effects, Halted, MemberLines, SnapshotOp, SpaceLevel};
 use quorate_runtime::durable::{RecoverError, Recovered, recover};
 use quorate_runtime::scheduler::Scheduler;
 use quorate_storage::sim::{Crash, Faults};
 use quorate_storage::{Completeness, Disk, OpenError, Options, Salt, SimDisk, Storage};
 use quorate_types::{LogHints, OutboxId, ServerId, Zxid};
-use quorate_zab::{Member, MemberRole, Members};
+use quorate_zab::{Halt, Member, MemberRole, Members};
 
 use super::api::Api;
 use super::clients::Client;
 use super::confirmations::Confirmations;
-use super::server::{Id, Inbox, Process, SnapshotSlot};
+use super::server::{Id, Inbox, Process, Server, SnapshotSlot};
 use super::world::{CLUSTER, Event, World};
 
 /// Idle time after which the log thread prepares space for later records.
@@ -55,8 +55,11 @@ impl World {
         if found.snapshot.is_some() {
             self.count("restarts from a snapshot");
         }
-        self.server(id).completeness = found.meta.completeness;
-        self.checker.history.on_restart(id, &found, recovery.tree().applied());
+        if !self.is_stray(id) {
+            self.server(id).completeness = found.meta.completeness;
+            self.checker.history.on_restart(id, &found, recovery.tree().applied());
+        }
+        self.server(id).flipped.take_if(|flipped| !flipped.survives_in(recovery.tree()));
         let now = self.now_of(id);
         let mut replica = recovery.finish(now);
         // Outbox ids are unique across restarts: a txn may still name an outbox of an earlier process.
@@ -122,11 +125,13 @@ impl World {
     pub(crate) fn recover(&self, id: Id, disk: SimDisk) -> Result<Recovered<SimDisk>, RecoverError> {
         let (swarm, founding) = (self.swarm.clone(), self.configured_members(id));
         let options = self.disk_options();
-        let incarnation = self.servers[id.0].incarnation;
+        let Server { incarnation, repairs, .. } = self.servers[id.0];
         let config = move |server, cluster| Config {
             write_budget_bytes: swarm.write_budget_bytes.unwrap_or(Config::new(server, cluster, 0).write_budget_bytes),
             founding,
-            hash_seed: incarnation,
+            hash_seed: incarnation ^ swarm.hash_salt.rotate_left(id.0 as u32),
+            check_pause_ms: swarm.check_pause_ms,
+            repairs,
             history_bytes: swarm.history_bytes,
             snapshot_records: swarm.snapshot_records,
             counter_soft_max: swarm.counter_soft_max,
@@ -144,7 +149,7 @@ impl World {
     }
 
     /// The server sets its damaged data aside, and starts without data. It then copies the state of the leader.
-    fn discard_damaged_data(&mut self, id: Id) {
+    pub(crate) fn discard_damaged_data(&mut self, id: Id) {
         let disk = self.servers[id.0].disk.clone();
         let faults = disk.faults();
         disk.set_faults(Faults { capacity_bytes: faults.capacity_bytes, ..self.swarm.faultless_disk() });
@@ -188,6 +193,25 @@ impl World {
         self.count(if how == Crash::Power { "power losses" } else { "crashes" });
         self.count_fault(id, if how == Crash::Power { "power loss" } else { "crash" });
         self.print(|| format!("{} crashes", id.server_id()));
+        self.server(id).repairs = 0;
+        self.end_process(id, how);
+    }
+
+    /// Does what the program does when its replica halts.
+    pub(crate) fn on_halted(&mut self, id: Id, halted: Halted) {
+        self.print(|| format!("{} halts with {halted:?}", id.server_id()));
+        let is_in_digest = self.servers[id.0].flipped.as_ref().map(|flipped| flipped.is_in_digest);
+        match halted {
+            Halted::Unsound if is_in_digest == Some(false) => self.repair_from_files(id),
+            Halted::Outvoted if is_in_digest == Some(true) => self.repair_from_others(id),
+            Halted::Agreement(Halt::OtherFounding | Halt::OtherHistory { .. }) if self.is_stray(id) => {
+                self.on_stray_halted(id);
+            }
+            _ => panic!("Divergence: {} halts with {halted:?}", id.server_id()),
+        }
+    }
+
+    pub(crate) fn end_process(&mut self, id: Id, how: Crash) {
         let server = self.server(id);
         server.process = None;
         server.stop_at = None;
@@ -261,7 +285,7 @@ impl World {
 
     fn mark_durable(&mut self, id: Id, ops: Vec<DiskOp>, synced: Option<u64>) {
         let server = &mut self.servers[id.0];
-        let Some(process) = &mut server.process else { return };
+        let (Some(process), None) = (&mut server.process, &server.stray) else { return };
         process.unsynced.extend(ops);
         while let Some(op) = process.unsynced.front()
             && op.token().is_none_or(|token| synced.is_some_and(|synced| token <= synced))
@@ -372,17 +396,22 @@ impl World {
             Ok(input) => input,
             Err(_) => Some(DiskInput::SnapshotFailed),
         };
-        let event = match &input {
-            Some(DiskInput::SnapshotWritten { .. }) => Some("snapshots"),
-            Some(DiskInput::SnapshotFailed) => Some("failed snapshots"),
-            _ => None,
-        };
-        if let Some(input) = input {
+        match &input {
+            Some(DiskInput::SnapshotWritten { position, .. }) => {
+                self.count("snapshots");
+                self.check_snapshot(id, position.zxid);
+            }
+            Some(DiskInput::SnapshotFailed) => self.count("failed snapshots"),
+            Some(DiskInput::Checked(Checked { damage: Some(damage), .. })) => {
+                assert!(self.servers[id.0].was_damaged, "AlarmTruth: {id:?} takes its sound {damage:?} for damaged");
+                self.count("damaged files found");
+            }
+            Some(DiskInput::Checked(Checked { ends_pass: true, .. })) => self.count("checks of all files"),
+            _ => {}
+        }
+        if let (Some(input), Some(process)) = (input, &mut self.servers[id.0].process) {
             process.arrivals.disk.push_back(input);
             self.wake(id);
-        }
-        if let Some(event) = event {
-            self.count(event);
         }
         self.schedule_snapshot_work(id);
     }

@@ -6,7 +6,7 @@ use quorate_storage::{Completeness, OpenError, Salt, SimDisk, Storage};
 use quorate_types::ServerId;
 use quorate_zab::Configs;
 
-use super::server::Id;
+use super::server::{Id, Server};
 use super::world::{CLUSTER, Event, World};
 
 /// Maximum error of a wall clock after a jump: two days.
@@ -49,6 +49,10 @@ pub(crate) enum Fault {
     Depose,
     /// Durable data are damaged.
     Damage,
+    /// A bit of a value flips in memory.
+    Flip,
+    /// The server gets a disk from another founding.
+    Stray,
     /// The end of a [`Fault::Fill`].
     Drain(Id),
     /// The end of a [`Fault::Depose`].
@@ -77,6 +81,8 @@ impl World {
             Fault::CutClient => self.swarm.client_links.cut_every_ms,
             Fault::Depose => self.swarm.depose_every_ms,
             Fault::Damage => self.swarm.damage_every_ms,
+            Fault::Flip => self.swarm.flip_every_ms,
+            Fault::Stray => self.swarm.stray_every_ms,
             Fault::Drain(_) | Fault::Rejoin(_) => 0,
         }
     }
@@ -100,6 +106,8 @@ impl World {
             Fault::Damage,
             Fault::Mesh,
             Fault::Hole,
+            Fault::Flip,
+            Fault::Stray,
         ] {
             self.schedule_next(fault);
         }
@@ -159,6 +167,8 @@ impl World {
             Fault::CutClient => self.cut_client_link(),
             Fault::Depose => self.depose(),
             Fault::Damage => self.damage_if_allowed(id),
+            Fault::Flip => self.flip_if_allowed(id),
+            Fault::Stray => self.swap_disk_if_allowed(id),
             Fault::Rejoin(id) => {
                 self.network.unblock(id);
                 self.check_all_links();
@@ -186,7 +196,7 @@ impl World {
         }
     }
 
-    fn crash_and_restart(&mut self, id: Id) {
+    pub(crate) fn crash_and_restart(&mut self, id: Id) {
         if self.is_running(id) {
             self.crash(id);
             let in_us = self.rngs.faults.below(self.swarm.crashes.down_ms * 1000 + 1);
@@ -196,7 +206,13 @@ impl World {
 
     /// Whether a server may lose its data: at most one voter at a time, and only while the other voters are a quorum,
     /// because the ensemble could not recover from more losses.
-    fn may_lose_data(&self, id: Id) -> bool {
+    pub(crate) fn may_lose_data(&self, id: Id) -> bool {
+        let will_lose_data = |server: &Server| {
+            server.stray.is_some() || server.flipped.as_ref().is_some_and(|flipped| flipped.is_in_digest)
+        };
+        if self.servers.iter().any(will_lose_data) {
+            return false;
+        }
         let live = self.checker.history.live_configs();
         let is_complete = |server: ServerId| self.servers[Id::of(server).0].completeness == Completeness::Complete;
         let is_enough = |configs: &Configs| {
@@ -239,6 +255,7 @@ impl World {
             }
         }
         damage(&self.servers[id.0].disk, seed);
+        self.server(id).was_damaged = true;
     }
 
     fn wipe_if_allowed(&mut self, id: Id) {
@@ -247,13 +264,20 @@ impl World {
         }
         self.count_fault(id, "disk lost");
         self.crash_and_restart(id);
+        self.give_empty_disk(id, Completeness::New);
+    }
+
+    pub(crate) fn give_empty_disk(&mut self, id: Id, completeness: Completeness) {
         let disk = SimDisk::new(self.rngs.faults.next_u64(), self.swarm.faultless_disk());
         let salt = Salt(self.rngs.faults.next_u64());
-        Storage::initialize(disk.clone(), CLUSTER, id.server_id(), Completeness::New, salt)
+        Storage::initialize(disk.clone(), CLUSTER, id.server_id(), completeness, salt)
             .expect("an empty disk can be initialized");
-        disk.set_faults(self.swarm.disk.clone());
+        if !self.faults_stopped {
+            disk.set_faults(self.swarm.disk.clone());
+        }
         let server = self.server(id);
-        (server.disk, server.completeness, server.has_undetected_damage) = (disk, Completeness::New, false);
+        (server.disk, server.completeness, server.has_undetected_damage) = (disk, completeness, false);
+        server.stray = None;
         self.checker.history.on_wipe(id);
     }
 

@@ -25,7 +25,10 @@
 //! | Liveness, Stability, QuotaTruth | `quiescence` |
 //! | Progress, NoElection | `progress` |
 //! | TenantUsage | `tenants`, before the last sessions end and at the end |
-//! | Divergence | `turn`: no server halts because its log or its state differs from the leader's |
+//! | Divergence | `driver`: only a server with a flipped bit or a stray disk halts, and only for that reason |
+//! | AlarmTruth | `alarms`, at every turn and at the end; `driver`, at every check of a file |
+//! | Repair | `flips`, `bad_servers`: a wrong state is replaced in bounded time, and only if that can help |
+//! | StrayApart | `strays`, at every turn of a server with a stray disk |
 //! | Deterministic | `sim`: two runs of a seed are equal |
 //! | NoPanic | assertions in the servers, which end the run |
 //!
@@ -37,6 +40,7 @@
 //! check them.
 
 pub(crate) mod administration;
+pub(crate) mod alarms;
 pub(crate) mod history;
 pub(crate) mod lifetimes;
 pub(crate) mod order;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, deposed_leader, failure_summary, progress, resumption, takeover};
+use super::{THREADS, bad_servers, deposed_leader, failure_summary, progress, resumption, takeover};
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found.
@@ -105,6 +105,30 @@ const RESUMPTION_MUTATIONS: &[(&str, &str)] =
 const DEPOSED_LEADER_MUTATIONS: &[(&str, &str)] =
     &[("error-unconfirmed", "a leader returns an error without confirming that it still leads")];
 
+/// Errors that the runs with one bad server find.
+const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
+    ("amnesiac-outvotes", "a server gives up its data to a quorum that cannot elect a leader"),
+    ("copy-outvotes", "a copy of a disputed state counts as a second witness"),
+    ("difference-ignored", "a learner ignores that its digest is not the leader's"),
+    ("difference-polled-once", "a difference that a poll has not decided is never polled again"),
+    ("failing-majority-restarts", "servers restart although a majority fails its check"),
+    ("failures-add-up", "a sound reading does not clear an unsound one"),
+    ("foreign-keeps-standing", "the votes of a foreign server count"),
+    ("foreign-unnoticed", "a server takes the history of another founding for its own"),
+    ("futile-repair-repeated", "a repair that has not helped is repeated at once"),
+    ("good-repair-pauses", "a repair that has helped delays the next one"),
+    ("memory-never-checked", "a server reads its state only for snapshots and polls"),
+    ("minority-outvotes", "two servers outvote a third although they are no quorum"),
+    ("one-reading-confirms", "a server restarts after one unsound reading"),
+    ("only-voter-outvotes", "an observer gives up its data on the word of the only voter"),
+    ("poll-awaits-departed", "a poll waits for a learner that has left"),
+    ("repair-from-damaged-files", "a server drops its memory although no sound copy is known"),
+    ("stray-by-one-word", "one foreign server makes a server halt"),
+    ("stray-never-halts", "a server keeps running although a quorum is foreign"),
+    ("unsound-snapshot-counts", "a snapshot counts although its content does not have the digest"),
+    ("unsound-snapshot-ignored", "a discarded snapshot begins no poll"),
+];
+
 /// The failure of a seed, if it fails.
 fn failure(seed: u64) -> Option<String> {
     catch_unwind(AssertUnwindSafe(|| World::new(seed).run())).err().map(|panic| failure_summary(&*panic))
@@ -145,6 +169,7 @@ fn each_is_found() {
     let wrong = [
         find(MUTATIONS, failure),
         find(DEPOSED_LEADER_MUTATIONS, deposed_leader::failure),
+        find(BAD_SERVER_MUTATIONS, bad_servers::failure),
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),
         find(PROGRESS_MUTATIONS, progress::failure),

@@ -46,7 +46,7 @@ impl World {
     }
 
     /// Checks that a client which tries all servers gets a new write acknowledged within `ms`.
-    fn expect_write(&mut self, ms: u64) {
+    pub(crate) fn expect_write(&mut self, ms: u64) {
         self.clients_paused = true;
         (0..self.clients.len()).for_each(|index| self.disconnect_client(index));
         let before = self.checker.writes.acknowledged;
@@ -62,7 +62,7 @@ impl World {
         self.clients_paused = false;
     }
 
-    fn expect_no_election(&mut self, during: impl FnOnce(&mut World)) {
+    pub(crate) fn expect_no_election(&mut self, during: impl FnOnce(&mut World)) {
         let before = (self.count_of("leaders established"), self.leader());
         during(self);
         let after = (self.count_of("leaders established"), self.leader());

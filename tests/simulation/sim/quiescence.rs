@@ -13,13 +13,13 @@ use super::administrator::new_member;
 use super::driver::member_lines;
 use super::invariants::lifetimes::DIRECTORY;
 use super::invariants::shared_znodes::SharedZnodes;
-use super::invariants::tenants;
 use super::invariants::writes::data;
+use super::invariants::{alarms, tenants};
 use super::server::Id;
 use super::world::{Event, World};
 
 /// Time limit for each condition: several times the longest timeout of the protocol.
-const LIMIT_MS: u64 = 60_000;
+pub(crate) const LIMIT_MS: u64 = 60_000;
 
 /// Time limit for probe writes.
 const PROBES_MS: u64 = 5_000;
@@ -72,6 +72,7 @@ impl World {
         self.clients_paused = true;
         let resumed_us = self.servers.iter().map(|server| server.paused_until_us).max().unwrap_or_default();
         self.advance_by(resumed_us.saturating_sub(self.now_us));
+        self.await_repairs();
         self.wait_for("a common leader", LIMIT_MS, |world| {
             world.restart_needed_voters();
             world.has_converged()
@@ -281,7 +282,7 @@ impl World {
 
     /// A reconfiguration whose client has given up may still reach the leader after servers have stopped. If the new
     /// members have no quorum without these servers, an operator starts them again.
-    fn restart_needed_voters(&mut self) {
+    pub(crate) fn restart_needed_voters(&mut self) {
         for configs in self.checker.history.live_configs() {
             if configs.is_quorum(|server| !self.servers[Id::of(server).0].is_retired) {
                 continue;
@@ -309,7 +310,7 @@ impl World {
         self.servers[id.0].completeness == Completeness::Incomplete && self.swarm.administration.every_ms > 0
     }
 
-    fn wait_for(&mut self, expected: &str, ms: u64, done: impl FnMut(&mut World) -> bool) {
+    pub(crate) fn wait_for(&mut self, expected: &str, ms: u64, done: impl FnMut(&mut World) -> bool) {
         let is_done = self.advance_until(ms, done);
         let waiting: Vec<_> = self.clients.iter().map(|client| (client.connection, client.tags_in_flight())).collect();
         assert!(is_done, "Liveness: waited {ms} ms without faults for {expected}: {waiting:?} {:#?}", self.states());
@@ -388,6 +389,7 @@ impl World {
             assert_eq!((tree.applied(), tree.digest()), (last, replayed.digest()), "Digest: final state of {id}");
             assert!(tree.quotas().eq(replayed.quotas()), "QuotaTruth: {id} has wrong quotas or usage");
             tenants::check_usage(tree);
+            alarms::check_end(&self.servers, &process.replica.status());
             self.checker.sessions.check(tree);
             assert_eq!(tree.session_count(), 0, "Liveness: sessions without requests have not expired");
             assert!(!process.replica.has_ended_sessions(), "SessionTable: {id} keeps details of ended sessions");

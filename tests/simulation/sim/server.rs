@@ -11,7 +11,9 @@ use quorate_zab::ConnectionId;
 
 use super::api::Api;
 use super::confirmations::Confirmations;
+use super::flips::Flipped;
 use super::invariants::sessions::ReportedTouches;
+use super::strays::Stray;
 
 /// Index of a server in `World::servers`. Its [`ServerId`] is greater by one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -46,6 +48,13 @@ pub(crate) struct Server {
     pub(crate) completeness: Completeness,
     /// Durable data are damaged, and the server has not detected this yet.
     pub(crate) has_undetected_damage: bool,
+    pub(crate) was_damaged: bool,
+    pub(crate) flipped: Option<Flipped>,
+    pub(crate) was_flipped: bool,
+    /// See [`quorate_replica::Config::repairs`].
+    pub(crate) repairs: u32,
+    pub(crate) stray: Option<Stray>,
+    pub(crate) was_stray: bool,
     /// The server is not started again.
     pub(crate) is_retired: bool,
     /// The leader that the server follows, or the server itself if it leads. The default if there is no leader.

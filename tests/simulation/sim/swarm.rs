@@ -62,6 +62,14 @@ pub(crate) struct Swarm {
     pub(crate) has_operators: bool,
     /// The servers follow ZooKeeper. Their txns are then checked by `takeover`, not by the models of the clients.
     pub(crate) follows_zookeeper: bool,
+    /// The pause between two checks of a server's memory, and of its files.
+    pub(crate) check_pause_ms: u64,
+    /// Unless it is 0, servers have different hash seeds, and so choose different ids for a founding.
+    pub(crate) hash_salt: u64,
+    pub(crate) flip_every_ms: u64,
+    /// Bits flip before their values are hashed.
+    pub(crate) flips_in_digest: bool,
+    pub(crate) stray_every_ms: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -219,6 +227,11 @@ impl Swarm {
             has_tenants: false,
             has_operators: false,
             follows_zookeeper: false,
+            check_pause_ms: limits::CHECK_PAUSE_MS,
+            hash_salt: 0,
+            flip_every_ms: 0,
+            flips_in_digest: false,
+            stray_every_ms: 0,
         }
     }
 
@@ -276,6 +289,31 @@ impl Swarm {
         self.network.hole_every_ms = if rng.below(8) == 0 { 3_000 } else { 0 };
         self.work_us = optional(rng, &[10, 300]);
         self.write_budget_bytes = [None, None, Some(1), Some(4_096)][rng.below(4) as usize];
+        self
+    }
+
+    /// In some seeds, lets servers check themselves, bits flip, and stray disks turn up. Even a check changes the
+    /// course of a run, so the generator is one that chooses no regression seed.
+    pub(crate) fn with_bad_servers(mut self, seed: u64) -> Swarm {
+        let rng = &mut Rng::new(seed ^ 0x0101_43f1);
+        if rng.below(3) > 0 {
+            return Swarm { check_pause_ms: u32::MAX.into(), ..self };
+        }
+        (self.hash_salt, self.check_pause_ms) = (rng.next_u64(), pick(rng, &[100, 1_000, limits::CHECK_PAUSE_MS]));
+        self.flip_every_ms = pick(rng, &[0, 300, 300, 2_000]);
+        match rng.below(3) {
+            // A snapshot hands such a flip on, after which no server can tell. So these runs have no cause for one.
+            0 if !self.has_small_disks => {
+                (self.flips_in_digest, self.snapshot_records, self.disk.overcommitted) = (true, 100_000, 0);
+                (self.fill_every_ms, self.damage_every_ms, self.restores.every_ms) = (0, 0, 0);
+            }
+            // The members stay the same, so that the stray server knows a quorum of them.
+            1 if !self.has_small_disks => {
+                self.stray_every_ms = pick(rng, &[1_000, 3_000]);
+                (self.administration.newcomers, self.administration.transfers) = (0, 1_000_000);
+            }
+            _ => {}
+        }
         self
     }
 

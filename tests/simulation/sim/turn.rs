@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_replica::{AddressCheck, Control, Delivery, DiskOp, Input, Replica, SpareMemory};
+use quorate_replica::{AddressCheck, Control, Delivery, DiskOp, Effects, Input, Replica, SpareMemory};
 use quorate_runtime::inbox::Drained;
 use quorate_runtime::scheduler::{Cost, Host, Ticked};
 use quorate_types::{LocalOp, Now, Op, OutboxId, Request, Role, ServerId, Status, Tag, TenantName, TimelineId};
@@ -12,8 +12,8 @@ use quorate_zab::{ConnectionId, PeerOutput};
 use super::administrator::UNAVAILABLE_ADDRESS;
 use super::clients::{Client, Connection};
 use super::driver::member_lines;
-use super::invariants::Checker;
 use super::invariants::sessions::ReportedTouches;
+use super::invariants::{Checker, alarms};
 use super::network::Network;
 use super::server::{Id, Process, SnapshotSlot};
 use super::world::{Event, World};
@@ -222,14 +222,12 @@ impl World {
             _ => {}
         }
         self.hash_into_trace(status.applied.0 ^ status.digest as u64);
-        self.record_leader(id, &status);
-        self.checker.on_turn(id, &status, &effects.disk, self.now_us);
-        for op in &effects.disk {
-            let leads = status.leader == id.server_id();
-            self.checker.sessions.on_submit(id, op, leads, now.monotonic_ms);
-        }
         if let Some(halted) = effects.halted {
-            panic!("Divergence: {} halts with {halted:?}", id.server_id());
+            return self.on_halted(id, halted);
+        }
+        match &self.servers[id.0].stray {
+            Some(stray) => stray.check_turn(&status, &effects.disk),
+            None => self.check_turn(id, &status, &effects, now),
         }
         self.submit(id, &mut effects);
         for output in effects.peers.drain(..) {
@@ -243,6 +241,19 @@ impl World {
         }
     }
 
+    fn check_turn(&mut self, id: Id, status: &Status, effects: &Effects, now: Now) {
+        self.record_leader(id, status);
+        alarms::check_turn(&self.servers, id, status, &effects.snapshot);
+        if self.servers[id.0].flipped.is_none() {
+            self.checker.history.check_digest(status.applied, status.digest);
+        }
+        self.checker.on_turn(id, status, &effects.disk, self.now_us);
+        for op in &effects.disk {
+            let leads = status.leader == id.server_id();
+            self.checker.sessions.on_submit(id, op, leads, now.monotonic_ms);
+        }
+    }
+
     /// Passes replies and events to the clients. `readers` have something to read from earlier in the turn.
     fn deliver(&mut self, id: Id, readers: Vec<OutboxId>, has_ticked: bool, now: Now) {
         let server = &mut self.servers[id.0];
@@ -252,7 +263,8 @@ impl World {
         replica.effects_mut().clear();
         let Surroundings { readers, call_replies, .. } = host;
         let from = Connection { server: id, incarnation: server.incarnation, outbox: *calls };
-        for reply in call_replies {
+        for mut reply in call_replies {
+            server.flipped.iter().for_each(|flipped| flipped.excuse(&mut reply));
             self.anonymous_reader.receive(from, &reply, self.now_us, &mut self.checker);
         }
         if has_ticked {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use quorate_storage::sim::Rng;
 use quorate_storage::{Completeness, Salt, SimDisk, Storage};
-use quorate_types::{ClusterId, Now, OutboxId, ServerId, Zxid};
+use quorate_types::{ClusterId, Now, OutboxId, ServerId, Status, Zxid};
 use quorate_zab::{ConnectionId, Notification};
 
 use super::administrator::Administrator;
@@ -137,7 +137,7 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64) -> World {
-        World::with(seed, |swarm| swarm)
+        World::with(seed, |swarm| swarm.with_bad_servers(seed))
     }
 
     /// The world of a seed, with a changed configuration.
@@ -261,12 +261,17 @@ impl World {
         &mut self.servers[id.0]
     }
 
+    /// The servers that run as a part of this ensemble, which a stray one does not.
     pub(crate) fn running_ids(&self) -> Vec<Id> {
-        self.ids().into_iter().filter(|id| self.is_running(*id)).collect()
+        self.ids().into_iter().filter(|id| self.is_running(*id) && !self.is_stray(*id)).collect()
     }
 
     pub(crate) fn is_running(&self, id: Id) -> bool {
         self.servers[id.0].process.is_some()
+    }
+
+    pub(crate) fn status_of(&self, id: Id) -> Status {
+        self.servers[id.0].process.as_ref().expect("the server runs").replica.status()
     }
 
     pub(crate) fn now_of(&self, id: Id) -> Now {
@@ -427,6 +432,12 @@ fn make_server(id: Id, completeness: Completeness, swarm: &Swarm, rng: &mut Rng)
         sync_us: if id.0 < swarm.slow_servers { swarm.sync_us } else { 0 },
         completeness,
         has_undetected_damage: false,
+        was_damaged: false,
+        flipped: None,
+        was_flipped: false,
+        repairs: 0,
+        stray: None,
+        was_stray: false,
         is_retired: false,
         led_by: ServerId::default(),
     }

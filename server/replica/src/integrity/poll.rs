@@ -24,9 +24,11 @@ pub(super) struct Poll {
 }
 
 impl Poll {
-    pub(super) fn begin(cx: &mut Context) -> Poll {
+    /// Asks all members, and the `requester`, which may follow without being one.
+    pub(super) fn begin(requester: ServerId, cx: &mut Context) -> Poll {
         let zab = &cx.agreement.zab;
-        let able = zab.members().into_keys().filter(|server| zab.features_of(*server).contains(Features::POLLS));
+        let servers = zab.members().into_keys().chain([requester]);
+        let able = servers.filter(|server| zab.features_of(*server).contains(Features::POLLS));
         let learners: BTreeMap<_, _> = able.filter_map(|server| Some((server, zab.connection_with(server)?))).collect();
         // No learner is beyond this commit, and the question reaches it before any later commit does.
         let zxid = if learners.is_empty() { cx.tree.applied() } else { zab.commit() };
@@ -44,8 +46,9 @@ impl Poll {
     }
 
     pub(super) fn is_over(&self, cx: &Context) -> bool {
-        let mut asked = self.learners.keys().chain([&cx.config.server]);
-        asked.all(|server| self.readings.contains_key(server)) || cx.now_ms() >= self.ends_ms
+        let stays = |server: &&ServerId| cx.agreement.zab.connection_with(**server) == Some(self.learners[server]);
+        let mut awaited = self.learners.keys().filter(stays).chain([&cx.config.server]);
+        awaited.all(|server| self.readings.contains_key(server)) || cx.now_ms() >= self.ends_ms
     }
 
     pub(super) fn finish(self, cx: &mut Context) -> Readings {

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 
-use quorate_types::ServerId;
+use quorate_types::{ServerId, Zxid};
 use quorate_zab::Configs;
 
 /// The readings of the states at one zxid.
@@ -10,10 +10,17 @@ pub(crate) type Readings = BTreeMap<ServerId, Reading>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reading {
-    /// The content has the digest that the server has kept up with each txn, which is this one.
-    Sound(u128),
-    /// Something else than a txn has changed the content, or the digest.
+    /// The content has the digest that the server has kept up with each txn.
+    Sound { digest: u128, copied: Option<Copied> },
+    /// Something other than a txn has changed the content, or the digest.
     Unsound,
+}
+
+/// The last snapshot that a server has fetched since its start. It has any fault that its source had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Copied {
+    pub(crate) from: ServerId,
+    pub(crate) zxid: Zxid,
 }
 
 /// Whether so many servers fail their own check that the rest is no quorum. Bits do not flip on several machines at
@@ -23,11 +30,16 @@ pub(super) fn is_common_failure(readings: &Readings, configs: &Configs) -> bool 
     failures > 1 && !configs.is_quorum(|server| readings.get(&server) != Some(&Reading::Unsound))
 }
 
-/// The state on which a quorum agrees. One server is not enough, even if it is the only voter.
-pub(super) fn agreed(readings: &Readings, configs: &Configs) -> Option<Reading> {
-    readings.values().copied().find(|reading| {
-        *reading != Reading::Unsound
-            && readings.values().filter(|other| *other == reading).count() > 1
-            && configs.is_quorum(|server| readings.get(&server) == Some(reading))
+/// The digest on which a quorum of witnesses agrees. One server is not enough, even if it is the only voter. A server
+/// whose state began as a copy is a witness only if that copy `is_trusted`.
+pub(super) fn agreed(readings: &Readings, configs: &Configs, is_trusted: impl Fn(Copied) -> bool) -> Option<u128> {
+    let witnessed = |server: ServerId| match *readings.get(&server)? {
+        Reading::Sound { digest, copied } => copied.is_none_or(&is_trusted).then_some(digest),
+        Reading::Unsound => None,
+    };
+    let digests = || readings.keys().filter_map(|server| witnessed(*server));
+    digests().find(|digest| {
+        let is_shared = digests().filter(|other| other == digest).count() > 1;
+        is_shared && configs.is_quorum(|server| witnessed(server) == Some(*digest))
     })
 }

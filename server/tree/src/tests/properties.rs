@@ -446,7 +446,7 @@ proptest! {
                 ensemble.run_step(step);
             }
         }
-        prop_assert_eq!(encoder.zxid(), zxid);
+        prop_assert_eq!((encoder.zxid(), encoder.verified_digest()), (zxid, Some(digest)));
         encoder.close(&mut ensemble.leader);
         let mut restored = decoder.finish().unwrap();
         prop_assert_eq!((restored.digest(), restored.applied()), (digest, zxid));

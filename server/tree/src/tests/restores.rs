@@ -22,6 +22,7 @@ fn snapshot(tree: &mut Tree) -> Vec<u8> {
     while let Some(chunk) = encoder.next_chunk(tree, 4096) {
         bytes.extend_from_slice(&chunk);
     }
+    assert_eq!(encoder.verified_digest(), Some(tree.digest()));
     encoder.close(tree);
     bytes
 }

@@ -52,6 +52,7 @@ impl TestEnsemble {
 fn snapshot(tree: &mut Tree) -> bytes::Bytes {
     let mut encoder = SnapshotEncoder::new(tree);
     let bytes = core::iter::from_fn(|| encoder.next_chunk(tree, 4096)).flatten().collect();
+    assert_eq!(encoder.verified_digest(), Some(tree.digest()));
     encoder.close(tree);
     bytes
 }

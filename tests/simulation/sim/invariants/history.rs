@@ -156,7 +156,10 @@ impl EnsembleHistory {
                 assert!(is_committed, "ConfigSafety: {zxid:?} ends a change that is not committed");
                 self.final_configs.insert(version, Rc::clone(&after));
             }
-            FrameKind::Marker => assert_eq!(before, after, "ConfigSafety: the marker {zxid:?} changes the members"),
+            FrameKind::Marker => {
+                let expected = Configs::clone(&before).or_founding_id(after.founding_id());
+                assert_eq!(expected, *after, "ConfigSafety: the marker {zxid:?} changes the members or the founding");
+            }
             FrameKind::Txn => unreachable!("a txn changes no configuration"),
         }
         after
@@ -261,12 +264,6 @@ impl EnsembleHistory {
 
     /// Checks the status of a server after a turn.
     pub(crate) fn on_turn(&mut self, id: Id, status: &Status) {
-        let before = *self.digests.entry(status.applied).or_insert(status.digest);
-        assert_eq!(
-            before, status.digest,
-            "Digest: the state of {id:?} at {:?} differs from an earlier digest",
-            status.applied
-        );
         assert!(
             status.applied <= status.committed.min(status.logged) && status.durable <= status.logged,
             "AppliedBound: {id:?} has applied records that are not committed: {status:?}"
@@ -427,6 +424,11 @@ impl EnsembleHistory {
             }
         }
         flips
+    }
+
+    /// The digest of the state at `zxid`, if a sound server has had that state.
+    pub(crate) fn digest_at(&self, zxid: Zxid) -> Option<u128> {
+        self.digests.get(&zxid).copied()
     }
 
     /// Compares the digest of a state at `zxid` with an earlier digest.

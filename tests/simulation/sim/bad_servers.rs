@@ -1,0 +1,357 @@
+//! One bad server costs only that server: scripted runs with stray disks and flipped bits. Clients work all the time,
+//! and each run ends with all checks of `quiescence`.
+
+use std::panic::catch_unwind;
+
+use quorate_replica::DiskInput;
+use quorate_replica::limits::CHECK_PAUSE_MS;
+use quorate_simulation::report;
+use quorate_storage::Completeness;
+use quorate_tree::Flip;
+use quorate_types::{Acl, LocalOp, Op, Path, Precondition, WriteOp, Zxid};
+
+use super::deposed_leader::call;
+use super::quiescence::LIMIT_MS;
+use super::server::Id;
+use super::swarm::Swarm;
+use super::world::World;
+use super::{failure_summary, number_from_env};
+
+/// Each scenario gets its own seeds from 0 on, whose remainders choose its variant.
+const SCENARIOS: &[fn(u64) -> World] = &[
+    stray_in_each_order,
+    replaced_first_marker,
+    restore_without_a_member,
+    flip_in_memory,
+    flip_in_digest,
+    undecidable_difference,
+    copy_of_wrong_leader,
+    witness_without_vote,
+    failing_majority,
+    futile_repair,
+    flip_with_damaged_files,
+    unconfirmed_mismatch,
+];
+
+/// Seeds for each scenario, which cover all variants. `QUORATE_TEST_SCALE` multiplies them.
+const SEEDS: u64 = 12;
+
+/// A znode that no client uses.
+const KEY: &str = "/key";
+
+/// Time for a poll and a restart.
+const REPAIR_MS: u64 = 500;
+
+/// Time within which the next check has found a flip, and the server has repaired itself.
+const FOUND_MS: u64 = CHECK_PAUSE_MS + REPAIR_MS;
+
+const ELECTION_MS: u64 = 3_000;
+
+impl World {
+    /// A serving ensemble in which all servers have [`KEY`]. It writes snapshots only on request.
+    fn with_key(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
+        let mut world = World::serving(seed, voters, |swarm| {
+            (swarm.hash_salt, swarm.snapshot_records, swarm.clients.timeout_ms) = (!seed << 8, 100_000, 3_000);
+            change(swarm);
+        });
+        world.set(KEY, 10);
+        world.advance_by(100_000);
+        world
+    }
+
+    /// Three servers that an operator has declared new, and that have not started yet.
+    fn unfounded(seed: u64) -> World {
+        let mut world = World::with(seed, |swarm| {
+            let mut swarm = Swarm { voters: 3, has_tenants: false, sync_us: 0, ..swarm.without_faults() };
+            (swarm.hash_salt, swarm.clients.count, swarm.clients.think_us) = (!seed << 8, 3, 300_000);
+            swarm
+        });
+        world.ids().into_iter().for_each(|id| world.give_empty_disk(id, Completeness::Complete));
+        world
+    }
+
+    /// The leader for 0, and another server for each further number.
+    fn after_leader(&self, places: u64) -> Id {
+        Id((self.leader().expect("the ensemble has a leader").0 + places as usize) % self.servers.len())
+    }
+
+    /// Does not expect a reply, since a repair of the leader may come first.
+    fn set(&mut self, path: &str, bytes: usize) {
+        let (path, data) = (Path::new(path).unwrap(), Some(vec![b'v'; bytes].into()));
+        let set = WriteOp::SetData { path, data, precondition: Precondition::None, create: Some(Acl::OPEN.entries()) };
+        call(self, self.after_leader(0), set);
+    }
+
+    fn take_snapshot(&mut self, id: Id) -> bool {
+        matches!(call(self, id, Op::Local(LocalOp::Snapshot)), Some(Ok(_)))
+    }
+
+    /// Starts a server after the leader has dropped the log that it needs. It inherits a flip of the leader.
+    fn start_from_copy(&mut self, id: Id) {
+        for _ in 0..5 {
+            self.set("/filler", self.swarm.segment_bytes as usize / 2);
+            assert!(self.take_snapshot(self.after_leader(0)));
+        }
+        self.start(id);
+        self.server(id).flipped = self.servers[self.after_leader(0).0].flipped.clone();
+        self.wait_for("a copy of the leader's state", LIMIT_MS, |world| world.status_of(id).serving);
+        assert!(self.count_of("snapshots installed") > 0, "the server has caught up from the log");
+    }
+
+    fn flip_key(&mut self, id: Id, is_in_digest: bool) {
+        assert!(self.flip(id, Flip { path: KEY, bit: 0, is_in_digest }));
+    }
+
+    fn expect_repair(&mut self, id: Id, ms: u64) {
+        let is_repaired = self.advance_until(ms, |world| world.servers[id.0].flipped.is_none());
+        assert!(is_repaired, "Repair: {id:?} is still wrong after {ms} ms: {:#?}", self.states());
+        assert!(self.status_of(id).repairs > 0, "Repair: the status does not show it");
+    }
+
+    /// No server restarts during the next two checks, and writes succeed.
+    fn expect_no_repair(&mut self) {
+        let starts = |world: &World| world.servers.iter().map(|server| server.incarnation).sum::<u64>();
+        let before = starts(self);
+        self.advance_by(2 * FOUND_MS * 1000);
+        assert_eq!(starts(self), before, "Repair: a server restarts without a good reason");
+        self.expect_write(ELECTION_MS);
+    }
+
+    fn expect_reported_difference(&self) {
+        let is_reported = self.running_ids().into_iter().any(|id| self.status_of(id).differs_since.is_some());
+        assert!(is_reported, "AlarmTruth: no status shows that states differ");
+    }
+
+    fn expect_refusal_of(&mut self, stray: Id) {
+        self.expect_write(ELECTION_MS);
+        self.expect_no_election(|world| world.advance_by(ELECTION_MS * 1000));
+        assert!(self.count_of("strays halted") > 0, "StrayApart: the stray server does not halt: {:#?}", self.states());
+        let is_named = |id| self.status_of(id).foreign_members == [stray.server_id()];
+        assert!(self.running_ids().into_iter().any(is_named), "AlarmTruth: no status names the stray server");
+    }
+}
+
+/// Two servers found an ensemble anew while the third is off. Later all three start.
+fn stray_in_each_order(seed: u64) -> World {
+    let order = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]][seed as usize % 6].map(Id);
+    let was_single = seed / 6 % 2 == 1;
+    let stray = if was_single { Id(0) } else { Id(2) };
+    let mut world = World::unfounded(seed);
+    world.server(stray).is_retired = true;
+    world.advance_by(1_000_000);
+    world.expect_write(ELECTION_MS);
+    world.running_ids().into_iter().for_each(|id| world.crash(id));
+    world.give_stray_disk(stray, was_single);
+    world.server(stray).is_retired = false;
+    for id in order {
+        world.start(id);
+        let pause_us = world.rngs.faults.below(ELECTION_MS * 1000);
+        world.advance_by(pause_us);
+    }
+    world.expect_refusal_of(stray);
+    world
+}
+
+/// The first leader is cut off with its marker, and the next one chooses another id. That makes no server foreign.
+fn replaced_first_marker(seed: u64) -> World {
+    let mut world = World::unfounded(seed);
+    let first = (0..ELECTION_MS * 100).find_map(|_| {
+        world.advance_by(10);
+        world.running_ids().into_iter().find(|id| world.status_of(*id).logged > Zxid::ZERO)
+    });
+    world.isolate(first.expect("a leader has logged its marker"));
+    world.check_all_links();
+    world.expect_write(LIMIT_MS);
+    world.heal();
+    world.advance_by(ELECTION_MS * 1000);
+    world
+}
+
+/// A restore changes the timeline. The member that has missed it still belongs, and a stray one still does not.
+fn restore_without_a_member(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| {
+        (swarm.restores.every_ms, swarm.restores.foreign) = (500, [0, 1_000_000][seed as usize % 2]);
+    });
+    let absent = world.after_leader(1);
+    world.crash(absent);
+    let restored = world.checker.restores.counts().0;
+    world.wait_for("a restore", LIMIT_MS, |world| world.checker.restores.counts().0 > restored);
+    world.swarm.restores.every_ms = 0;
+    for id in world.running_ids() {
+        world.take_snapshot(id);
+        world.crash(id);
+        world.start(id);
+    }
+    world.start(absent);
+    world.wait_for("the return of a member", LIMIT_MS, World::has_converged);
+    world.crash(absent);
+    world.give_stray_disk(absent, false);
+    world.start(absent);
+    world.expect_refusal_of(absent);
+    world
+}
+
+/// At a leader, a follower or a single server. A write or a snapshot shows the flip at once, or else a check does.
+/// The second flip comes after the first repair has proved itself.
+fn flip_in_memory(seed: u64) -> World {
+    let (voters, place) = [(3, 0), (3, 1), (1, 0)][seed as usize % 3];
+    let mut world = World::with_key(seed, voters, |_| ());
+    let wrong = world.after_leader(place);
+    for _ in 0..2 {
+        world.flip_key(wrong, false);
+        let limit_ms = match seed / 3 % 3 {
+            0 => {
+                world.set(KEY, 20);
+                if voters > 1 { REPAIR_MS } else { FOUND_MS }
+            }
+            1 => {
+                assert!(!world.take_snapshot(wrong), "SnapshotTruth: a snapshot of a damaged state counts");
+                REPAIR_MS
+            }
+            _ => FOUND_MS,
+        };
+        world.expect_repair(wrong, limit_ms);
+        world.expect_write(ELECTION_MS);
+        world.advance_by(FOUND_MS * 1000);
+    }
+    world
+}
+
+/// The leader or a follower is outvoted, also by a server that has copied the state before the flip.
+fn flip_in_digest(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
+    let (wrong, copy) = (world.after_leader(seed % 2), world.after_leader(2));
+    if seed % 4 >= 2 {
+        world.crash(copy);
+        world.start_from_copy(copy);
+        world.advance_by(500_000);
+    }
+    world.flip_key(wrong, true);
+    world.set("/other", 1);
+    world.expect_repair(wrong, REPAIR_MS);
+    world.expect_write(ELECTION_MS);
+    world
+}
+
+/// Too few servers run to outvote the wrong one, until another returns: one of three, two of five, or the only voter.
+fn undecidable_difference(seed: u64) -> World {
+    let (voters, observers, place) = [(3, 0, 0), (3, 0, 1), (5, 0, 1), (1, 2, 1)][seed as usize % 4];
+    let mut world = World::with_key(seed, voters, |swarm| (swarm.observers, swarm.clients.count) = (observers, 5));
+    let (wrong, absent) = (world.after_leader(place), world.after_leader(2));
+    world.crash(absent);
+    if voters == 5 {
+        world.crash(world.after_leader(3));
+    }
+    world.flip_key(wrong, true);
+    world.expect_no_repair();
+    world.expect_reported_difference();
+    world.start(absent);
+    world.expect_repair(wrong, FOUND_MS + ELECTION_MS);
+    world
+}
+
+/// The third server returns, but has only the word of the wrong leader. The sound follower keeps its data.
+fn copy_of_wrong_leader(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
+    let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
+    world.crash(copy);
+    world.flip_key(wrong, true);
+    world.start_from_copy(copy);
+    world.expect_no_repair();
+    world.expect_reported_difference();
+    world.set(KEY, 20);
+    // No server may start from a snapshot with the flip any more.
+    world.advance_by(100_000);
+    assert!(world.take_snapshot(wrong) && world.take_snapshot(copy));
+    world
+}
+
+/// The third server has lost its disk. The wrong one has to keep its own until the third votes again.
+fn witness_without_vote(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.check_pause_ms = 100);
+    let (wrong, wiped) = (world.after_leader(seed % 2), world.after_leader(2));
+    world.crash(wiped);
+    world.give_empty_disk(wiped, Completeness::New);
+    world.flip_key(wrong, true);
+    world.start(wiped);
+    world.expect_repair(wrong, LIMIT_MS);
+    world.expect_write(ELECTION_MS);
+    world
+}
+
+/// Two or three servers fail their checks, as they would if the check were at fault.
+fn failing_majority(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    let failing: Vec<Id> = (0..3).filter(|place| *place != seed % 4).map(|place| world.after_leader(place)).collect();
+    failing.iter().for_each(|id| world.flip_key(*id, false));
+    world.expect_no_election(World::expect_no_repair);
+    assert!(failing.iter().all(|id| world.status_of(*id).is_unsound), "AlarmTruth: a failed check is not reported");
+    failing.into_iter().for_each(|id| world.crash(id));
+    world
+}
+
+/// The bit is wrong again right after the repair.
+fn futile_repair(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    let wrong = world.after_leader(seed % 2);
+    world.flip_key(wrong, false);
+    world.expect_repair(wrong, FOUND_MS);
+    world.flip_key(wrong, false);
+    world.expect_no_repair();
+    assert!(world.status_of(wrong).is_unsound, "AlarmTruth: a failed check is not reported");
+    world.crash(wrong);
+    world
+}
+
+/// A single server knows that a file is damaged, so its memory may be the only copy of its data.
+fn flip_with_damaged_files(seed: u64) -> World {
+    let (mut world, id) = (World::with_key(seed, 1, |_| ()), Id(0));
+    assert!(world.take_snapshot(id));
+    let server = world.server(id);
+    let snapshot = server.disk.paths().into_iter().find(|path| path.ends_with(".qsnap")).expect("it was just taken");
+    server.disk.tamper(&snapshot, |content| content[20] ^= 1);
+    server.was_damaged = true;
+    server.process.as_mut().expect("it runs").arrivals.disk.push_back(DiskInput::SnapshotUnreadable);
+    world.flip_key(id, false);
+    world.expect_no_repair();
+    assert!(world.status_of(id).is_unsound, "AlarmTruth: a failed check is not reported");
+    world.flip_key(id, false);
+    world.wait_for("a sound reading", FOUND_MS, |world| !world.status_of(id).is_unsound);
+    world.server(id).flipped = None;
+    world
+}
+
+/// Twice, a bit is wrong during one reading only. That is the reading for a poll, which another server has caused.
+fn unconfirmed_mismatch(seed: u64) -> World {
+    let mut world = World::with_key(seed, 5, |swarm| swarm.check_pause_ms = LIMIT_MS);
+    let [misread, slow] = [seed % 2, 2].map(|place| world.after_leader(place));
+    for wrong in [3, 4].map(|place| world.after_leader(place)) {
+        // The poll waits for this server, so the second reading cannot begin before the bit is right again.
+        world.server(slow).paused_until_us = world.now_us + 200_000;
+        world.flip_key(misread, false);
+        world.flip_key(wrong, false);
+        world.take_snapshot(wrong);
+        world.advance_by(100_000);
+        world.flip_key(misread, false);
+        world.server(misread).flipped = None;
+        world.expect_repair(wrong, REPAIR_MS);
+        world.advance_by(1_000_000);
+    }
+    world
+}
+
+/// The failure of a seed, if it fails.
+pub(super) fn failure(seed: u64) -> Option<String> {
+    let count = SCENARIOS.len() as u64;
+    let run = || SCENARIOS[(seed % count) as usize](seed / count).check_recovery();
+    catch_unwind(run).err().map(|panic| failure_summary(&*panic))
+}
+
+#[test]
+fn one_bad_server_costs_only_that_server() {
+    let all = 0..SEEDS * (SCENARIOS.len() * report::scale()) as u64;
+    let seeds = number_from_env("QUORATE_BAD_SERVER_SEED").map_or(all, |seed| seed..seed + 1);
+    let describe = |seed| Some(format!("QUORATE_BAD_SERVER_SEED={seed}: {}", failure(seed)?));
+    let failed: Vec<String> = seeds.filter_map(describe).collect();
+    assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
+}

@@ -1,0 +1,23 @@
+//! AlarmTruth: a server reports only damage that the simulator has done, and none once that is repaired.
+
+use quorate_replica::SnapshotOp;
+use quorate_types::Status;
+
+use crate::sim::server::{Id, Server};
+
+pub(crate) fn check_turn(servers: &[Server], id: Id, status: &Status, snapshot_ops: &[SnapshotOp]) {
+    let server = &servers[id.0];
+    let doubts_memory = status.is_unsound || snapshot_ops.iter().any(|op| matches!(op, SnapshotOp::Abandon));
+    assert!(!doubts_memory || server.flipped.is_some(), "AlarmTruth: {id:?} takes its sound memory for damaged");
+    let may_differ = || servers.iter().any(|server| server.was_flipped);
+    assert!(status.differs_since.is_none() || may_differ(), "AlarmTruth: {id:?} sees a difference of sound states");
+    for foreign in &status.foreign_members {
+        assert!(servers[Id::of(*foreign).0].was_stray, "AlarmTruth: {id:?} takes {foreign} for foreign");
+    }
+}
+
+pub(crate) fn check_end(servers: &[Server], status: &Status) {
+    let names_running = status.foreign_members.iter().any(|foreign| !servers[Id::of(*foreign).0].is_retired);
+    let has_alarm = status.is_unsound || status.differs_since.is_some() || names_running;
+    assert!(!has_alarm, "AlarmTruth: an alarm outlasts its cause: {status:?}");
+}

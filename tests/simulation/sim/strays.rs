@@ -1,0 +1,99 @@
+//! `Stray`: a server whose disk is left over from another founding under the same name. The disk comes from a simulated
+//! ensemble of its own.
+//!
+//! StrayApart: such a server keeps its history, and neither leads nor follows. The checks of the ensemble's history do
+//! not know it, so they fail if it counts in a quorum, or if another server takes a record from it.
+
+use quorate_replica::DiskOp;
+use quorate_storage::sim::Crash;
+use quorate_storage::{Completeness, SimDisk};
+use quorate_types::{Role, ServerId, Status, Zxid};
+
+use super::quiescence::LIMIT_MS;
+use super::server::Id;
+use super::world::{Event, World};
+
+/// Time after which a service manager starts a halted server again.
+const RESTART_US: u64 = 1_000_000;
+
+pub(crate) struct Stray {
+    /// The last durable record of its history.
+    last: Zxid,
+    /// It was an ensemble of one, so it leads itself until it hears of the others.
+    was_single: bool,
+}
+
+impl Stray {
+    pub(crate) fn check_turn(&self, status: &Status, disk: &[DiskOp]) {
+        let changes_history = |op: &DiskOp| match op {
+            DiskOp::Append { .. } => !self.was_single,
+            _ => matches!(op, DiskOp::Truncate { .. } | DiskOp::Install { .. }),
+        };
+        let is_kept = status.logged >= self.last && !disk.iter().any(changes_history);
+        assert!(is_kept, "StrayApart: a stray server changes its history: {status:?}");
+        let is_apart = status.leader == ServerId::default() || self.was_single && status.role == Role::Leading;
+        assert!(is_apart, "StrayApart: a stray server has a leader: {status:?}");
+    }
+}
+
+impl World {
+    pub(crate) fn is_stray(&self, id: Id) -> bool {
+        self.servers[id.0].stray.is_some()
+    }
+
+    /// A server without a history has no ensemble yet, and may join either. So all others need one.
+    pub(crate) fn swap_disk_if_allowed(&mut self, id: Id) {
+        let has_history = |other: Id| {
+            let disk = self.servers[other.0].disk.fork().crash(Crash::Power);
+            self.recover(other, disk).is_ok_and(|recovered| recovered.recovery.tree().applied() > Zxid::ZERO)
+        };
+        if self.may_lose_data(id) && self.ids().into_iter().all(has_history) {
+            self.count_fault(id, "stray disk");
+            self.crash_and_restart(id);
+            let was_single = id == Id(0) && self.rngs.faults.coin();
+            self.give_stray_disk(id, was_single);
+        }
+    }
+
+    /// Only the first server can have been single, because a disk names its server.
+    pub(crate) fn give_stray_disk(&mut self, id: Id, was_single: bool) {
+        let (disk, last) = self.leftover_disk(id, was_single);
+        self.count(if last > self.checker.history.last() { "stray disks ahead" } else { "stray disks behind" });
+        disk.set_faults(self.swarm.disk.clone());
+        let server = self.server(id);
+        (server.disk, server.completeness, server.has_undetected_damage) = (disk, Completeness::Incomplete, false);
+        (server.stray, server.was_stray, server.led_by) = (Some(Stray { last, was_single }), true, ServerId::default());
+        self.checker.history.on_wipe(id);
+    }
+
+    /// Runs another ensemble, through one epoch or many, and mostly until the server has dropped the start of its log.
+    fn leftover_disk(&mut self, id: Id, was_single: bool) -> (SimDisk, Zxid) {
+        let rng = &mut self.rngs.faults;
+        let (seed, has_many_epochs, keeps_start) = (rng.next_u64(), rng.coin(), rng.below(4) == 0);
+        let (voters, observers) = if was_single { (1, 0) } else { (self.swarm.voters, self.swarm.observers) };
+        let mut other = World::serving(seed, voters, |swarm| {
+            (swarm.observers, swarm.hash_salt, swarm.disk) = (observers, seed, self.swarm.faultless_disk());
+            (swarm.segment_bytes, swarm.snapshot_records) = (64 << 10, 20);
+            (swarm.clients.value_bytes, swarm.clients.kept_bytes) = (15_000, 5_000);
+            (swarm.clients.think_us, swarm.clients.first_client_interval) = (100_000, 1);
+            if has_many_epochs {
+                swarm.counter_soft_max = 7;
+            }
+        });
+        let oldest_segment =
+            |world: &World| world.servers[id.0].disk.paths().into_iter().find(|path| path.ends_with(".qlog"));
+        let first = oldest_segment(&other);
+        other.wait_for("a purge of the log", LIMIT_MS, |other| keeps_start || oldest_segment(other) != first);
+        (other.servers[id.0].disk.crash(Crash::Process), other.status_of(id).durable)
+    }
+
+    /// The server is started again and again, until an operator sets its data aside.
+    pub(crate) fn on_stray_halted(&mut self, id: Id) {
+        self.count("strays halted");
+        self.end_process(id, Crash::Process);
+        if self.faults_stopped || self.swarm.stray_every_ms > 0 && self.rngs.faults.below(4) == 0 {
+            self.give_empty_disk(id, Completeness::New);
+        }
+        self.schedule(RESTART_US, None, Event::Start(id));
+    }
+}
