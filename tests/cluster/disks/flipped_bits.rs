@@ -44,8 +44,10 @@ fn flip(server: &Server) -> Option<PathBuf> {
 }
 
 async fn wait_for_repair(server: &Server, segment: PathBuf) {
+    let count = async || server.rest().metric("quorate_damaged_files_total").await;
+    wait::until("the damage in the metric", async || count().await > 0).await;
     wait::until("the damaged segment to be purged", async || !segment.exists()).await;
-    assert_eq!(server.rest().metric("quorate_damaged_files_total").await, 1);
+    assert_eq!(count().await, 1);
 }
 
 async fn start_ensemble() -> Ensemble {
