@@ -13,6 +13,7 @@
 //! | `unary` | one operation per call, over gRPC and over REST |
 //! | `latency` | one client, one operation at a time, compared with the disk |
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
+//! | `checks` | what the checks of memory and files cost an idle server, and a reader |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
 //! | `crowds` | 50,000 subscribers on an observer, and their move to another |
@@ -47,6 +48,7 @@ mod certificate;
 mod channel;
 mod channel_comparison;
 mod chart;
+mod checks;
 mod churn;
 mod comparison;
 mod crowds;
@@ -99,6 +101,8 @@ enum Group {
     Million,
     /// A snapshot of ten million znodes. Needs 3 GiB of memory and 15 GiB of disk.
     Snapshot,
+    /// The checks of memory and files in an idle server. Takes seven minutes.
+    Checks,
     /// Many watches of one znode.
     Fanout,
     /// Watches that resume from a past zxid.
@@ -281,6 +285,9 @@ fn main() {
         }
         if is_selected(Group::Snapshot) {
             million::measure_large_snapshot(&plan, &mut table).await;
+        }
+        if is_selected(Group::Checks) {
+            checks::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Fanout) {
             watches::measure_fan_out(&plan, &mut table).await;

@@ -28,7 +28,7 @@ pub(crate) async fn load(server: &Server) -> f64 {
     load_many(server, ZNODES).await
 }
 
-async fn load_many(server: &Server, znodes: u64) -> f64 {
+pub(crate) async fn load_many(server: &Server, znodes: u64) -> f64 {
     let (began, deadline) = (Instant::now(), distant_deadline());
     let connections = join_all((0..CLIENTS).map(|_| server.grpc())).await;
     let znodes_each = znodes / CLIENTS;

@@ -1,6 +1,7 @@
 //! Ensembles of several servers: behaviour while some of them are killed, paused, or cut off from the others.
 
 mod clocks;
+mod damaged_memory;
 mod disk_faults;
 mod failover;
 mod figures;
@@ -18,6 +19,7 @@ mod slow_disks;
 mod slow_links;
 mod snapshots;
 mod storm;
+mod stray_disks;
 mod synchronization;
 mod wiped_disks;
 
@@ -25,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_client::{Client, Consistency, Error, MemberState};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, Wan, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, Wan, wait};
 
 /// Maximum time without writes after a failure on a LAN.
 pub(super) const RESUMPTION_MAX: Duration = Duration::from_secs(3);
@@ -44,6 +46,23 @@ fn options_on(wan: &Arc<Wan>) -> EnsembleOptions {
 /// A client of these servers, which prefers the first server.
 pub(super) fn client(ensemble: &Ensemble, servers: &[u8]) -> Client {
     ensemble.client(servers).request_timeout(WAIT_MAX).build()
+}
+
+fn client_of(server: &Server) -> Client {
+    Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build()
+}
+
+/// The problems of the ensemble according to this server, as JSON.
+async fn problems(server: &Server) -> String {
+    server.rest().get("/v1/cluster/servers").await.unwrap().json()["problems"].to_string()
+}
+
+async fn wait_for_problem(server: &Server, text: &str) {
+    let is_reported = async || {
+        let problems = problems(server).await;
+        problems.contains(text).then_some(()).ok_or(problems)
+    };
+    wait::until(&format!("the problem {text:?}"), is_reported).await;
 }
 
 /// Reads the text of a znode with linearizable consistency.

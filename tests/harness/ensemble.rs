@@ -181,10 +181,20 @@ impl Ensemble {
         self.get_mut(id).restart();
     }
 
-    /// Stops a server, and starts the program under test with its data.
+    /// Stops a server if it is running, and starts the program under test with its data.
     pub fn update(&mut self, id: u8) {
+        if self.is_alive(id) {
+            self.stop(id);
+        }
+        self.get_mut(id).use_program(None);
+        self.restart(id);
+    }
+
+    /// Stops a server, and starts the program with which the ensemble began.
+    pub fn roll_back(&mut self, id: u8) {
         self.stop(id);
-        self.get_mut(id).use_current_program();
+        let program = self.options.program.clone();
+        self.get_mut(id).use_program(program);
         self.restart(id);
     }
 

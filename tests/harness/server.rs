@@ -131,9 +131,9 @@ impl Server {
         self.addresses = addresses;
     }
 
-    /// Uses the program under test from the next start on.
-    pub fn use_current_program(&mut self) {
-        self.options.program = None;
+    /// Replaces [`ServerOptions::program`] from the next start on.
+    pub fn use_program(&mut self, program: Option<PathBuf>) {
+        self.options.program = program;
     }
 
     /// Whether the server uses the program under test.

@@ -17,6 +17,8 @@ use tokio::runtime::Handle;
 use super::rolling::{PAUSE, check, run_blocking};
 use super::{Counts, Storm};
 use crate::cluster::auth_files::AuthFiles;
+use crate::cluster::ensemble::restore::take_backup;
+use crate::cluster::ensemble::{client, purge_log, read};
 use crate::cluster::locks::{Caller, attempt, failure, one_call};
 use crate::cluster::startup::{Configuration, put, wait_for_response};
 
@@ -76,6 +78,37 @@ async fn strict_rolling_update_from_the_fifth_release_works_with_leaders_of_both
     let storm = updating_storm("rolling update from 8d3bf350", FIFTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_all_servers_go_back_to_the_fifth_release_and_are_updated_again() {
+    let storm = updating_storm("rolling return to 8d3bf350", FIFTH_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_twice).await;
+    check(&storm.run("all servers updated twice", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn member_that_missed_the_update_and_a_restore_joins() {
+    let program = Some(released_program(FIFTH_RELEASE).await);
+    for join in [Ensemble::update, Ensemble::restart] {
+        let mut ensemble = Ensemble::start_with(EnsembleOptions { program: program.clone(), ..Default::default() });
+        let writer = client(&ensemble, &[1, 2]);
+        writer.create("/key", "restored").await.unwrap();
+        let backup = take_backup(&writer).await;
+        writer.set("/key", "replaced").await.unwrap();
+        ensemble.wait_until_converged().await;
+        ensemble.stop(3);
+        (1..=2).for_each(|id| ensemble.update(id));
+        ensemble.wait_until_serving(&[1, 2]).await;
+        let writer = client(&ensemble, &[1, 2]);
+        writer.restore(futures_util::stream::iter(backup)).await.unwrap();
+        purge_log(&writer).await;
+        join(&mut ensemble, 3);
+        ensemble.wait_until_converged().await;
+        assert_eq!(read(&client(&ensemble, &[3]), "/key").await.unwrap(), "restored");
+    }
 }
 
 async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
@@ -250,6 +283,35 @@ fn update_all(ensemble: &mut Ensemble, runtime: &Handle, timeline: Option<Timeli
         *counts.entry("updated").or_default() += 1;
     }
     kill_leaders(ensemble, runtime, &mut counts);
+    counts
+}
+
+/// Updates all servers, takes them back, and updates them again. All have the id of the founding in their snapshots
+/// when they go back. Then server 1 loses the id in a snapshot of the release.
+fn update_all_twice(ensemble: &mut Ensemble, runtime: &Handle) -> Counts {
+    let all: Vec<u8> = ensemble.ids().collect();
+    let mut counts = Counts::new();
+    let mut roll = |change: fn(&mut Ensemble, u8), with_snapshots: &[u8]| {
+        for id in &all {
+            change(ensemble, *id);
+            runtime.block_on(ensemble.wait_until_serving(&all));
+            std::thread::sleep(PAUSE);
+        }
+        for id in with_snapshots {
+            // An id begins with a new epoch.
+            runtime.block_on(transfer_leadership(ensemble, *id));
+        }
+        for id in with_snapshots {
+            runtime.block_on(async { take_backup(&client(ensemble, &[*id])).await });
+        }
+        kill_leaders(ensemble, runtime, &mut counts);
+    };
+    roll(Ensemble::update, &all);
+    roll(Ensemble::roll_back, &[1]);
+    roll(Ensemble::update, &all);
+    for log in all.iter().map(|id| ensemble.server(*id).log()) {
+        assert!(!["damaged", "differs", "another founding"].iter().any(|word| log.contains(word)), "{log}");
+    }
     counts
 }
 
