@@ -287,7 +287,8 @@ async fn token_without_key_id_may_have_a_newer_key() {
     assert!(!fetched.fetch().await.has_failed);
     let dir = AuthDir::new(&format!("[issuer.test]\nkeys = \"{}\"\n", server.url("/keys")));
     let settings = AuthFile::read(&dir.path("auth.toml")).unwrap().issuers.remove(0);
-    let mut issuer = Issuer::load(settings, None, &FileStatus::default(), &mut FileList::default(), &[]).unwrap();
+    let mut issuer =
+        Issuer::load(settings, None, &FileStatus::default(), Faults::Refused, &mut FileList::default(), &[]).unwrap();
     issuer.keys = crate::tokens::issuer::Keys::Remote(Arc::clone(&fetched));
     let needs_fetch = |signer: &Signer, header: Value| {
         let token = signer.token(&header, &json!({}));
