@@ -52,6 +52,8 @@ impl World {
     fn with_key(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::serving(seed, voters, |swarm| {
             (swarm.hash_salt, swarm.snapshot_records, swarm.clients.timeout_ms) = (!seed << 8, 100_000, 3_000);
+            // With the shortest history, servers also lack memory, and put their readings off.
+            swarm.history_bytes = 20_000;
             change(swarm);
         });
         world.set(KEY, 10);
