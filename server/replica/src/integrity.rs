@@ -232,7 +232,8 @@ impl Integrity {
             }
             // This server's reading may have come too late for the poll.
             Some(Reading::Unsound) | None => {
-                let has_source = has_intact_files || reading::agreed(readings, configs, |_| true).is_some();
+                let is_sound = |server| matches!(readings.get(&server), Some(Reading::Sound { .. }));
+                let has_source = has_intact_files || configs.is_quorum(is_sound);
                 let can_help = has_source && !reading::is_common_failure(readings, configs);
                 (self.is_unsound() && can_help).then_some(Halted::Unsound)
             }

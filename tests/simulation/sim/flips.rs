@@ -118,7 +118,7 @@ impl World {
             world.restart_needed_voters();
             for id in world.ids() {
                 // An operator has to decide.
-                if world.is_wrong(id) && !world.can_find_out(id) {
+                if world.is_wrong(id) && !world.can_repair_itself(id) {
                     world.crash_and_restart(id);
                 }
             }
@@ -143,12 +143,14 @@ impl World {
         flipped.shows_in(tree) || !has_right_digest
     }
 
-    /// A flip that is in the digest needs a quorum of other servers, and at least two.
-    fn can_find_out(&self, id: Id) -> bool {
+    /// A flip in the digest needs a quorum of other servers, and at least two. Damaged files need a quorum, too.
+    fn can_repair_itself(&self, id: Id) -> bool {
         let is_witness = |server: ServerId| server != id.server_id() && !self.servers[Id::of(server).0].is_retired;
         let configs = self.checker.history.configs_of(id);
         let witnesses = configs.servers().into_keys().filter(|server| is_witness(*server)).count();
-        let needs_others = self.servers[id.0].flipped.as_ref().is_some_and(|flipped| flipped.is_in_digest);
-        !needs_others || witnesses > 1 && configs.is_quorum(is_witness)
+        match &self.servers[id.0].flipped {
+            Some(Flipped { is_in_digest: true, .. }) => witnesses > 1 && configs.is_quorum(is_witness),
+            _ => !self.servers[id.0].was_damaged || configs.is_quorum(is_witness),
+        }
     }
 }

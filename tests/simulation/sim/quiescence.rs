@@ -389,7 +389,7 @@ impl World {
             assert_eq!((tree.applied(), tree.digest()), (last, replayed.digest()), "Digest: final state of {id}");
             assert!(tree.quotas().eq(replayed.quotas()), "QuotaTruth: {id} has wrong quotas or usage");
             tenants::check_usage(tree);
-            alarms::check_end(&self.servers, &process.replica.status());
+            alarms::check_end(&self.servers, &process.replica.status(), self.swarm.network.is_like_tcp);
             self.checker.sessions.check(tree);
             assert_eq!(tree.session_count(), 0, "Liveness: sessions without requests have not expired");
             assert!(!process.replica.has_ended_sessions(), "SessionTable: {id} keeps details of ended sessions");

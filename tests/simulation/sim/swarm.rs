@@ -293,7 +293,7 @@ impl Swarm {
     }
 
     /// In some seeds, lets servers check themselves, bits flip, and stray disks turn up. Even a check changes the
-    /// course of a run, so the generator is one that chooses no regression seed.
+    /// course of a run, so the generator is one that chooses no regression seed of another fault.
     pub(crate) fn with_bad_servers(mut self, seed: u64) -> Swarm {
         let rng = &mut Rng::new(seed ^ 0x0101_43f1);
         if rng.below(3) > 0 {

@@ -16,8 +16,9 @@ pub(crate) fn check_turn(servers: &[Server], id: Id, status: &Status, snapshot_o
     }
 }
 
-pub(crate) fn check_end(servers: &[Server], status: &Status) {
+/// Unless links keep their order, the last notification from a server may be one of its time as a stray.
+pub(crate) fn check_end(servers: &[Server], status: &Status, links_keep_order: bool) {
     let names_running = status.foreign_members.iter().any(|foreign| !servers[Id::of(*foreign).0].is_retired);
-    let has_alarm = status.is_unsound || status.differs_since.is_some() || names_running;
+    let has_alarm = status.is_unsound || status.differs_since.is_some() || names_running && links_keep_order;
     assert!(!has_alarm, "AlarmTruth: an alarm outlasts its cause: {status:?}");
 }
