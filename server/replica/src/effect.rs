@@ -171,6 +171,8 @@ pub enum SnapshotOp {
         /// Verify this whole snapshot instead, because a read has failed.
         suspect: Option<Zxid>,
     },
+    /// Verify at once all files that a start needs. Answered by [`crate::DiskInput::CouldStart`] if they are intact.
+    CheckStart,
     /// Load the next part of the state in the snapshot from a leader. Answered by
     /// [`crate::DiskInput::SnapshotLoading`] or [`crate::DiskInput::SnapshotLoaded`]. If the snapshot cannot be loaded,
     /// the process has to end, because the replica has no state.

@@ -117,6 +117,8 @@ pub enum DiskInput {
     SnapshotUnreadable,
     /// Answers [`crate::SnapshotOp::Check`].
     Checked(Checked),
+    /// Answers [`crate::SnapshotOp::CheckStart`].
+    CouldStart,
     /// Answers [`crate::SnapshotOp::Load`] if more parts follow.
     SnapshotLoading,
     /// Answers the last [`crate::SnapshotOp::Load`].

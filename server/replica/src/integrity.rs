@@ -15,16 +15,19 @@
 mod expected_digests;
 mod poll;
 pub(crate) mod reading;
+mod reload;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 
 use quorate_tree::SnapshotEncoder;
 use quorate_types::{Features, ServerId, Zxid};
-use quorate_zab::Digest;
+use quorate_zab::{Configs, Digest};
 
 use self::expected_digests::ExpectedDigests;
 use self::poll::Poll;
 use self::reading::{Copied, Reading, Readings};
+use self::reload::Reload;
 use crate::agreement::Serving;
 use crate::config::Config;
 use crate::context::Context;
@@ -46,6 +49,10 @@ pub(crate) struct Integrity {
     /// The last state whose digest was the leader's.
     matched: Zxid,
     copied: Option<Copied>,
+    /// The members whose last reading was sound and not this server's, until a quorum confirms this server's state. A
+    /// member that leaves may still be right.
+    dissenters: BTreeSet<ServerId>,
+    reload: Reload,
     /// Unsound readings since the last sound one.
     failures: u32,
     check: Option<Check>,
@@ -80,6 +87,11 @@ impl Integrity {
 
     pub(crate) fn differs_since(&self) -> Option<Zxid> {
         self.differs_since
+    }
+
+    /// Whether the state may be wrong although it is sound. A snapshot would carry that to the files and to learners.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.poll.is_some() || self.differs_since.is_some() || !self.dissenters.is_empty()
     }
 
     pub(crate) fn has_work(&self) -> bool {
@@ -125,7 +137,7 @@ impl Integrity {
 
     /// The view of a reading in progress has ended with the state.
     pub(crate) fn on_state_replaced(&mut self) {
-        (self.check, self.failures, self.polled, self.poll) = Default::default();
+        (self.check, self.failures, self.reload, self.polled, self.poll) = Default::default();
     }
 
     // ---- Readings --------------------------------------------------------------------------------------------------
@@ -168,14 +180,14 @@ impl Integrity {
 
     fn on_own_reading(&mut self, zxid: Zxid, reading: Reading, is_polled: bool, cx: &mut Context) {
         match reading {
-            Reading::Sound { .. } => self.failures = 0,
+            Reading::Sound { .. } => (self.failures, self.reload) = Default::default(),
             Reading::Unsound => self.failures += 1,
         }
         if self.failures == 0 && self.differs_since.is_none() && cx.agreement.serving() != Serving::No {
             self.next_repair_ms = 0;
         }
         if !is_polled {
-            if self.failures > 0 || self.differs_since.is_some() {
+            if self.failures > 0 || self.is_disputed() || self.copied.is_some() {
                 self.request_poll(cx);
             }
         } else if self.poll.is_some() {
@@ -219,28 +231,54 @@ impl Integrity {
         Some(self.poll.take_if(|poll| poll.is_over(cx))?.finish(cx))
     }
 
-    /// Decides by the table above. A server with damaged files can be repaired only if a quorum has a sound state.
-    pub(crate) fn judge(&mut self, readings: &Readings, has_intact_files: bool, cx: &mut Context) {
-        let Some(configs) = cx.agreement.zab.history().configs() else { return };
-        let repair = match readings.get(&cx.config.server) {
-            Some(_) if self.failures > 0 && !self.is_unsound() => return self.request_poll(cx),
-            Some(Reading::Sound { digest, .. }) => {
-                // A copy of a state that may have differed already only repeats the word of its source.
-                let is_trusted = |copied: Copied| copied.from == cx.config.server || copied.zxid <= self.matched;
-                let agreed = reading::agreed(readings, configs, is_trusted);
-                agreed.filter(|agreed| agreed != digest).map(|_| Halted::Outvoted)
-            }
+    /// Decides by the table above.
+    pub(crate) fn judge(&mut self, readings: &Readings, cx: &mut Context) {
+        let Some(configs) = cx.agreement.zab.history().configs().cloned() else { return };
+        match readings.get(&cx.config.server) {
+            Some(_) if self.failures > 0 && !self.is_unsound() => self.request_poll(cx),
+            Some(Reading::Sound { digest, .. }) => self.judge_sound(*digest, readings, &configs, cx),
             // This server's reading may have come too late for the poll.
-            Some(Reading::Unsound) | None => {
-                let is_sound = |server| matches!(readings.get(&server), Some(Reading::Sound { .. }));
-                let has_source = has_intact_files || configs.is_quorum(is_sound);
-                let can_help = has_source && !reading::is_common_failure(readings, configs);
-                (self.is_unsound() && can_help).then_some(Halted::Unsound)
-            }
-        };
-        if cx.now_ms() >= self.next_repair_ms {
-            cx.effects.halted = cx.effects.halted.or(repair);
+            Some(Reading::Unsound) | None if self.is_unsound() => self.judge_unsound(readings, &configs, cx),
+            Some(Reading::Unsound) | None => {}
         }
+    }
+
+    fn judge_sound(&mut self, digest: u128, readings: &Readings, configs: &Configs, cx: &mut Context) {
+        self.copied.take_if(|copied| reading::is_confirmed(*copied, digest, readings, configs));
+        let dissents = |server: &ServerId| match readings.get(server) {
+            Some(Reading::Sound { digest: other, .. }) => *other != digest,
+            Some(Reading::Unsound) | None => self.dissenters.contains(server),
+        };
+        self.dissenters = configs.servers().into_keys().filter(dissents).collect();
+        // A copy of a state that may have differed already only repeats the word of its source.
+        let is_trusted = |copied: Copied| copied.from == cx.config.server || copied.zxid <= self.matched;
+        match reading::agreed(readings, configs, is_trusted) {
+            Some(agreed) if agreed == digest => self.dissenters.clear(),
+            Some(_) if self.may_repair(cx) => _ = cx.effects.halted.get_or_insert(Halted::Outvoted),
+            Some(_) | None => {}
+        }
+    }
+
+    fn judge_unsound(&mut self, readings: &Readings, configs: &Configs, cx: &mut Context) {
+        self.reload.on_poll(readings, configs, cx);
+        if let Some(turn_ms) = self.reload.turn_ms.filter(|turn_ms| *turn_ms > cx.now_ms()) {
+            self.next_check_ms = self.next_check_ms.min(turn_ms);
+        } else if reading::has_sound_quorum(readings, configs) {
+            self.on_sound_source(cx);
+        } else if self.may_repair(cx) {
+            self.reload.check_files(cx);
+        }
+    }
+
+    /// A quorum or this server's files have the state, so an unsound memory is not its best copy.
+    pub(crate) fn on_sound_source(&self, cx: &mut Context) {
+        if self.is_unsound() && self.may_repair(cx) {
+            cx.effects.halted.get_or_insert(Halted::Unsound);
+        }
+    }
+
+    fn may_repair(&self, cx: &Context) -> bool {
+        cx.now_ms() >= self.next_repair_ms && self.reload.is_allowed(cx.now_ms())
     }
 }
 

@@ -370,7 +370,7 @@ impl Replica {
             ToLearner::Moved { session, outbox } => self.sessions.revoke_here(session, outbox, &mut self.cx),
             ToLearner::Poll(_) if self.installation.is_some() => {}
             ToLearner::Poll(zxid) => self.integrity.on_polled(zxid, &mut self.cx),
-            ToLearner::Readings(readings) => self.integrity.judge(&readings, self.snapshots.is_intact(), &mut self.cx),
+            ToLearner::Readings(readings) => self.integrity.judge(&readings, &mut self.cx),
             ToLearner::CheckAddress { number, address } => {
                 let server = self.cx.config.server;
                 self.cx.effects.addresses.push(AddressCheck { number, server, address });

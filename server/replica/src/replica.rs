@@ -183,6 +183,7 @@ impl Replica {
             replica.settle();
             replica.cx.pipeline.turn += 1;
             if replica.cx.effects.halted.is_none() && replica.installation.is_none() {
+                replica.snapshots.hold_if(replica.integrity.is_disputed(), &replica.disk_space, &mut replica.cx);
                 replica.snapshots.begin_if_due(&replica.in_flight, &replica.disk_space, &mut replica.cx);
                 replica.check_integrity();
             }
@@ -227,7 +228,7 @@ impl Replica {
         }
         self.integrity.work(self.memory.spare.share_bytes, &mut self.cx);
         if let Some(readings) = self.integrity.finish_poll(&mut self.cx) {
-            self.integrity.judge(&readings, self.snapshots.is_intact(), &mut self.cx);
+            self.integrity.judge(&readings, &mut self.cx);
         }
     }
 
@@ -362,6 +363,7 @@ impl Replica {
             DiskInput::LogDamaged { token, is_new } => self.snapshots.on_log_damaged(token, is_new, &self.cx),
             DiskInput::SnapshotUnreadable => self.snapshots.on_unreadable(None, &mut self.cx),
             DiskInput::Checked(checked) => self.snapshots.on_checked(checked, &mut self.cx),
+            DiskInput::CouldStart => self.integrity.on_sound_source(&mut self.cx),
             DiskInput::SnapshotLoading => self.on_loaded(None),
             DiskInput::SnapshotLoaded(LoadedState(tree)) => self.on_loaded(Some(tree)),
         }

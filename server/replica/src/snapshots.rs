@@ -51,6 +51,8 @@ pub(crate) struct Snapshots {
     repair: Repair,
     /// See [`Snapshots::take_unsound`].
     was_unsound: bool,
+    /// See [`Snapshots::hold_if`].
+    is_held: bool,
 }
 
 #[derive(Debug)]
@@ -96,17 +98,13 @@ impl Snapshots {
             reserved_bytes: 0,
             repair: Repair::default(),
             was_unsound: false,
+            is_held: false,
         }
     }
 
     /// The zxid of the newest verified snapshot.
     pub(crate) fn newest(&self) -> Zxid {
         self.newest
-    }
-
-    /// Whether no file is known to be damaged.
-    pub(crate) fn is_intact(&self) -> bool {
-        self.repair.is_intact()
     }
 
     /// Whether, since the last call, a snapshot was abandoned because its content did not have the digest of the state.
@@ -159,6 +157,13 @@ impl Snapshots {
         None
     }
 
+    /// While the state is disputed, a snapshot begins or finishes only if a client or the disk needs it.
+    pub(crate) fn hold_if(&mut self, is_disputed: bool, disk_space: &DiskSpace, cx: &mut Context) {
+        let is_routine = self.waiters.is_empty() && disk_space.level() == SpaceLevel::Ample;
+        self.is_held = is_disputed && is_routine && self.repair.due(cx).is_none();
+        self.finish_if_logged(cx);
+    }
+
     /// Begins a snapshot if one is due and possible.
     pub(crate) fn begin_if_due(&mut self, in_flight: &InFlightWrites, disk_space: &DiskSpace, cx: &mut Context) {
         let records = in_flight.submitted_records - self.records_before;
@@ -174,7 +179,8 @@ impl Snapshots {
         let fits = level < SpaceLevel::Low || self.reserved_bytes >= state_bytes(&cx.tree);
         let damage = self.repair.due(cx);
         let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || !self.waiters.is_empty();
-        if !is_due || !matches!(self.state, State::Idle) || cx.tree.applied() == self.newest && damage.is_none() {
+        let may_begin = matches!(self.state, State::Idle) && !self.is_held;
+        if !is_due || !may_begin || cx.tree.applied() == self.newest && damage.is_none() {
             return;
         }
         if cx.tree.restoring().is_some() {
@@ -216,6 +222,7 @@ impl Snapshots {
     pub(crate) fn finish_if_logged(&mut self, cx: &mut Context) {
         if let State::AwaitingLog { zxid, digest, znodes } = self.state
             && zxid <= cx.agreement.zab.durable()
+            && !self.is_held
         {
             cx.effects.snapshot.push(SnapshotOp::Finish { digest, znodes });
             self.state = State::Verifying;

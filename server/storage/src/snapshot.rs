@@ -265,6 +265,15 @@ impl<D: Disk> Snapshots<D> {
         self.condemned.insert(zxid)
     }
 
+    /// [Condemns](Snapshots::condemn) the files in [`Snapshots::damaged`].
+    pub fn condemn_damaged(&mut self) {
+        for damage in &self.damaged {
+            if let Some(Name::Snapshot(zxid)) = damage.file.rsplit('/').next().map(Name::parse) {
+                self.condemned.insert(zxid);
+            }
+        }
+    }
+
     /// Begins to write a snapshot of this server's own state.
     ///
     /// # Errors

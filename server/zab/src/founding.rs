@@ -12,12 +12,13 @@ use quorate_types::{Features, FoundingId, Role, ServerId, Zxid};
 
 use crate::leading::Leader;
 use crate::local::Local;
-use crate::message::Notification;
+use crate::message::{Notification, VotingStatus};
+use crate::quorum::Configs;
 
 impl Local {
-    /// The id that this server announces.
+    /// The id that this server announces. An amnesiac server may be replaying a marker whose id was superseded.
     pub(crate) fn founding_id(&self) -> Option<FoundingId> {
-        self.history.delivered_configs()?.founding_id()
+        self.history.delivered_configs()?.founding_id().filter(|_| self.voting_status == VotingStatus::Voter)
     }
 
     pub(crate) fn is_foreign(&self, announced: Option<FoundingId>) -> bool {
@@ -34,8 +35,13 @@ impl Local {
     }
 
     /// Whether a quorum has this foreign id. Of two foreign servers alone, either could be the stray one.
+    /// A server that is a quorum by itself goes by the members in its settings.
     pub(crate) fn is_stray_among(&self, foreign: Option<FoundingId>) -> bool {
-        self.configs.is_quorum(|server| self.links.is_up(server) && self.links.founding_id(server) == foreign)
+        let has_id = |server| self.links.is_up(server) && self.links.founding_id(server) == foreign;
+        match self.configs.is_quorum(|server| server == self.me()) {
+            true => Configs::of(self.config.founding.clone()).is_quorum(has_id),
+            false => self.configs.is_quorum(has_id),
+        }
     }
 
     /// What the notification of a foreign server means here: like a server that has lost its disk, the sender neither

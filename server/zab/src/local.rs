@@ -102,6 +102,12 @@ impl Local {
         self.voting_status == VotingStatus::Voter
     }
 
+    /// The digest for a learner. One that knows no polls gets none: it would discard its data on this server's word.
+    pub(crate) fn digest_for(&self, learner: ServerId) -> Digest {
+        let knows_polls = self.links.features(learner).is_some_and(|known| known.contains(Features::POLLS));
+        if knows_polls { self.digest } else { Digest::default() }
+    }
+
     /// Whether this server has never promised or logged anything. `false` if its disk is known to have lost data.
     pub(crate) fn is_blank(&self) -> bool {
         let is_trusted = self.voting_status == VotingStatus::Voter || self.may_bootstrap;

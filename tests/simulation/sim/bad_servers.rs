@@ -3,7 +3,6 @@
 
 use std::panic::catch_unwind;
 
-use quorate_replica::DiskInput;
 use quorate_replica::limits::CHECK_PAUSE_MS;
 use quorate_simulation::report;
 use quorate_storage::Completeness;
@@ -26,8 +25,11 @@ const SCENARIOS: &[fn(u64) -> World] = &[
     flip_in_digest,
     undecidable_difference,
     copy_of_wrong_leader,
+    copy_during_dispute,
+    confirmed_copy,
     witness_without_vote,
     failing_majority,
+    failures_without_leader,
     futile_repair,
     flip_with_damaged_files,
     unconfirmed_mismatch,
@@ -102,6 +104,10 @@ impl World {
 
     fn flip_key(&mut self, id: Id, is_in_digest: bool) {
         assert!(self.flip(id, Flip { path: KEY, bit: 0, is_in_digest }));
+    }
+
+    fn wrong_count(&self) -> usize {
+        self.servers.iter().filter(|server| server.flipped.is_some()).count()
     }
 
     fn expect_repair(&mut self, id: Id, ms: u64) {
@@ -268,6 +274,36 @@ fn copy_of_wrong_leader(seed: u64) -> World {
     world
 }
 
+/// The wrong leader logs enough for many snapshots. The third server still gets a sound state, and outvotes it.
+fn copy_during_dispute(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| (swarm.window.cache_bytes, swarm.snapshot_records) = (0, 30));
+    let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
+    world.crash(copy);
+    // No snapshot is due before the follower has noticed the flip.
+    assert!(world.take_snapshot(wrong));
+    world.flip_key(wrong, true);
+    for _ in 0..150 {
+        world.set("/filler", world.swarm.segment_bytes as usize / 40);
+    }
+    world.start(copy);
+    world.expect_repair(wrong, FOUND_MS + ELECTION_MS);
+    world
+}
+
+/// A follower is wrong from its start on, so it cannot tell that the third server's copy is older than the difference.
+fn confirmed_copy(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
+    let (wrong, copy) = (world.after_leader(1), world.after_leader(2));
+    world.crash(copy);
+    world.start_from_copy(copy);
+    world.advance_by(FOUND_MS * 1000);
+    world.crash(wrong);
+    world.start(wrong);
+    world.flip_key(wrong, true);
+    world.expect_repair(wrong, FOUND_MS + ELECTION_MS);
+    world
+}
+
 /// The third server has lost its disk. The wrong one has to keep its own until the third votes again.
 fn witness_without_vote(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.check_pause_ms = 100);
@@ -288,7 +324,28 @@ fn failing_majority(seed: u64) -> World {
     failing.iter().for_each(|id| world.flip_key(*id, false));
     world.expect_no_election(World::expect_no_repair);
     assert!(failing.iter().all(|id| world.status_of(*id).is_unsound), "AlarmTruth: a failed check is not reported");
+    // Polls that reach no other server refute nothing.
+    failing.iter().for_each(|id| world.isolate(*id));
+    world.advance_by(6 * FOUND_MS * 1000);
+    assert_eq!(world.wrong_count(), failing.len(), "Repair: a common failure is forgotten");
+    world.heal();
     failing.into_iter().for_each(|id| world.crash(id));
+    world
+}
+
+/// All servers fail their checks while each can poll only itself. They repair themselves in turn.
+fn failures_without_leader(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    for id in world.ids() {
+        world.isolate(id);
+        world.flip_key(id, false);
+    }
+    for left in [2, 1, 0] {
+        world.wait_for("the next repair", LIMIT_MS, |world| world.wrong_count() <= left);
+        world.advance_by(ELECTION_MS * 1000);
+        assert_eq!(world.wrong_count(), left, "Repair: servers restart together");
+    }
+    world.heal();
     world
 }
 
@@ -305,21 +362,31 @@ fn futile_repair(seed: u64) -> World {
     world
 }
 
-/// A single server knows that a file is damaged, so its memory may be the only copy of its data.
+/// A single server has not noticed yet that a record is damaged. Unless a snapshot covers that record, the memory is
+/// its only copy.
 fn flip_with_damaged_files(seed: u64) -> World {
     let (mut world, id) = (World::with_key(seed, 1, |_| ()), Id(0));
-    assert!(world.take_snapshot(id));
+    let is_covered = seed % 2 == 1 && world.take_snapshot(id);
     let server = world.server(id);
-    let snapshot = server.disk.paths().into_iter().find(|path| path.ends_with(".qsnap")).expect("it was just taken");
-    server.disk.tamper(&snapshot, |content| content[20] ^= 1);
+    for segment in server.disk.paths().into_iter().filter(|path| path.ends_with(".qlog")) {
+        server.disk.tamper(&segment, |content| {
+            if let Some(at) = content.windows(KEY.len()).position(|bytes| bytes == KEY.as_bytes()) {
+                content[at] ^= 1;
+            }
+        });
+    }
     server.was_damaged = true;
-    server.process.as_mut().expect("it runs").arrivals.disk.push_back(DiskInput::SnapshotUnreadable);
     world.flip_key(id, false);
+    if is_covered {
+        world.expect_repair(id, FOUND_MS);
+        return world;
+    }
     world.expect_no_repair();
     assert!(world.status_of(id).is_unsound, "AlarmTruth: a failed check is not reported");
     world.flip_key(id, false);
     world.wait_for("a sound reading", FOUND_MS, |world| !world.status_of(id).is_unsound);
     world.server(id).flipped = None;
+    assert!(world.take_snapshot(id));
     world
 }
 

@@ -165,9 +165,14 @@ impl Ensemble {
         self.details.connection_failures.iter().filter(is_mistake).map(describe).collect()
     }
 
-    /// Two servers call each other foreign, so only the word of one that has a quorum counts.
+    /// Two servers call each other foreign, so only the word of one that serves together with others counts.
     fn is_stray(&self, id: u32) -> bool {
-        self.figures().any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
+        let with_state = |state| self.status.members.iter().filter(move |member| member.state == state);
+        let has_learners = with_state(MemberState::Following).chain(with_state(MemberState::Observing)).count() > 0;
+        let leads_others = |id| has_learners && with_state(MemberState::Leading).any(|leader| leader.server_id == id);
+        self.figures()
+            .filter(|(witness, figures)| figures.role() != proto::Role::Leading || leads_others(*witness))
+            .any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
     }
 
     fn of_foundings(&self) -> Vec<ClusterProblem> {
@@ -441,6 +446,13 @@ mod tests {
         }
         check(|all| estrange(all, true), Warning, Some(3), "server 3 has data from another founding");
         check(|all| estrange(all, false), Critical, None, "servers 2 and 3 have data from different foundings");
+        fn lead(all: &mut proto::ListServersResponse, seen_as: proto::Role) {
+            estrange(all, true);
+            figures(all, 2).set_role(proto::Role::Leading);
+            all.status.as_mut().unwrap().members[1].set_role(seen_as);
+        }
+        check(|all| lead(all, proto::Role::Leading), Warning, Some(3), "server 3 has data from another founding");
+        assert!(judge(|all| lead(all, proto::Role::Looking))[0].2.contains("from different foundings"));
         check(|all| all.reconfiguring = true, Warning, None, "not complete");
         check(|all| absent(all, AbsenceReason::NoAnswer), Warning, Some(3), "has not reported");
         check(

@@ -16,11 +16,26 @@ pub(crate) enum Reading {
     Unsound,
 }
 
-/// The last snapshot that a server has fetched since its start. It has any fault that its source had.
+/// The last snapshot that a server has fetched, until it [is confirmed](is_confirmed). It has any fault of its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Copied {
     pub(crate) from: ServerId,
     pub(crate) zxid: Zxid,
+}
+
+pub(super) fn has_sound_quorum(readings: &Readings, configs: &Configs) -> bool {
+    configs.is_quorum(|server| matches!(readings.get(&server), Some(Reading::Sound { .. })))
+}
+
+/// Whether a copy with this digest has more than the word of its source: another server has reached the same state by
+/// itself, or no voter is left that could object.
+pub(super) fn is_confirmed(copied: Copied, digest: u128, readings: &Readings, configs: &Configs) -> bool {
+    let independent = Reading::Sound { digest, copied: None };
+    let is_equal = |reading: &Reading| matches!(reading, Reading::Sound { digest: other, .. } if *other == digest);
+    let lacks_voter =
+        configs.servers().keys().any(|server| configs.is_voter(*server) && !readings.contains_key(server));
+    readings.iter().any(|(server, reading)| *server != copied.from && *reading == independent)
+        || !lacks_voter && readings.values().all(is_equal)
 }
 
 /// Whether so many servers fail their own check that the rest is no quorum. Bits do not flip on several machines at

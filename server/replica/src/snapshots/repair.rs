@@ -43,11 +43,6 @@ pub(super) struct Repair {
 }
 
 impl Repair {
-    /// Whether nothing speaks against the data on the disk.
-    pub(super) fn is_intact(&self) -> bool {
-        self.has_usable_snapshot() && self.damaged_to.is_none()
-    }
-
     /// Whether learners and backups have no better snapshot to wait for.
     pub(super) fn has_usable_snapshot(&self) -> bool {
         !self.has_suspect && self.damage.is_none()

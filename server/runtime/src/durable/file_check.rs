@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_replica::{Checked, Damage};
-use quorate_storage::{Disk, Extent, Log, LogError, MetaFile, SnapshotError, Snapshots};
+use quorate_storage::{Disk, Extent, Log, LogError, MetaFile, Recovered, SnapshotError, Snapshots};
 use quorate_types::Zxid;
 
 use super::LogWork;
@@ -77,10 +77,26 @@ impl<D: Disk> FileCheck<D> {
         FileCheck { disk, meta, segments, files: VecDeque::new(), offset: 0, found: None }
     }
 
-    /// Has the log replaced, because recovery has skipped damage in it.
-    pub(super) fn condemn_log(&mut self) {
-        self.segments.lock().condemn_all();
-        self.found = Some(Damage::Log);
+    /// Has the files replaced in which recovery has skipped damage.
+    pub(super) fn condemn_skipped(&mut self, recovered: &Recovered, snapshots: &mut Snapshots<D>) {
+        if !recovered.damaged_snapshots.is_empty() {
+            snapshots.condemn_damaged();
+            self.found = Some(Damage::Snapshot);
+        }
+        if recovered.damaged_history.is_some() {
+            self.segments.lock().condemn_all();
+            self.found = Some(Damage::Log);
+        }
+    }
+
+    /// Whether `meta`, the newest usable snapshot and the log after it lead to the present state.
+    pub(super) fn could_start(&self, snapshots: &Snapshots<D>) -> bool {
+        let mut zxids = snapshots.list().map(|info| info.position.zxid);
+        let at = zxids.rfind(|zxid| snapshots.check(*zxid, &mut 0, u64::MAX).is_ok()).unwrap_or(Zxid::ZERO);
+        let extents = self.segments.lock().extents.clone();
+        let Some(first) = extents.iter().rposition(|extent| extent.after() <= at) else { return false };
+        extents[first..].iter().all(|extent| extent.check_after(&self.disk, at).unwrap_or(false))
+            && MetaFile::looks_intact(&self.disk)
     }
 
     /// Carries out [`quorate_replica::SnapshotOp::Check`].

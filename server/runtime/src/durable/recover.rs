@@ -106,7 +106,7 @@ pub fn recover<D: Disk>(
             tree => break (tree?, base),
         }
     };
-    let Storage { mut log, meta, snapshots } = storage;
+    let Storage { mut log, meta, mut snapshots } = storage;
     let ages = snapshots.read_ages().map_err(OpenError::Io)?.and_then(|ages| TxnAges::decode(&ages));
     tree.resume_ages(ages.unwrap_or_default());
     if found.meta.accepted_epoch < found.last.zxid.epoch() {
@@ -145,9 +145,7 @@ pub fn recover<D: Disk>(
     }
     let log = LogWork::new(log, meta, incarnation);
     let mut check = FileCheck::new(disk, &log);
-    if found.damaged_history.is_some() {
-        check.condemn_log();
-    }
+    check.condemn_skipped(&found, &mut snapshots);
     Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, check, cluster, hash_seed), found })
 }
 

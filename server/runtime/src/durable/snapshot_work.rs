@@ -194,6 +194,7 @@ impl<D: Disk> SnapshotWork<D> {
             SnapshotOp::Check { suspect } => {
                 Ok(Some(DiskInput::Checked(self.check.step(suspect, &mut self.snapshots))))
             }
+            SnapshotOp::CheckStart => Ok(self.check.could_start(&self.snapshots).then_some(DiskInput::CouldStart)),
             SnapshotOp::Load => self.load().map(Some),
             SnapshotOp::Adopt { zxid } => {
                 self.writer = None;

@@ -128,6 +128,48 @@ fn unreadable_sector_is_mended() {
 }
 
 #[test]
+fn start_skips_an_unreadable_sector_only_before_the_snapshot() {
+    for (record, is_covered) in [("/n01", true), ("/covered", true), ("/needed", false)] {
+        let mut server = sample(1);
+        server.create("/fills-a-segment", 3_000);
+        server.create("/covered", 700);
+        server.take_snapshot();
+        server.create("/needed", 20);
+        let (path, at) = find_in_log(&server.disk, record).remove(0);
+        assert_eq!(path == find_in_log(&server.disk, "/needed")[0].0, record != "/n01");
+        server.disk.make_unreadable(&path, at as u64);
+        let started = Server::start(server.disk.crash(Crash::Process));
+        assert_eq!(started.is_ok(), is_covered, "{record}");
+        if let Ok(mut next) = started {
+            next.run(6);
+            assert_eq!((next.digest(), next.damaged_files), (server.digest(), 1));
+            check_healed(&next);
+        }
+    }
+}
+
+#[test]
+fn snapshot_that_a_start_skips_is_counted_and_replaced() {
+    let server = sample(1);
+    flip(&server.disk, places(&server.disk, ".qsnap").last().unwrap());
+    let mut next = Server::start(server.disk.crash(Crash::Process)).unwrap();
+    next.run(12);
+    assert_eq!((next.damaged_files, next.written_snapshots), (1, 1));
+    check_healed(&next);
+}
+
+#[test]
+fn running_server_knows_whether_it_could_start() {
+    for place in [".qlog", ".qsnap"].into_iter().flat_map(|ending| places(&sample(1).disk, ending)) {
+        let mut server = sample(1);
+        flip(&server.disk, &place);
+        let could_start = server.could_start();
+        let next = Server::start(server.disk.crash(Crash::Process));
+        assert_eq!(could_start, next.is_ok_and(|next| next.digest() == server.digest()), "{place:?}");
+    }
+}
+
+#[test]
 fn power_loss_during_a_start_and_its_repair_loses_nothing() {
     for (seed, record) in (0..).zip(["/n01", "/n10", "/n11"].repeat(3)) {
         let server = sample(seed);

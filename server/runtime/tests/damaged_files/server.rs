@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_replica::{ClientInput, Config, DiskInput, Input, Order, Replica};
+use quorate_replica::{ClientInput, Config, DiskInput, Input, Order, Replica, SnapshotOp};
 use quorate_runtime::durable::{LogWork, RecoverError, Recovered, SnapshotWork, recover};
 use quorate_storage::sim::Faults;
 use quorate_storage::{Completeness, Options, Salt, SimDisk, Storage};
@@ -61,6 +61,10 @@ impl Server {
 
     pub(crate) fn digest(&self) -> u128 {
         self.replica.tree().digest()
+    }
+
+    pub(crate) fn could_start(&mut self) -> bool {
+        self.snapshots.carry_out(SnapshotOp::CheckStart, || true).unwrap().is_some()
     }
 
     pub(crate) fn send(&mut self, op: impl Into<Op>) {

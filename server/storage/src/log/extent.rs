@@ -48,6 +48,34 @@ impl Extent {
         layout::segment(self.identity.generation, self.id)
     }
 
+    /// The record before those that are still to be verified.
+    #[must_use]
+    pub fn after(&self) -> Zxid {
+        self.after
+    }
+
+    /// Verifies what a start from the snapshot at `at` needs of this segment: the later records, and a header that can
+    /// be decoded, without which the result is `false`.
+    ///
+    /// # Errors
+    /// See [`Extent::check`].
+    pub fn check_after<D: Disk>(mut self, disk: &D, at: Zxid) -> Result<bool, LogError> {
+        let segment = open_segment(&DataDir::unlocked(disk.clone()), self.identity, self.id)?;
+        segment.file.drop_cache(self.appends_at);
+        let mut block = [0; DATA_OFFSET as usize];
+        segment.file.read_at(&mut block, 0).during("read", &segment.path)?;
+        if SegmentHeader::decode(&block).is_none() {
+            return Ok(false);
+        }
+        let mut offset = DATA_OFFSET;
+        if self.after <= at
+            && let Some((prev, _, found)) = segment.find_batch_after(at, |_| ())?
+        {
+            (self.after, offset) = (prev.zxid, found);
+        }
+        self.check(disk, &mut offset, u64::MAX)
+    }
+
     /// Verifies about `bytes` of the segment on the device, and advances `offset`, which is 0 at first. Returns whether
     /// the end is reached. The file does not stay open, so that a purge frees its space at once.
     ///

@@ -27,6 +27,9 @@ use crate::{Disk, DiskFile};
 /// Bytes per read: large enough for the device, small enough for the processor's cache.
 const PIECE_BYTES: usize = 1024 * 1024;
 
+/// The smallest unit that a device fails to read.
+const SECTOR_BYTES: usize = 512;
+
 /// A run of zeros this long ends the search for later batches: no batch is long enough to leave such a gap.
 const BLANK_BYTES_MAX: u64 = PAYLOAD_BYTES_MAX as u64 + 2 * DATA_OFFSET;
 
@@ -158,19 +161,8 @@ impl<F: DiskFile> Scan<F> {
                 Some(Ordering::Equal) => return scan.read_until_damage(dir, identity, &ids[index..]),
                 Some(Ordering::Less) => {}
             }
-            let mut found: Option<(u64, BatchHeader)> = None;
-            segment.visit_headers(DATA_OFFSET, |offset, header| {
-                scan.prove(header.durable_sequence);
-                let is_later = found.as_ref().is_none_or(|(_, found)| found.sequence < header.sequence);
-                if is_later && (header.prev.zxid..=header.last.zxid).contains(&at.zxid) {
-                    found = Some((offset, header));
-                }
-            })?;
-            let Some((offset, batch)) = found else { break };
-            (scan.last, scan.next_sequence, segment.end) = match batch.last.zxid == at.zxid {
-                true => (batch.last, batch.sequence + 1, offset + batch.total_bytes()),
-                false => (batch.prev, batch.sequence, offset),
-            };
+            let Some(found) = segment.find_batch_after(at.zxid, |sequence| scan.prove(sequence))? else { break };
+            (scan.last, scan.next_sequence, segment.end) = found;
             segment.start = scan.last;
             scan.read_batches(&mut segment, true)?;
             scan.segments.push(segment);
@@ -186,9 +178,17 @@ impl<F: DiskFile> Scan<F> {
         identity: LogIdentity,
         durable_batch: u64,
     ) -> Result<(Scan<F>, Option<Corruption>), ReadError> {
-        let damage = match Scan::run(dir, identity, durable_batch) {
-            Err(ReadError::Corrupt(damage)) => damage,
-            scan => return Ok((scan?, None)),
+        let error = match Scan::run(dir, identity, durable_batch) {
+            Ok(scan) => return Ok((scan, None)),
+            Err(error) => error,
+        };
+        let damage = match &error {
+            ReadError::Corrupt(damage) => damage.clone(),
+            ReadError::Io(error) if error.is_device_error() => {
+                let (file, reason) = (error.path.clone(), error.source.to_string());
+                Corruption { file, offset: 0, batch: None, after: Zxid::ZERO, reason }
+            }
+            ReadError::Io(_) => return Err(error),
         };
         if let Some(at) = newest_valid_snapshot(dir, identity, Zxid::ZERO)?
             && let (scan, None) = Scan::run_after(dir, identity, durable_batch, at)?
@@ -196,7 +196,7 @@ impl<F: DiskFile> Scan<F> {
         {
             return Ok((scan, Some(damage)));
         }
-        Err(ReadError::Corrupt(damage))
+        Err(error)
     }
 
     /// The greatest zxid in any batch of a generation, whether or not the batch continues the log.
@@ -465,6 +465,36 @@ pub(super) fn open_segment<D: Disk>(
 }
 
 impl<F: DiskFile> Segment<F> {
+    /// Finds the batch with the record after `at`, despite damage before it. Returns the position before the batch, its
+    /// sequence and its offset. Calls `prove` with sequences that were durable.
+    pub(super) fn find_batch_after(
+        &self,
+        at: Zxid,
+        mut prove: impl FnMut(u64),
+    ) -> Result<Option<(LogPosition, u64, u64)>, ReadError> {
+        let mut found: Option<(u64, BatchHeader)> = None;
+        let mut visit = |offset, header: BatchHeader| {
+            prove(header.durable_sequence);
+            let is_later = found.as_ref().is_none_or(|(_, found)| found.sequence < header.sequence);
+            if is_later && (header.prev.zxid..=header.last.zxid).contains(&at) {
+                found = Some((offset, header));
+            }
+        };
+        let (mut from, mut not_found) = (DATA_OFFSET, Ok(None));
+        while let Err(error) = self.visit_headers(from, &mut visit) {
+            let is_unreadable = |offset: &u64| self.file.read_at(&mut [0; SECTOR_BYTES], *offset).is_err();
+            let Some(sector) = (from..self.allocated).step_by(SECTOR_BYTES).find(is_unreadable) else {
+                return Err(error);
+            };
+            (from, not_found) = (sector + SECTOR_BYTES as u64, Err(error));
+        }
+        let Some((offset, batch)) = found else { return not_found };
+        Ok(Some(match batch.last.zxid == at {
+            true => (batch.last, batch.sequence + 1, offset + batch.total_bytes()),
+            false => (batch.prev, batch.sequence, offset),
+        }))
+    }
+
     /// Calls `visit` with the offset and the header of every batch from `offset` on, whether or not the batches
     /// continue the log.
     pub(crate) fn visit_headers(&self, offset: u64, mut visit: impl FnMut(u64, BatchHeader)) -> Result<(), ReadError> {

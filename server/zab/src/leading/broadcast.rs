@@ -133,7 +133,7 @@ impl Leader {
         let prev: LogPosition = learner.sent;
         learner.record_sent(&frames, local.now_ms);
         learner.sent_commit = local.commit;
-        let (commit, digest) = (local.commit, local.digest);
+        let (commit, digest) = (local.commit, local.digest_for(learner.server));
         self.send(connection, local, out, |epoch| Message::Append { epoch, prev, frames, commit, digest });
     }
 
@@ -143,7 +143,7 @@ impl Leader {
         if !matches!(learner.stage, LearnerStage::Streaming { .. }) {
             return;
         }
-        let (commit, digest) = (local.commit, local.digest);
+        let (commit, digest) = (local.commit, local.digest_for(learner.server));
         let has_marker = self.marker.is_some_and(|marker| learner.matched >= marker);
         if self.stage == Stage::Broadcast && has_marker && !learner.is_up_to_date {
             learner.is_up_to_date = true;

@@ -81,13 +81,14 @@ impl Leader {
 
     pub(super) fn ping_all(&mut self, local: &Local, out: &mut Vec<Output>) {
         self.ping += 1;
-        let (seq, commit, digest) = (self.ping, local.commit, local.digest);
+        let (seq, commit) = (self.ping, local.commit);
         for (connection, learner) in &self.learners {
             // A learner that waits for the first epoch only notes that this server is alive, while its disk may take
             // long to promise the epoch.
             let waits_for_disk = self.stage == Stage::Promising;
             let epoch = learner.requested_epoch.or(waits_for_disk.then_some(self.epoch));
             if let Some(epoch) = epoch {
+                let digest = local.digest_for(learner.server);
                 local.send(*connection, Message::Ping { epoch, seq, commit, digest }, out);
             }
         }

@@ -1,7 +1,7 @@
 //! The features that all members support, during a rolling update and while a member is down.
 
 use quorate_types::{Features, FoundingId};
-use quorate_zab::{Input, MemberRole, RememberedFeatures, Zab};
+use quorate_zab::{Digest, Input, MemberRole, Message, Output, PeerOutput, RememberedFeatures, Zab};
 
 use super::membership::{participants, reconfigure, reconfigure_to};
 use super::*;
@@ -107,4 +107,23 @@ fn new_member_does_not_inherit_the_features_of_its_id() {
         start_with(&mut world, ONE, before);
         assert_eq!(world.zab(ONE).unwrap().common_features(), Features::NONE, "{skips_records}");
     }
+}
+
+#[test]
+fn learner_without_polls_gets_no_digest() {
+    let mut world = three_servers();
+    world.config.first_release = vec![ONE];
+    start(&mut world, &[ONE, TWO, THREE]);
+    let id = settle(&mut world);
+    let (mut leader, mut out) = (world.zab(id).unwrap().clone(), Vec::new());
+    leader.set_digest(Digest { zxid: leader.commit(), value: 7 });
+    let older = leader.connection_with(ONE).unwrap();
+    (0..500).for_each(|ms| leader.step(world.clock(id) + ms, Input::Tick, &mut out));
+    let pings = out.iter().filter_map(|output| match output {
+        Output::Peer(PeerOutput::Send { connection, message: Message::Ping { digest, .. }, .. }) => {
+            Some((*connection == older, digest.value))
+        }
+        _ => None,
+    });
+    assert_eq!(pings.collect::<std::collections::BTreeSet<_>>(), [(false, 7), (true, 0)].into());
 }

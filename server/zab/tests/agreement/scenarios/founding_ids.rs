@@ -1,7 +1,7 @@
 //! How a history gets the id of its founding, and which servers are foreign. A leader here chooses its own server id.
 
-use quorate_types::{Epoch, Features, FoundingId};
-use quorate_zab::{ConnectionId, Input, Message, Origin, Output, PeerOutput, VotingStatus};
+use quorate_types::{Epoch, Features, FoundingId, Role};
+use quorate_zab::{ConnectionId, Halt, Input, Message, Notification, Origin, Output, PeerOutput, VotingStatus};
 
 use super::membership::reconfigure;
 use super::*;
@@ -134,4 +134,47 @@ fn foreign_learner_is_refused_without_a_notification() {
         assert_eq!(matches!(out[..], [Output::Peer(PeerOutput::Close { .. })]), is_refused, "{id:?}: {out:?}");
         assert_eq!(leader.connection_with(ONE).is_none(), is_refused, "{id:?}");
     }
+}
+
+/// Whether a server halts when it hears that `others` have another id.
+fn halts_among(world: &World, id: ServerId, others: &[ServerId]) -> bool {
+    let (mut zab, now_ms, mut out) = (world.zab(id).unwrap().clone(), world.clock(id), Vec::new());
+    for &from in others {
+        let notification = Notification {
+            role: Role::Looking,
+            round: 1,
+            vote: None,
+            epoch: None,
+            members: world.founding(),
+            is_blank: false,
+            is_answer: true,
+            may_vote: None,
+            unreachable: Vec::new(),
+            founding_id: Some(FoundingId(77)),
+        };
+        zab.step(now_ms, Input::LinkUp(from), &mut out);
+        zab.step(now_ms, Input::Notified { from, notification }, &mut out);
+    }
+    out.iter().any(|output| matches!(output, Output::Halt(Halt::OtherFounding)))
+}
+
+#[test]
+fn sole_voter_halts_among_a_foreign_quorum_of_its_settings() {
+    let mut world = founded();
+    reconfigure(&mut world, &[THREE]).unwrap();
+    world.run(SETTLE_MS);
+    assert!(!halts_among(&world, THREE, &[ONE]));
+    assert!(halts_among(&world, THREE, &[ONE, TWO]));
+}
+
+#[test]
+fn amnesiac_server_does_not_go_by_the_id_that_it_replays() {
+    let mut world = founded();
+    crash(&mut world, &[ONE]);
+    world.wipe(ONE);
+    world.start(ONE);
+    assert!(world.run_until(SETTLE_MS, |world| delivered(world, ONE) > Zxid::ZERO));
+    assert!(!halts_among(&world, ONE, &[TWO, THREE]));
+    rest(&mut world);
+    assert!(halts_among(&world, ONE, &[TWO, THREE]));
 }
