@@ -22,7 +22,8 @@ const IMPORTS: &[(&str, &str)] = &[
     ("tree", "types"),
     ("storage", "types"),
     ("replica", "types zab tree"),
-    ("net", "types text"),
+    ("flow", "types"),
+    ("net", "flow types text"),
     ("auth", "net types tree storage kerberos text"),
     ("peers", "net types zab storage replica proto"),
     ("runtime", "net auth peers types zab tree storage replica proto"),
@@ -42,7 +43,8 @@ const IMPORTS: &[(&str, &str)] = &[
 ];
 
 /// Crates without access to clocks, threads, files, sockets and the environment.
-const PURE: &[&str] = &["quorate-types", "quorate-jute", "quorate-zab", "quorate-tree", "quorate-replica"];
+const PURE: &[&str] =
+    &["quorate-types", "quorate-jute", "quorate-zab", "quorate-tree", "quorate-replica", "quorate-flow"];
 
 /// Third-party libraries that crates must not use, except in tests.
 const FORBIDDEN_LIBRARIES: &[(&str, &[&str])] = &[

@@ -13,6 +13,7 @@
 
 pub mod address;
 pub mod connections;
+pub mod flow;
 pub mod log_rate_limiter;
 pub mod memory;
 pub mod subscribers;

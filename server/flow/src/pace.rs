@@ -1,0 +1,46 @@
+//! `Pace`: whether a peer makes progress in one direction.
+
+/// A peer makes progress if it takes or sends this much in [`STALL_MS`]: 4 KiB per second. Sockets report no smaller steps.
+pub const PROGRESS_BYTES: u64 = 16 * 1024;
+
+/// Longer than a few retransmissions, or a client's collection of garbage.
+pub const STALL_MS: u64 = 4_000;
+
+/// What an account counts for one direction by itself, without a lock.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Traffic {
+    /// All bytes that the peer has taken or sent.
+    pub moved_bytes: u64,
+    /// The bytes that only wait for the peer, including values that it shares with others.
+    pub owed_bytes: usize,
+    /// The memory that the account has without room.
+    pub floor_bytes: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pace {
+    moved_bytes: u64,
+    moved_bytes_at_progress: u64,
+    /// 0 while it is not the peer's turn.
+    pub(crate) owed_bytes: usize,
+    pub(crate) silent_ms: u64,
+    stalled_ms: u64,
+}
+
+impl Pace {
+    /// Counts `elapsed_ms` against the peer only if it was the peer's turn at both ends of that time.
+    pub(crate) fn observe(&mut self, Traffic { moved_bytes, owed_bytes, .. }: Traffic, elapsed_ms: u64) {
+        let step_bytes = moved_bytes - self.moved_bytes;
+        let has_kept_up = owed_bytes == 0 || step_bytes >= self.owed_bytes as u64;
+        self.silent_ms = if has_kept_up || step_bytes > 0 { 0 } else { self.silent_ms + elapsed_ms };
+        self.stalled_ms += elapsed_ms;
+        if has_kept_up || moved_bytes - self.moved_bytes_at_progress >= PROGRESS_BYTES {
+            (self.stalled_ms, self.moved_bytes_at_progress) = (0, moved_bytes);
+        }
+        (self.moved_bytes, self.owed_bytes) = (moved_bytes, owed_bytes);
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.stalled_ms > STALL_MS
+    }
+}
