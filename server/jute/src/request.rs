@@ -376,14 +376,14 @@ fn decode_multi<'a>(is_allowed: fn(OpCode) -> bool, reader: &mut Reader<'a>) -> 
 
 /// Precedes each operation of a multi, and each result in the reply. A last header with `done` ends the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MultiHeader {
-    pub(crate) kind: i32,
-    pub(crate) done: bool,
-    pub(crate) error: i32,
+pub struct MultiHeader {
+    pub kind: i32,
+    pub done: bool,
+    pub error: i32,
 }
 
 impl MultiHeader {
-    pub(crate) const END: MultiHeader = MultiHeader { kind: -1, done: true, error: -1 };
+    pub const END: MultiHeader = MultiHeader { kind: -1, done: true, error: -1 };
 
     fn begin(kind: i32) -> MultiHeader {
         MultiHeader { kind, done: false, error: -1 }
@@ -393,7 +393,7 @@ impl MultiHeader {
         Ok(MultiHeader { kind: reader.i32()?, done: reader.bool()?, error: reader.i32()? })
     }
 
-    pub(crate) fn encode(self, out: &mut BytesMut) {
+    pub fn encode(self, out: &mut BytesMut) {
         out.put_i32(self.kind);
         out.put_bool(self.done);
         out.put_i32(self.error);

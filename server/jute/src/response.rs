@@ -13,6 +13,9 @@ use crate::{Acl, DecodeError, OpCode, Reader, Text};
 /// The xid of every notification.
 pub const NOTIFICATION_XID: i32 = -1;
 
+/// The xid of every ping, and of its reply.
+pub const PING_XID: i32 = -2;
+
 /// The state in every notification (`Watcher.Event.KeeperState.SyncConnected`).
 const CONNECTED: i32 = 3;
 
@@ -110,7 +113,7 @@ impl<'a> OpResult<'a> {
         })
     }
 
-    fn encode(&self, out: &mut BytesMut) {
+    pub fn encode(&self, out: &mut BytesMut) {
         let (kind, error) = match self {
             OpResult::Path(_) => (OpCode::Create.number(), 0),
             OpResult::Created(..) => (OpCode::Create2.number(), 0),

@@ -10,9 +10,9 @@ use futures_util::future::BoxFuture;
 use quorate_auth::{Authenticator, TokenError};
 use quorate_jute::frame;
 use quorate_net::connections::connection::Connection;
-use quorate_net::connections::memory_budget::{EXEMPT_BYTES, MemoryBudget};
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::time_shared;
+use quorate_net::flow::FLOOR_BYTES;
 use quorate_net::log_rate_limiter::LogRateLimiter;
 use quorate_net::tls::io::Io;
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
@@ -29,11 +29,12 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::background::Background;
-use super::client_connection::{ClientConnection, SLICE_BYTES};
+use super::client_connection::ClientConnection;
 use super::connection_registry::{ConnectionRegistry, Registration, TlsLevel};
 use super::connection_stats::ConnectionStats;
 use super::credentials::{self, Credentials};
 use super::handshake::{self, FirstMessage, Handshake};
+use super::send_buffer::SLICE_BYTES;
 use super::{Config, ServerInfo, four_letter_words, identity};
 
 /// Name of the API in logs.
@@ -45,9 +46,6 @@ pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for a client to close the connection after the last response.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum memory for the incomplete messages of all clients together, besides a fixed amount for each client.
-const RECEIVE_BYTES_MAX: usize = 64 * 1024 * 1024;
-
 /// The ZooKeeper API of a server. Clones share their state.
 #[derive(Clone)]
 pub struct Api {
@@ -58,16 +56,12 @@ pub struct Api {
 pub(super) struct ApiState {
     pub(super) handles: Arc<Handles>,
     pub(super) config: Config,
-    /// Memory for incomplete messages.
-    pub(super) budget: Arc<MemoryBudget>,
     pub(super) connections: Arc<ConnectionRegistry>,
     pub(super) server_info: ServerInfo,
     pub(super) authenticator: Authenticator,
     /// Permits for connections whose clients have to authenticate.
     pub(super) unauthenticated: Arc<Semaphore>,
     pub(super) log_limiter: LogRateLimiter,
-    /// Encodes large replies.
-    pub(super) large_replies: Background,
     /// Formats the reports that list connections, sessions or watches.
     pub(super) large_reports: Background,
     gate: Gate,
@@ -87,12 +81,10 @@ impl Api {
             handles,
             unauthenticated: Arc::new(Semaphore::new(config.unauthenticated_max)),
             config,
-            budget: Arc::new(MemoryBudget::new(RECEIVE_BYTES_MAX)),
             connections: Arc::default(),
             server_info,
             authenticator: Authenticator::disabled(),
             log_limiter: LogRateLimiter::default(),
-            large_replies: Background::new(),
             large_reports: Background::new(),
             gate: Gate::open(),
         };
@@ -330,7 +322,7 @@ impl ApiState {
             tokio::select! {
                 biased;
                 admission = &mut admitted => return Some(admission),
-                read = io.read_buf(received), if received.len() < EXEMPT_BYTES => read.ok().filter(|bytes| *bytes > 0)?,
+                read = io.read_buf(received), if received.len() < FLOOR_BYTES => read.ok().filter(|bytes| *bytes > 0)?,
             };
         }
     }

@@ -3,11 +3,12 @@
 
 use std::cell::Cell;
 
-use bytes::BytesMut;
 use quorate_replica::Delivery;
 
+use crate::output::Output;
+
 /// Read size, larger than the outstanding requests of most clients.
-const READ_BYTES: usize = 64 * 1024;
+pub(super) const READ_BYTES: usize = 64 * 1024;
 
 /// Maximum capacity that is kept for the next connection.
 const KEPT_BYTES: usize = 4 * READ_BYTES;
@@ -19,7 +20,7 @@ thread_local! {
 pub(super) struct Buffers {
     pub(super) read: Box<[u8]>,
     /// Replies to be written. Empty between connections.
-    pub(super) output: BytesMut,
+    pub(super) output: Output,
     /// Deliveries of the outbox. Empty between connections.
     pub(super) deliveries: Vec<Delivery>,
 }
@@ -30,7 +31,7 @@ impl Buffers {
         let mut buffers = BUFFERS.take().unwrap_or_else(|| Box::new(Buffers::new()));
         let result = run(&mut buffers);
         debug_assert!(buffers.output.is_empty() && buffers.deliveries.is_empty(), "the buffers must be left empty");
-        if buffers.output.capacity() <= KEPT_BYTES {
+        if buffers.output.encoded.capacity() <= KEPT_BYTES {
             BUFFERS.set(Some(buffers));
         }
         result
@@ -38,6 +39,6 @@ impl Buffers {
 
     fn new() -> Buffers {
         let read = vec![0; READ_BYTES].into_boxed_slice();
-        Buffers { read, output: BytesMut::with_capacity(READ_BYTES), deliveries: Vec::new() }
+        Buffers { read, output: Output::default(), deliveries: Vec::new() }
     }
 }

@@ -4,6 +4,7 @@
 //! If a reply does not need the replica, it waits in the same queue for the replies to earlier requests.
 
 mod authentication;
+mod delay;
 mod idle_timeout;
 mod replies;
 mod sasl;
@@ -21,18 +22,19 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use quorate_auth::sasl::SaslExchange;
 use quorate_jute::{OpCode, Reader, Request, RequestHeader, Response, frame};
-use quorate_net::connections::memory_budget::EXEMPT_BYTES;
+use quorate_net::flow::Account;
+use quorate_net::memory::NoMemory;
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
 use quorate_runtime::client_origin::ClientOrigin;
 use quorate_runtime::inbox::tenant_traffic::OpenStream;
 use quorate_runtime::inbox::{Closed, DeliveryReceiver};
 use quorate_runtime::poll_sender::{Outgoing, PollSender};
 use quorate_runtime::telemetry::slow::LoggedOp;
-use quorate_types::{Caller, Code, Consistency, LocalOp, Op, Tag, Update, Zxid};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use quorate_types::{Caller, Code, Consistency, LocalOp, Op, SessionId, SessionSecret, Tag, Update, Zxid};
+use tokio::io::{AsyncRead, AsyncWrite};
 
+use self::delay::Delay;
 use self::idle_timeout::IdleTimeout;
-use self::replies::LargeReply;
 use super::api::{API, ApiState};
 use super::buffers::Buffers;
 use super::connection_registry::Registration;
@@ -42,6 +44,7 @@ use super::identity;
 use super::receive_buffer::{BATCH_MAX, ReceiveBuffer};
 use super::reconfiguration::Reconfiguration;
 use super::request::{LocalReply, ReplyFormat, Rules, error, to_op};
+use super::send_buffer::SendBuffer;
 
 /// Number of pending requests at which no others are read. The last batch can still have [`BATCH_MAX`] requests, and
 /// the replica closes an outbox with more than [`WAITING_PER_OUTBOX_MAX`].
@@ -50,9 +53,6 @@ const OUTSTANDING_MAX: usize = WAITING_PER_OUTBOX_MAX - BATCH_MAX;
 /// If a reply does not need the replica and is longer than this, it delays further requests. Shorter replies may wait
 /// in the queue.
 const KNOWN_REPLY_BYTES_MAX: usize = 256;
-
-/// Bytes of a large response that are written before other tasks get the thread.
-pub(super) const SLICE_BYTES: usize = 256 * 1024;
 
 /// Number of batches of requests and of replies that are processed before other tasks get the thread.
 const SLICE_BATCHES: usize = 4;
@@ -81,17 +81,15 @@ pub(super) struct ClientConnection<I> {
     has_watches: bool,
     /// `None` without an audit log.
     origin: ClientOrigin,
-    session: quorate_types::SessionId,
+    session: Session,
     /// The session was opened on an earlier connection.
     pub(super) is_resumed: bool,
     sender: PollSender,
     receiver: DeliveryReceiver,
     outgoing: Outgoing,
     received: ReceiveBuffer,
-    /// Encoded replies that are not written yet.
-    unsent: Bytes,
-    /// The reply that follows all encoded ones. Until it is written, nothing else is processed.
-    large_reply: Option<Box<LargeReply>>,
+    unsent: SendBuffer,
+    delay: Option<Box<Delay>>,
     /// Requests without a reply, in order.
     pending: VecDeque<PendingRequest>,
     /// Tag of the first pending request. A request that needs several operations of the replica has a tag for each.
@@ -108,6 +106,14 @@ pub(super) struct ClientConnection<I> {
     /// The connection has ended because of a malformed message, whose rest may not have arrived yet.
     is_malformed: bool,
     stats: ConnectionStats,
+}
+
+/// What the handshake has told the client.
+pub(super) struct Session {
+    pub(super) id: SessionId,
+    /// `None` if the replica has no such session.
+    pub(super) secret: Option<SessionSecret>,
+    pub(super) timeout: Duration,
 }
 
 struct PendingRequest {
@@ -138,7 +144,7 @@ enum AwaitedReply {
 }
 
 /// Continues the connection, or ends it.
-type Flow = Result<(), Disconnected>;
+type Outcome = Result<(), Disconnected>;
 
 /// The end of the connection.
 pub(super) struct Disconnected;
@@ -150,24 +156,26 @@ impl From<io::Error> for Disconnected {
 }
 
 impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
-    /// Starts with the response to the handshake in `unsent`, and the bytes after the handshake in `partial`.
-    /// `read_only_timeout` is the session timeout of a read-only connection; `None` for other connections.
+    /// Starts with the `response` to the handshake, and the bytes after the handshake in `partial`.
     #[expect(clippy::too_many_arguments, reason = "the results of the handshake")]
     pub(super) fn new(
         api: Arc<ApiState>,
         io: I,
         registration: Registration,
         (caller, credentials): (Arc<Caller>, Option<Box<Credentials>>),
-        (sender, receiver): (PollSender, DeliveryReceiver),
+        (sender, receiver, account): (PollSender, DeliveryReceiver, Account),
         partial: BytesMut,
-        unsent: Bytes,
+        response: &[u8],
         zxid: Zxid,
-        read_only_timeout: Option<Duration>,
+        session: Session,
     ) -> ClientConnection<I> {
-        let session = registration.session();
+        let is_read_only = session.id.is_some() && session.secret.is_none();
+        let idle_timeout = is_read_only.then(|| IdleTimeout::new(session.timeout));
         let origin = api.handles.inbox.origin(API, Some(registration.peer()));
         receiver.set_origin(&origin);
-        let received = ReceiveBuffer::new(partial, Arc::clone(&api.budget));
+        let received = ReceiveBuffer::new(partial, api.config.message_bytes_max, account.clone());
+        let mut unsent = SendBuffer::new(account, registration.is_encrypted());
+        unsent.keep(response, []);
         ClientConnection {
             skips_acls: skipped_acls::applies(&api),
             super_caller: None,
@@ -187,12 +195,12 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             outgoing: Outgoing::new(),
             received,
             unsent,
-            large_reply: None,
+            delay: None,
             pending: VecDeque::new(),
             first_tag: 0,
             zxid,
-            is_read_only: read_only_timeout.is_some(),
-            idle_timeout: read_only_timeout.map(IdleTimeout::new),
+            is_read_only,
+            idle_timeout,
             is_closing: false,
             is_malformed: false,
             stats: ConnectionStats::default(),
@@ -215,18 +223,16 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     }
 
     /// Reads, processes and writes until all of these are pending, or for one slice.
-    fn run(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Flow {
+    fn run(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Outcome {
         let mut batches = 0;
         loop {
             self.check_registry(cx)?;
-            if self.poll_write(&mut buffers.output, cx)?.is_pending() {
+            let written = self.unsent.poll_write(&mut self.io, &mut buffers.output, cx);
+            if written.map_err(|error| self.on_error(&error))?.is_pending() {
+                // On a thin link, a reply can take longer than the timeout of the session. So pings are still read.
+                self.poll_requests(&mut buffers.read, cx)?;
+                self.settle(buffers, cx);
                 return Ok(());
-            }
-            if self.large_reply.is_some() {
-                if self.poll_large_reply(cx).is_pending() {
-                    return Ok(());
-                }
-                continue;
             }
             if self.is_finished() {
                 return self.poll_end(cx);
@@ -238,7 +244,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             batches += 1;
             self.poll_requests(&mut buffers.read, cx)?;
             self.send_known_replies(&mut buffers.output);
-            if self.poll_deliveries(buffers, cx).is_pending() && buffers.output.is_empty() && !self.is_finished() {
+            let delivered = self.poll_deliveries(buffers, cx);
+            self.settle(buffers, cx);
+            if delivered.is_pending() && buffers.output.is_empty() && !self.is_finished() {
                 return Ok(());
             }
         }
@@ -249,40 +257,22 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.is_closing && self.pending.is_empty()
     }
 
-    /// Writes earlier unsent bytes, a slice at a time, then `output`, and flushes them.
-    fn poll_write(&mut self, output: &mut BytesMut, cx: &mut Context<'_>) -> Result<Poll<()>, Disconnected> {
-        let later_bytes = self.unsent.len().saturating_sub(SLICE_BYTES);
-        while self.unsent.len() > later_bytes {
-            match Pin::new(&mut self.io).poll_write(cx, &self.unsent[..self.unsent.len() - later_bytes])? {
-                Poll::Ready(0) => return Err(Disconnected),
-                Poll::Ready(written) => drop(self.unsent.split_to(written)),
-                Poll::Pending => return Ok(Poll::Pending),
-            }
+    /// Notes who waits for whom.
+    fn settle(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) {
+        self.received.settle(Tag(self.first_tag), self.unsent.owed_bytes());
+        self.poll_delay(&mut buffers.output, cx);
+    }
+
+    /// Logs a failed read or write if the server is its cause.
+    fn on_error(&self, error: &io::Error) -> Disconnected {
+        if error.get_ref().is_some_and(|cause| cause.is::<NoMemory>()) {
+            self.log_disconnection(&NoMemory.into());
         }
-        if later_bytes > 0 {
-            cx.waker().wake_by_ref();
-            return Ok(Poll::Pending);
-        }
-        self.unsent = Bytes::new();
-        let mut written = 0;
-        while written < output.len() {
-            match Pin::new(&mut self.io).poll_write(cx, &output[written..])? {
-                Poll::Ready(0) => return Err(Disconnected),
-                Poll::Ready(more) => written += more,
-                Poll::Pending => {
-                    self.unsent = self.receiver.until_sent(Bytes::copy_from_slice(&output[written..]));
-                    output.clear();
-                    return Ok(Poll::Pending);
-                }
-            }
-        }
-        output.clear();
-        // TLS may still buffer data, also of an earlier call whose flush was pending.
-        Ok(Pin::new(&mut self.io).poll_flush(cx)?)
+        Disconnected
     }
 
     /// Shuts the connection down after the last reply, so that the client receives it.
-    fn poll_end(&mut self, cx: &mut Context<'_>) -> Flow {
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Outcome {
         match Pin::new(&mut self.io).poll_shutdown(cx) {
             Poll::Pending => Ok(()),
             Poll::Ready(_) => Err(Disconnected),
@@ -290,7 +280,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     }
 
     /// Reads requests and sends them to the inbox, until there are none or the inbox is full.
-    fn poll_requests(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Flow {
+    fn poll_requests(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Outcome {
         loop {
             self.poll_verification(cx);
             self.enter_tenant()?;
@@ -307,29 +297,11 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 return Ok(());
             }
             self.check_registry(cx)?;
-            if !self.handle_messages()? && self.poll_read(read, cx)?.is_pending() {
-                return Ok(());
+            if self.handle_messages()? {
+                continue;
             }
-        }
-    }
-
-    /// Reads more bytes. Like ZooKeeper's servers, closes the connection when the client has half-closed it.
-    fn poll_read(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Result<Poll<()>, Disconnected> {
-        let mut buffer = ReadBuf::new(read);
-        match Pin::new(&mut self.io).poll_read(cx, &mut buffer)? {
-            Poll::Pending => Ok(Poll::Pending),
-            Poll::Ready(()) if buffer.filled().is_empty() => Err(Disconnected),
-            Poll::Ready(()) => {
-                if self.received.append(buffer.filled()) {
-                    return Ok(Poll::Ready(()));
-                }
-                if self.allow_log("memory") {
-                    tracing::warn!(
-                        peer = %self.registration.peer(),
-                        "connection closed: incomplete messages of all clients exceed their memory limit"
-                    );
-                }
-                Err(Disconnected)
+            if self.received.poll_read(&mut self.io, read, cx).map_err(|error| self.on_error(&error))?.is_pending() {
+                return Ok(());
             }
         }
     }
@@ -337,12 +309,12 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     /// Notices when a client disconnects while its requests wait for long, because of the rate limits of a tenant, or of a
     /// disk that hangs. Without this check, the waiting requests would keep the session of the disconnected client alive,
     /// and its connection would count among those of its address.
-    fn read_ahead(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Flow {
+    fn read_ahead(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Outcome {
         let now_ms = self.api.handles.published.now_ms();
         let is_old = |first: &PendingRequest| now_ms >= first.received_ms + READ_AHEAD_MS;
         let is_delayed = !self.sender.is_idle() || self.pending.front().is_some_and(is_old);
-        while is_delayed && !self.is_closing && self.received.len() < EXEMPT_BYTES {
-            if self.poll_read(read, cx)?.is_pending() {
+        while is_delayed && !self.is_closing {
+            if self.received.poll_read_small(&mut self.io, read, cx)?.is_pending() {
                 break;
             }
         }
@@ -367,7 +339,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     /// Processes the complete messages, at most one batch. Returns whether there were any.
     fn handle_messages(&mut self) -> Result<bool, Disconnected> {
         let bytes_max = self.api.config.message_bytes_max;
-        let messages = match self.received.take_complete(bytes_max) {
+        let messages = match self.received.take_complete(self.next_tag()) {
             Ok(Some(messages)) => messages,
             Ok(None) => return Ok(false),
             Err(error) => {
@@ -397,7 +369,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         Ok(true)
     }
 
-    fn handle_message(&mut self, message: &[u8], received: &Bytes) -> Flow {
+    fn handle_message(&mut self, message: &[u8], received: &Bytes) -> Outcome {
         let mut reader = Reader::new(message);
         let Ok(RequestHeader { xid, opcode }) = RequestHeader::decode(&mut reader) else {
             self.is_malformed = true;
@@ -494,12 +466,16 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Sends an operation with the rights of `caller`.
     fn send_for(&mut self, caller: Arc<Caller>, op: Op) {
-        let tag = Tag(self.first_tag + self.pending.len() as u64);
+        let tag = self.next_tag();
         let consistency = if self.is_read_only { Consistency::Local } else { Consistency::Session };
         let origin = self.origin.of(&op);
         let request = quorate_types::Request { consistency, origin, ..quorate_types::Request::new(op, caller) };
-        self.origin.count(&request, self.session, None);
+        self.origin.count(&request, self.session.id, None);
         self.outgoing.push((tag, request));
+    }
+
+    fn next_tag(&self) -> Tag {
+        Tag(self.first_tag + self.pending.len() as u64)
     }
 
     /// Returns whether to log this message about the client now.
@@ -513,12 +489,13 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
-        let flow = Buffers::with(|buffers| {
-            let flow = this.run(buffers, cx);
+        let was_unheard = this.is_unheard();
+        let outcome = Buffers::with(|buffers| {
+            let outcome = this.run(buffers, cx);
             buffers.output.clear();
-            flow
+            outcome
         });
-        let has_received = this.stats.received > 0;
+        let has_received = this.stats.received > 0 || was_unheard || this.is_unheard();
         if this.stats != ConnectionStats::default() {
             this.registration.update(&std::mem::take(&mut this.stats), this.pending.len());
         }
@@ -530,6 +507,6 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
         {
             return Poll::Ready(());
         }
-        if flow.and_then(|()| this.check_credentials(cx)).is_ok() { Poll::Pending } else { Poll::Ready(()) }
+        if outcome.and_then(|()| this.check_credentials(cx)).is_ok() { Poll::Pending } else { Poll::Ready(()) }
     }
 }

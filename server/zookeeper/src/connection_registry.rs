@@ -155,8 +155,8 @@ impl Registration {
         self.record.peer
     }
 
-    pub(super) fn session(&self) -> SessionId {
-        self.record.state().session
+    pub(super) fn is_encrypted(&self) -> bool {
+        self.record.tls_level != TlsLevel::Plain
     }
 
     /// Records the session, and the reply to the handshake.

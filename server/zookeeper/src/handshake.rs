@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use quorate_jute::{ConnectRequest, ConnectResponse, frame};
 use quorate_net::connections::connection::Connection;
-use quorate_net::connections::memory_budget::EXEMPT_BYTES;
+use quorate_net::flow::FLOOR_BYTES;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::inbox::{DeliveryReceiver, RequestSender};
 use quorate_runtime::poll_sender::PollSender;
@@ -18,7 +18,7 @@ use quorate_types::{
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 
 use super::api::{API, ApiState, close_gracefully};
-use super::client_connection::ClientConnection;
+use super::client_connection::{ClientConnection, Session};
 use super::connection_registry::Registration;
 use super::connection_stats::LastReply;
 use super::credentials::{self, Credentials};
@@ -42,9 +42,8 @@ pub(super) async fn read_first_message(
     io: &mut (impl AsyncRead + AsyncWrite + Unpin),
     api: &ApiState,
 ) -> Option<FirstMessage> {
-    // A `ConnectRequest` has less than 100 bytes. This buffer does not count in the memory budget, so it is limited to
-    // the size that each client may use without the budget.
-    let bytes_max = api.config.message_bytes_max.min(EXEMPT_BYTES);
+    // A `ConnectRequest` has less than 100 bytes. The connection has no account yet, so it gets only the floor.
+    let bytes_max = api.config.message_bytes_max.min(FLOOR_BYTES);
     let mut received = BytesMut::new();
     loop {
         // The letters of a word cannot be the length of a message: that would be more than a billion bytes.
@@ -108,7 +107,7 @@ impl Handshake {
         }
         let received_ms = self.api.handles.published.now_ms();
         let (sender, mut receiver) = self.api.handles.inbox.open(Order::Fifo);
-        receiver.bind(connection);
+        let account = receiver.bind(connection);
         let attached = self.open_or_resume(&request, &sender, &mut receiver).await?;
         let connect_response = |timeout_ms: u32, session_id, password, is_read_only| ConnectResponse {
             protocol_version: 0,
@@ -117,16 +116,16 @@ impl Handshake {
             password,
             read_only: request.read_only.map(|_| is_read_only),
         };
-        let (response, zxid, read_only_timeout) = match attached {
+        let (response, zxid, secret) = match attached {
             Attached::Session { id, secret, timeout_ms, zxid } => {
-                (connect_response(timeout_ms, id.0, secret.0, false), zxid, None)
+                (connect_response(timeout_ms, id.0, secret.0, false), zxid, Some(secret))
             }
             Attached::ReadOnly => {
                 // Clients expect a positive session id, although this one is never used again.
                 let id = getrandom::u64().ok()? >> 8 | 1;
                 let timeout_ms = self.timeout_ms(&request);
                 let response = connect_response(timeout_ms, id, [0; 16], true);
-                (response, self.api.handles.published.header().zxid, Some(Duration::from_millis(timeout_ms.into())))
+                (response, self.api.handles.published.header().zxid, None)
             }
             Attached::Expired => (ConnectResponse::expired(request.read_only), Zxid::ZERO, None),
         };
@@ -139,17 +138,18 @@ impl Handshake {
             let last = LastReply { opcode: None, xid: 0, zxid, at_ms, latency_ms, bytes };
             self.registration.set_session(SessionId(response.session_id), response.timeout_ms as u32, last);
         }
+        let timeout = Duration::from_millis(response.timeout_ms as u64);
         let Handshake { api, registration, caller, credentials, may_return: _ } = self;
         let mut client_connection = ClientConnection::new(
             api,
             io,
             registration,
             (caller, credentials),
-            (PollSender::new(sender), receiver),
+            (PollSender::new(sender), receiver, account),
             rest,
-            unsent.freeze(),
+            &unsent,
             zxid,
-            read_only_timeout,
+            Session { id: SessionId(response.session_id), secret, timeout },
         );
         client_connection.is_resumed = request.session_id != 0;
         if is_expired {

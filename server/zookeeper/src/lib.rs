@@ -6,6 +6,7 @@
 //!   client_connection ─ a connection after its handshake: requests in, replies and notifications out
 //!     request ──── a request -> an operation of the replica, or an immediate reply
 //!     response ─── the replica's reply -> a response
+//!     receive_buffer, send_buffer ─ the bytes on their way, and their room in the server's pool
 //!     identity ─── authentication with ZooKeeper's schemes
 //!     credentials ─ authentication with tokens, and the scopes and the tenant of a client
 //!     reconfiguration ─ the only request that needs several operations
@@ -22,6 +23,7 @@
 mod api;
 mod background;
 mod buffers;
+mod claim;
 mod client_connection;
 pub mod commands;
 mod config;
@@ -31,11 +33,13 @@ mod credentials;
 mod four_letter_words;
 mod handshake;
 mod identity;
+mod output;
 mod receive_buffer;
 mod reconfiguration;
 mod reports;
 mod request;
 mod response;
+mod send_buffer;
 
 pub use api::Api;
 pub use config::{AllowedWords, Config};

@@ -1,68 +1,145 @@
-//! `ReceiveBuffer`: the received bytes of a connection that are not processed yet. Their memory counts in the budget
-//! that all connections share.
+//! `ReceiveBuffer`: the received bytes of a connection that are not processed yet.
+//!
+//! A message above the floor is *large*. No more than the floor of it is read until it has room for its whole length.
+//! It is a batch of its own, and keeps its room until it is answered.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
 use quorate_jute::frame::{self, BadLength};
-use quorate_net::connections::memory_budget::{EXEMPT_BYTES, MemoryBudget};
+use quorate_net::flow::{Account, Direction, FLOOR_BYTES, Owed, Room};
+use quorate_types::Tag;
+use tokio::io::{AsyncRead, ReadBuf};
+
+use crate::buffers::READ_BYTES;
+use crate::claim::Claim;
 
 /// Maximum number of messages that are processed at once.
 pub(super) const BATCH_MAX: usize = 1_024;
 
+/// The batches of a connection that the replica may not have begun: one in the inbox, and one that waits for the inbox.
+const UNBEGUN_BATCHES_MAX: usize = 2;
+
 pub(super) struct ReceiveBuffer {
     /// Usually an incomplete message.
     bytes: BytesMut,
-    budget: Arc<MemoryBudget>,
-    /// Bytes that are reserved in the budget.
-    reserved: usize,
+    message_bytes_max: usize,
+    account: Account,
+    owed: Owed,
+    claim: Claim,
+    /// Of the first message, if it is large.
+    room: Option<Room>,
+    /// Of the large requests that have no reply yet.
+    unanswered: VecDeque<(Tag, Room)>,
+    /// As last reported to [`ReceiveBuffer::settle`].
+    unsent_bytes: usize,
 }
 
 impl ReceiveBuffer {
-    pub(super) fn new(bytes: BytesMut, budget: Arc<MemoryBudget>) -> ReceiveBuffer {
-        ReceiveBuffer { bytes, budget, reserved: 0 }
+    pub(super) fn new(bytes: BytesMut, message_bytes_max: usize, account: Account) -> ReceiveBuffer {
+        let (owed, claim, unanswered) = (account.owed(Direction::Arriving), Claim::default(), VecDeque::new());
+        ReceiveBuffer { bytes, message_bytes_max, account, owed, claim, room: None, unanswered, unsent_bytes: 0 }
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.bytes.len()
+    pub(super) fn waits_for_room(&self) -> bool {
+        self.claim.is_waiting()
     }
 
-    /// Returns `false` if the incomplete messages of all clients would exceed their memory limit.
-    pub(super) fn append(&mut self, received: &[u8]) -> bool {
-        self.bytes.extend_from_slice(received);
-        let excess = self.bytes.len().saturating_sub(EXEMPT_BYTES);
-        if excess > self.reserved {
-            if !self.budget.reserve(excess - self.reserved, self.reserved) {
-                return false;
-            }
-            self.reserved = excess;
+    pub(super) fn has_large_requests(&self) -> bool {
+        !self.unanswered.is_empty()
+    }
+
+    /// Reads more bytes, through `scratch`. Call it only when there is no complete message.
+    pub(super) fn poll_read(
+        &mut self,
+        io: &mut (impl AsyncRead + Unpin),
+        scratch: &mut [u8],
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        let Some(bytes) = self.size_at(0).filter(|bytes| *bytes > FLOOR_BYTES) else {
+            return self.poll_read_small(io, scratch, cx);
+        };
+        if self.room.is_none() {
+            let claimed = ready!(self.claim.poll(cx, || self.account.claim(Direction::Arriving, bytes, 0)));
+            self.room = Some(claimed.map_err(io::Error::other)?);
+            let begun = std::mem::replace(&mut self.bytes, BytesMut::with_capacity(bytes));
+            self.bytes.extend_from_slice(&begun);
         }
-        true
+        let wanted = scratch.len().min(bytes - self.bytes.len());
+        self.poll_append(io, &mut scratch[..wanted], cx).map_ok(|read| self.account.moved(Direction::Arriving, read))
     }
 
-    /// Removes the complete messages, at most one batch. Returns `None` if there are none.
+    /// Reads what needs no room. It is pending without a waker if the buffer is full, or has begun a large message.
+    pub(super) fn poll_read_small(
+        &mut self,
+        io: &mut (impl AsyncRead + Unpin),
+        scratch: &mut [u8],
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        let (before, mut next) = (self.bytes.len(), 0);
+        while self.bytes.len() < READ_BYTES {
+            while let Some(bytes @ ..=FLOOR_BYTES) = self.size_at(next) {
+                next += bytes;
+            }
+            if self.bytes.len() >= next + frame::LENGTH_BYTES {
+                break;
+            }
+            let wanted = next + FLOOR_BYTES - self.bytes.len();
+            match self.poll_append(io, &mut scratch[..wanted], cx) {
+                Poll::Ready(Ok(read)) if read == wanted => {}
+                // The messages before the end of a connection are processed. The next read finds that end again.
+                Poll::Ready(Err(error)) if self.bytes.len() == before => return Poll::Ready(Err(error)),
+                Poll::Ready(_) | Poll::Pending => break,
+            }
+        }
+        if self.bytes.len() > before { Poll::Ready(Ok(())) } else { Poll::Pending }
+    }
+
+    /// Fails when the client has half-closed the connection, which ends it on ZooKeeper's servers, too.
+    fn poll_append(
+        &mut self,
+        io: &mut (impl AsyncRead + Unpin),
+        scratch: &mut [u8],
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<usize>> {
+        let mut buffer = ReadBuf::new(scratch);
+        ready!(Pin::new(io).poll_read(cx, &mut buffer))?;
+        self.bytes.extend_from_slice(buffer.filled());
+        Poll::Ready(match buffer.filled().len() {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            read => Ok(read),
+        })
+    }
+
+    /// The size of the message at `offset` with its length, if that has arrived and is valid.
+    fn size_at(&self, offset: usize) -> Option<usize> {
+        Some(frame::LENGTH_BYTES + frame::length(self.bytes.get(offset..)?, self.message_bytes_max).ok()??)
+    }
+
+    /// Removes the complete messages, at most one batch, of which the first gets `tag`. Returns `None` if there are
+    /// none.
     ///
     /// # Errors
-    /// [`BadLength`] if the next message is malformed, or longer than `bytes_max`.
-    pub(super) fn take_complete(&mut self, bytes_max: usize) -> Result<Option<Bytes>, BadLength> {
+    /// [`BadLength`] if the next message is malformed, or too long.
+    pub(super) fn take_complete(&mut self, tag: Tag) -> Result<Option<Bytes>, BadLength> {
         let (mut end, mut count) = (0, 0);
-        while count < BATCH_MAX {
-            match frame::length(&self.bytes[end..], bytes_max) {
-                Ok(Some(length)) if end + frame::LENGTH_BYTES + length <= self.bytes.len() => {
-                    end += frame::LENGTH_BYTES + length;
-                    count += 1;
-                }
-                Ok(_) => break,
-                Err(_) if count > 0 => break,
-                Err(error) => return Err(error),
-            }
+        while count < BATCH_MAX
+            && let Some(bytes) = self.size_at(end).filter(|bytes| end + bytes <= self.bytes.len())
+        {
+            end += bytes;
+            count += 1;
         }
         if count == 0 {
-            return Ok(None);
+            return frame::length(&self.bytes, self.message_bytes_max).map(|_| None);
+        }
+        if let Some(room) = self.room.take() {
+            self.unanswered.push_back((tag, room));
         }
         let rest = BytesMut::from(&self.bytes[end..]);
         self.bytes.truncate(end);
-        self.release();
         Ok(Some(std::mem::replace(&mut self.bytes, rest).freeze()))
     }
 
@@ -74,14 +151,27 @@ impl ReceiveBuffer {
         }
     }
 
-    /// Returns the reserved memory to the budget.
-    fn release(&mut self) {
-        self.budget.release(std::mem::take(&mut self.reserved));
+    /// Frees all room, because no further request will be processed or answered.
+    pub(super) fn clear(&mut self) {
+        *self = ReceiveBuffer::new(BytesMut::new(), self.message_bytes_max, self.account.clone());
     }
-}
 
-impl Drop for ReceiveBuffer {
-    fn drop(&mut self) {
-        self.release();
+    /// Frees the room of the requests before `first_pending`, and notes what the rest of the room waits for.
+    ///
+    /// No reply is seen while the client has `unsent_bytes` to take. So then it keeps only the room of requests that
+    /// the replica may not count yet, and has to make progress for that room by reading.
+    pub(super) fn settle(&mut self, first_pending: Tag, unsent_bytes: usize) {
+        while self.unanswered.front().is_some_and(|(tag, _)| tag.0 < first_pending.0)
+            || unsent_bytes > 0 && self.unanswered.len() > UNBEGUN_BATCHES_MAX
+        {
+            self.unanswered.pop_front();
+        }
+        let unsent_bytes = if self.has_large_requests() { unsent_bytes } else { 0 };
+        let before = std::mem::replace(&mut self.unsent_bytes, unsent_bytes);
+        if before != unsent_bytes {
+            // They grow only after all earlier ones were taken.
+            self.account.moved(Direction::Arriving, before.checked_sub(unsent_bytes).unwrap_or(before));
+        }
+        self.owed.set(unsent_bytes + self.room.as_ref().map_or(0, |room| room.bytes() - self.bytes.len()));
     }
 }

@@ -1,18 +1,88 @@
 //! Converts replies of the replica to ZooKeeper's responses.
 
-use quorate_jute::{Acl, OpCode, OpResult, Response, Text};
-use quorate_types::{Code, Names, Reply};
+use quorate_jute::request::MultiHeader;
+use quorate_jute::writer::Put;
+use quorate_jute::{Acl, OpCode, OpResult, ReplyHeader, Response, Text};
+use quorate_types::{Code, Reply, Zxid};
 
+use super::output::Output;
 use super::request::{ReplyFormat, error};
 
-/// Converts the result of a request that expects this `format`.
+/// Appends the result of a request that expects this `format`.
+pub(super) fn put_reply(
+    xid: i32,
+    zxid: Zxid,
+    result: quorate_types::Response,
+    format: &ReplyFormat,
+    output: &mut Output,
+) {
+    let header = |error| ReplyHeader { xid, zxid, error };
+    match (result, format) {
+        (Ok(read @ (Reply::Data { .. } | Reply::ChildNames { .. })), _) => {
+            header(0).encode(&mut output.encoded);
+            put_read(read, format, output);
+        }
+        (Ok(Reply::MultiRead(responses)), ReplyFormat::Multi(formats)) => {
+            header(0).encode(&mut output.encoded);
+            put_multi_read(responses, formats, output);
+        }
+        (result, _) => match to_response(&result, format) {
+            Ok(response) => {
+                header(0).encode(&mut output.encoded);
+                response.encode(&mut output.encoded);
+            }
+            Err(error) => header(error).encode(&mut output.encoded),
+        },
+    }
+}
+
+/// Appends a value or a list of names, without copying a large one.
+fn put_read(read: Reply, format: &ReplyFormat, output: &mut Output) {
+    let stat = match read {
+        Reply::Data { data, stat } => {
+            output.put_value(data);
+            stat
+        }
+        Reply::ChildNames { names, stat } => {
+            output.put_names(names);
+            stat
+        }
+        other => unreachable!("{other:?} has no value and no names"),
+    };
+    if *format == ReplyFormat::Full {
+        output.encoded.put_stat(&stat);
+    }
+}
+
+/// Appends the results of a multi-read. `responses` lacks the refused reads, which were not sent to the replica.
+fn put_multi_read(responses: Vec<quorate_types::Response>, formats: &[ReplyFormat], output: &mut Output) {
+    let mut responses = responses.into_iter();
+    for format in formats {
+        let result = match format {
+            ReplyFormat::Refused(error) => Err(*error),
+            _ => match responses.next() {
+                Some(Ok(read @ Reply::Data { .. })) => Ok((OpCode::GetData, read)),
+                Some(Ok(read @ Reply::ChildNames { .. })) => Ok((OpCode::GetChildren, read)),
+                Some(Err(failed)) => Err(failed.code().zookeeper()),
+                Some(Ok(_)) | None => Err(Code::Internal.zookeeper()),
+            },
+        };
+        match result {
+            Ok((opcode, read)) => {
+                MultiHeader { kind: opcode.number(), done: false, error: 0 }.encode(&mut output.encoded);
+                put_read(read, format, output);
+            }
+            Err(error) => OpResult::Error(error).encode(&mut output.encoded),
+        }
+    }
+    MultiHeader::END.encode(&mut output.encoded);
+}
+
+/// Converts a result that has no values and no names of children.
 ///
 /// # Errors
 /// Returns ZooKeeper's error code.
-pub(super) fn to_response<'a>(
-    result: &'a quorate_types::Response,
-    format: &'a ReplyFormat,
-) -> Result<Response<'a>, i32> {
+fn to_response<'a>(result: &'a quorate_types::Response, format: &'a ReplyFormat) -> Result<Response<'a>, i32> {
     let reply = result.as_ref().map_err(|failed| failed.code().zookeeper())?;
     Ok(match (format, reply) {
         (ReplyFormat::Empty, _) => Response::Empty,
@@ -22,23 +92,13 @@ pub(super) fn to_response<'a>(
         (ReplyFormat::Full, Reply::Created { path, stat }) => Response::Created(path.as_str().into(), *stat),
         (_, Reply::Changed { stat } | Reply::Exists(Some(stat))) => Response::Stat(*stat),
         (_, Reply::Exists(None)) => return Err(Code::NoNode.zookeeper()),
-        (_, Reply::Data { data, stat }) => Response::Data(data.as_deref(), *stat),
-        (ReplyFormat::WithoutStat, Reply::ChildNames { names, .. }) => Response::Names(texts(names)),
-        (ReplyFormat::Full, Reply::ChildNames { names, stat }) => Response::Children(texts(names), *stat),
         (_, Reply::Acl { acl, stat }) => Response::Acl(acl.iter().map(Acl::from).collect(), *stat),
         (_, Reply::Ephemerals(paths)) => Response::Names(paths.iter().map(|path| path.as_str().into()).collect()),
         (_, Reply::Count(count)) => Response::Count(i32::try_from(*count).unwrap_or(i32::MAX)),
         (ReplyFormat::Multi(formats), Reply::Multi(responses)) => Response::Multi(multi_results(responses, formats)),
-        (ReplyFormat::Multi(formats), Reply::MultiRead(responses)) => {
-            Response::Multi(multi_read_results(responses, formats))
-        }
         // The replica never returns another reply type.
         _ => return Err(Code::Internal.zookeeper()),
     })
-}
-
-fn texts(names: &Names) -> Vec<Text<'_>> {
-    names.iter().map(Text::from).collect()
 }
 
 /// Converts the results of a multi. If an operation has failed, earlier operations would have succeeded, and later ones
@@ -57,18 +117,6 @@ fn multi_results<'a>(responses: &'a [quorate_types::Response], formats: &'a [Rep
     responses.iter().enumerate().map(result).collect()
 }
 
-/// Converts the results of a multi-read. `responses` lacks the refused reads, which were not sent to the replica.
-fn multi_read_results<'a>(responses: &'a [quorate_types::Response], formats: &'a [ReplyFormat]) -> Vec<OpResult<'a>> {
-    let mut responses = responses.iter();
-    let result = |format: &ReplyFormat| match format {
-        ReplyFormat::Refused(error) => OpResult::Error(*error),
-        format => {
-            responses.next().map_or(OpResult::Error(Code::Internal.zookeeper()), |response| op_result(response, format))
-        }
-    };
-    formats.iter().map(result).collect()
-}
-
 /// Converts the result of one operation.
 fn op_result<'a>(response: &'a quorate_types::Response, format: &ReplyFormat) -> OpResult<'a> {
     match response {
@@ -78,8 +126,6 @@ fn op_result<'a>(response: &'a quorate_types::Response, format: &ReplyFormat) ->
         Ok(Reply::Deleted) => OpResult::Deleted,
         Ok(Reply::Changed { stat }) => OpResult::Changed(*stat),
         Ok(Reply::Checked) => OpResult::Checked,
-        Ok(Reply::Data { data, stat }) => OpResult::Data(data.as_deref(), *stat),
-        Ok(Reply::ChildNames { names, .. }) => OpResult::Names(texts(names)),
         // The replica never returns another reply type.
         Ok(_) => OpResult::Error(Code::Internal.zookeeper()),
     }

@@ -10,7 +10,7 @@ use quorate_tree::check_scope;
 use quorate_types::{Caller, Code, LocalOp, Origin, Update, WatchOp};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::{AwaitedReply, ClientConnection, Disconnected, Flow, PendingRequest};
+use super::{AwaitedReply, ClientConnection, Disconnected, Outcome, PendingRequest};
 use crate::api::API;
 use crate::credentials::{self, Verified};
 use crate::identity;
@@ -244,7 +244,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Ends the connection if the registry of tenants no longer admits it. The driver's thread can change the registry at
     /// any moment, so this follows each read from the socket, and precedes each write.
-    pub(super) fn check_registry(&mut self, cx: &mut Context<'_>) -> Flow {
+    pub(super) fn check_registry(&mut self, cx: &mut Context<'_>) -> Outcome {
         if self.must_stop_skipping_acls() {
             return Err(Disconnected);
         }
@@ -253,7 +253,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     }
 
     /// Ends the connection when the client's credentials end.
-    pub(super) fn check_credentials(&mut self, cx: &mut Context<'_>) -> Flow {
+    pub(super) fn check_credentials(&mut self, cx: &mut Context<'_>) -> Outcome {
         let Some(credentials) = &mut self.credentials else { return Ok(()) };
         let published = &self.api.handles.published;
         let Poll::Ready(reason) = credentials.poll_end(published, &mut self.caller, cx) else {

@@ -4,41 +4,26 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use bytes::{Bytes, BytesMut};
-use futures_util::future::BoxFuture;
 use quorate_jute::response::NOTIFICATION_XID;
 use quorate_jute::{Notification, OpCode, ReplyHeader, Response, frame};
-use quorate_replica::outbox::response_bytes;
 use quorate_replica::{Delivery, SessionEnd, ZkEvent};
-use quorate_types::{Caller, ChangeKind, Code, Reply, Tag, Zxid};
+use quorate_types::{Caller, ChangeKind, Code, Tag, Zxid};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::{AwaitedReply, ClientConnection, Disconnected, Flow, PendingRequest};
+use super::{AwaitedReply, ClientConnection, Disconnected, Outcome, PendingRequest};
 use crate::api::API;
 use crate::buffers::Buffers;
 use crate::connection_stats::LastReply;
+use crate::output::Output;
 use crate::reconfiguration::Next;
-use crate::request::ReplyFormat;
-use crate::response::{closes_connection, to_response};
+use crate::response::{closes_connection, put_reply};
 
 /// Target size of a write.
 const WRITE_BYTES: usize = 64 * 1024;
 
-/// Size from which a reply with a list is encoded in another thread, because that takes a millisecond or more. It
-/// exceeds [`WRITE_BYTES`], so such a reply is alone in its batch of deliveries.
-const LARGE_REPLY_BYTES: usize = 512 * 1024;
-
-/// A reply that another thread encodes.
-pub(super) struct LargeReply {
-    xid: i32,
-    opcode: Option<OpCode>,
-    received_ms: u64,
-    encoded: BoxFuture<'static, Bytes>,
-}
-
 impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     /// Sends the known replies at the front of the queue.
-    pub(super) fn send_known_replies(&mut self, output: &mut BytesMut) {
+    pub(super) fn send_known_replies(&mut self, output: &mut Output) {
         while let Some(PendingRequest { reply: AwaitedReply::Known(_), .. }) = self.pending.front() {
             let Some(PendingRequest { xid, opcode, received_ms, reply: AwaitedReply::Known(reply) }) =
                 self.pending.pop_front()
@@ -49,8 +34,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             // Replies to authentications have no zxid.
             let has_zxid = !matches!(opcode, Some(OpCode::Auth | OpCode::Sasl));
             let zxid = if has_zxid { self.zxid } else { Zxid::ZERO };
-            let before = output.len();
-            frame::put(output, |out| {
+            let bytes = output.put_frame(|Output { encoded: out, .. }| {
                 ReplyHeader { xid, zxid, error: reply.error }.encode(out);
                 out.extend_from_slice(&reply.body);
                 // After an error, too, Java's clients expect a token.
@@ -58,41 +42,40 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                     Response::Token(None).encode(out);
                 }
             });
-            self.record_reply(xid, opcode, received_ms, output.len() - before);
+            self.record_reply(xid, opcode, received_ms, bytes);
         }
     }
 
     /// Processes one batch of deliveries. Returns `Pending` if there are none.
     pub(super) fn poll_deliveries(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) -> Poll<()> {
         let received = ready!(self.receiver.poll_next(cx, &mut buffers.deliveries, WRITE_BYTES));
-        let mut flow = received.ok_or(Disconnected);
+        let mut outcome = received.ok_or(Disconnected);
         for delivery in buffers.deliveries.drain(..) {
-            assert!(self.large_reply.is_none(), "a large reply is the last of its batch");
-            if flow.is_ok() {
-                flow = self.deliver(delivery, &mut buffers.output);
+            if outcome.is_ok() {
+                outcome = self.deliver(delivery, &mut buffers.output);
             }
         }
-        if flow.is_err() {
+        if outcome.is_err() {
             // Earlier replies are still sent.
             self.is_closing = true;
             self.pending.clear();
+            self.received.clear();
         }
         Poll::Ready(())
     }
 
-    fn deliver(&mut self, delivery: Delivery, output: &mut BytesMut) -> Flow {
+    fn deliver(&mut self, delivery: Delivery, output: &mut Output) -> Outcome {
         match delivery {
             Delivery::Reply { tag, zxid, response } => self.on_reply(tag, zxid, response, output),
             Delivery::Notify { event, path, zxid } => {
                 // ZooKeeper's notifications have the zxid -1 if the change happened while the client was disconnected.
                 let zxid = if zxid == Zxid::ZERO { Zxid(u64::MAX) } else { zxid };
-                let before = output.len();
-                frame::put(output, |out| {
+                let bytes = output.put_frame(|Output { encoded: out, .. }| {
                     ReplyHeader { xid: NOTIFICATION_XID, zxid, error: 0 }.encode(out);
                     Notification { kind: notification_kind(event), path: path.as_str().into() }.encode(out);
                 });
                 self.stats.sent += 1;
-                self.stats.notification_bytes += (output.len() - before) as u64;
+                self.stats.notification_bytes += bytes as u64;
                 Ok(())
             }
             // A client that has closed its session already has the reply. Other clients notice the end when they
@@ -108,7 +91,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         }
     }
 
-    fn on_reply(&mut self, tag: Tag, zxid: Zxid, response: quorate_types::Response, output: &mut BytesMut) -> Flow {
+    fn on_reply(&mut self, tag: Tag, zxid: Zxid, response: quorate_types::Response, output: &mut Output) -> Outcome {
         let opcode = self.pending.front().and_then(|request| request.opcode);
         if let Err(reason) = &response
             && closes_connection(opcode, &response)
@@ -181,38 +164,14 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         if took_ms >= self.api.handles.slow_ms {
             logged_op.log_slow(API, Duration::from_millis(took_ms), zxid, &response);
         }
-        let has_list = matches!(response, Ok(Reply::ChildNames { .. } | Reply::Multi(_) | Reply::MultiRead(_)));
-        if has_list && response_bytes(&response) >= LARGE_REPLY_BYTES {
-            let (background, zxid) = (self.api.large_replies.clone(), self.zxid);
-            let encode = move |response| {
-                let mut output = BytesMut::with_capacity(response_bytes(&response));
-                put_reply(xid, zxid, &response, &format, &mut output);
-                output.freeze()
-            };
-            let encoded = Box::pin(async move { background.run(std::future::ready(response), encode).await });
-            self.large_reply = Some(Box::new(LargeReply { xid, opcode, received_ms, encoded }));
-            return Ok(());
-        }
-        let before = output.len();
-        put_reply(xid, self.zxid, &response, &format, output);
-        self.record_reply(xid, opcode, received_ms, output.len() - before);
+        let bytes = output.put_frame(|output| put_reply(xid, self.zxid, response, &format, output));
+        self.record_reply(xid, opcode, received_ms, bytes);
         self.send_known_replies(output);
         Ok(())
     }
 
-    /// Waits until the large reply is encoded, and makes it the unsent bytes. All earlier bytes have been written.
-    pub(super) fn poll_large_reply(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if let Some(LargeReply { xid, opcode, received_ms, encoded }) = self.large_reply.as_deref_mut() {
-            let (xid, opcode, received_ms) = (*xid, *opcode, *received_ms);
-            self.unsent = self.receiver.until_sent(ready!(encoded.as_mut().poll(cx)));
-            self.large_reply = None;
-            self.record_reply(xid, opcode, received_ms, self.unsent.len());
-        }
-        Poll::Ready(())
-    }
-
     /// Logs why the server closes the connection: ZooKeeper's protocol has no message for that.
-    fn log_disconnection(&self, reason: &quorate_types::Error) {
+    pub(super) fn log_disconnection(&self, reason: &quorate_types::Error) {
         let (code, detail) = (reason.code().reason(), reason.detail());
         if self.api.log_limiter.allow(format!("{code} {detail}"), Instant::now()) {
             let peer = self.registration.peer();
@@ -231,16 +190,6 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             self.stats.sent += 1;
         }
     }
-}
-
-fn put_reply(xid: i32, zxid: Zxid, response: &quorate_types::Response, format: &ReplyFormat, output: &mut BytesMut) {
-    frame::put(output, |out| match to_response(response, format) {
-        Ok(response) => {
-            ReplyHeader { xid, zxid, error: 0 }.encode(out);
-            response.encode(out);
-        }
-        Err(error) => ReplyHeader { xid, zxid, error }.encode(out),
-    });
 }
 
 fn notification_kind(event: ZkEvent) -> i32 {

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::{ClientConnection, Disconnected, Flow};
+use super::{ClientConnection, Disconnected, Outcome};
 
 impl<I> ClientConnection<I> {
     /// Applies the limits of the client's tenant to all further requests, if the client is in a tenant. These requests
@@ -11,7 +11,7 @@ impl<I> ClientConnection<I> {
     /// right after the session was bound to the tenant.
     ///
     /// The limits do not apply to a read-only connection, which has no session, and ends once there is a quorum.
-    pub(super) fn enter_tenant(&mut self) -> Flow {
+    pub(super) fn enter_tenant(&mut self) -> Outcome {
         let Some(tenant) = &self.caller.tenant else { return Ok(()) };
         if self.open_stream.is_some() || self.is_read_only || self.is_closing || !self.pending.is_empty() {
             return Ok(());

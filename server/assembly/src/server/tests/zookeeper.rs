@@ -2,6 +2,7 @@
 
 mod audit;
 mod buffering;
+mod flow;
 mod limits;
 mod operators;
 mod quorum;
@@ -133,7 +134,13 @@ impl Client {
     /// Returns the next reply or notification as text, with ZooKeeper's numbers for errors (`KeeperException.Code`) and
     /// events (`Watcher.Event.EventType`). `opcode` is that of the request, and has no effect on a notification.
     async fn receive(&mut self, opcode: OpCode) -> String {
-        let Some(message) = self.message().await else { return "closed".to_owned() };
+        let message = loop {
+            let Some(message) = self.message().await else { return "closed".to_owned() };
+            // The pings of this client have other xids than those that the server makes in its place.
+            if !message.starts_with(&quorate_jute::response::PING_XID.to_be_bytes()) {
+                break message;
+            }
+        };
         let mut reader = Reader::new(&message);
         let header = ReplyHeader::decode(&mut reader).unwrap();
         if header.xid == -1 {

@@ -1,4 +1,4 @@
-//! Tests of output that is not written at once: it is buffered, as by TLS, or encoded in another thread.
+//! Tests of output that is not written at once: it is buffered, as by TLS, or encoded in pieces.
 
 use std::io;
 use std::pin::Pin;
@@ -68,33 +68,25 @@ async fn pending_flush_is_completed_without_further_output() {
     server.stop().await;
 }
 
-#[test]
-fn large_reply_is_encoded_in_another_thread_and_keeps_its_place() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(1).build();
-    runtime.unwrap().block_on(async {
-        let server = TestServer::start(ZooKeeperSettings::default()).await;
-        let (mut client, mut other) = (server.connect().await, server.connect().await);
-        client.call(create("/a", 0)).await;
-        let names: Vec<String> = (0..600).map(|number| format!("{number:01000}")).collect();
-        let paths: Vec<String> = names.iter().map(|name| format!("/a/{name}")).collect();
-        client.send(&paths.iter().map(|path| create(path, 0)).collect::<Vec<_>>()).await;
-        for _ in &paths {
-            client.receive(OpCode::Create).await;
-        }
-        // Occupies the only other thread, until `release` is dropped.
-        let (release, released) = std::sync::mpsc::channel::<()>();
-        tokio::task::spawn_blocking(move || released.recv());
-        let list = || Request::GetChildren { path: "/a".into(), watch: false, with_stat: false };
-        client.send(&[get("/a", true), list(), Request::WhoAmI, list(), Request::CloseSession]).await;
-        assert_eq!(client.receive(OpCode::GetData).await, "Some(\"x\")");
-        assert_eq!(other.call(get("/a", false)).await, "Some(\"x\")");
-        assert!(client.received.is_empty() && client.stream.try_read(&mut [0]).is_err(), "the list has to wait");
-        drop(release);
-        let expected = format!("{:?}", Response::Names(names.iter().map(|name| name.as_str().into()).collect()));
-        assert!(client.receive(OpCode::GetChildren).await == expected);
-        assert!(client.receive(OpCode::WhoAmI).await.starts_with("Identities("));
-        assert!(client.receive(OpCode::GetChildren).await == expected);
-        assert_eq!(client.receive(OpCode::CloseSession).await, "Empty");
-        server.stop().await;
-    });
+#[tokio::test]
+async fn long_list_keeps_its_place() {
+    let server = TestServer::start(ZooKeeperSettings::default()).await;
+    let mut client = server.connect().await;
+    client.call(create("/a", 0)).await;
+    let names: Vec<String> = (0..600).map(|number| format!("{number:01000}")).collect();
+    let paths: Vec<String> = names.iter().map(|name| format!("/a/{name}")).collect();
+    client.send(&paths.iter().map(|path| create(path, 0)).collect::<Vec<_>>()).await;
+    for _ in &paths {
+        client.receive(OpCode::Create).await;
+    }
+    let list = || Request::GetChildren { path: "/a".into(), watch: false, with_stat: false };
+    let reads = Request::MultiRead(vec![list(), get("/a", false), list()]);
+    client.send(&[get("/a", true), list(), Request::WhoAmI, reads, Request::CloseSession]).await;
+    assert_eq!(client.receive(OpCode::GetData).await, "Some(\"x\")");
+    let expected = format!("{:?}", Response::Names(names.iter().map(|name| name.as_str().into()).collect()));
+    assert!(client.receive(OpCode::GetChildren).await == expected);
+    assert!(client.receive(OpCode::WhoAmI).await.starts_with("Identities("));
+    assert!(client.receive(OpCode::MultiRead).await == format!("{expected} Some(\"x\") {expected}"));
+    assert_eq!(client.receive(OpCode::CloseSession).await, "Empty");
+    server.stop().await;
 }

@@ -1,0 +1,162 @@
+//! `SendBuffer`: the rest of an [`Output`] that the socket has not taken at once. The client owes it.
+//!
+//! Without TLS, a value goes from the tree's memory to the socket, so it needs no room and never waits. TLS and lists
+//! of names make a piece at a time, and claim room for it.
+
+use std::collections::VecDeque;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf, Bytes};
+use quorate_net::flow::{Account, Direction, FLOOR_BYTES, Owed, Room, TRANSFER_BYTES};
+use tokio::io::AsyncWrite;
+
+use crate::claim::Claim;
+use crate::output::{Output, Part};
+
+/// Bytes of a large response that are written before other tasks get the thread.
+pub(super) const SLICE_BYTES: usize = 256 * 1024;
+
+/// Maximum parts of one write: enough for a batch of the smallest shared values, with their heads.
+const WRITE_PARTS_MAX: usize = 40;
+
+pub(super) struct SendBuffer {
+    account: Account,
+    is_encrypted: bool,
+    unsent: Option<Box<Unsent>>,
+}
+
+struct Unsent {
+    parts: VecDeque<Part>,
+    bytes: usize,
+    owed: Owed,
+    _encoded: Room,
+    /// `None` if there is room for a piece, or no need for it.
+    claim: Option<Claim>,
+    piece: Option<Room>,
+}
+
+impl SendBuffer {
+    pub(super) fn new(account: Account, is_encrypted: bool) -> SendBuffer {
+        SendBuffer { account, is_encrypted, unsent: None }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.unsent.is_none()
+    }
+
+    /// The bytes that only wait for the client.
+    pub(super) fn owed_bytes(&self) -> usize {
+        // TLS can still have bytes when there are none here.
+        self.unsent.as_ref().filter(|unsent| unsent.claim.is_none()).map_or(0, |unsent| unsent.bytes.max(1))
+    }
+
+    /// Takes `output`, and writes and flushes it. Until this is ready, there must be no further output.
+    pub(super) fn poll_write(
+        &mut self,
+        io: &mut (impl AsyncWrite + Unpin),
+        output: &mut Output,
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        if !output.is_empty() {
+            let mut written = 0;
+            if output.gaps.is_empty()
+                && let Poll::Ready(bytes) = Pin::new(&mut *io).poll_write(cx, &output.encoded)?
+            {
+                written = bytes;
+                self.account.moved(Direction::Leaving, written);
+            }
+            if written < output.encoded.len() || Pin::new(&mut *io).poll_flush(cx)?.is_pending() {
+                self.keep(&output.encoded[written..], output.gaps.drain(..));
+            }
+            output.clear();
+        }
+        if let Some(unsent) = &mut self.unsent {
+            ready!(unsent.poll_write(io, &self.account, cx))?;
+            self.unsent = None;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Keeps a copy of `encoded`, and what fills its gaps, for the next write.
+    pub(super) fn keep(&mut self, encoded: &[u8], gaps: impl IntoIterator<Item = (usize, Part)>) {
+        assert!(self.is_empty(), "earlier output is written first");
+        let encoded = Bytes::copy_from_slice(encoded);
+        let (mut parts, mut begin, mut copied_bytes) = (VecDeque::new(), 0, 0);
+        for (offset, part) in gaps {
+            if self.is_encrypted || matches!(part, Part::Names(_)) {
+                copied_bytes = part.len().max(copied_bytes);
+            }
+            parts.extend([Part::Bytes(encoded.slice(begin..offset)), part]);
+            begin = offset;
+        }
+        parts.extend((begin < encoded.len()).then(|| Part::Bytes(encoded.slice(begin..))));
+        self.unsent = Some(Box::new(Unsent {
+            bytes: parts.iter().map(Part::len).sum(),
+            parts,
+            owed: self.account.owed(Direction::Leaving),
+            _encoded: self.account.charge(Direction::Leaving, encoded.len()),
+            claim: (copied_bytes > FLOOR_BYTES).then(Claim::default),
+            piece: None,
+        }));
+    }
+}
+
+impl Unsent {
+    fn poll_write(
+        &mut self,
+        io: &mut (impl AsyncWrite + Unpin),
+        account: &Account,
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.owed.set(self.bytes.max(1));
+        if let Some(claim) = &mut self.claim {
+            let room = ready!(claim.poll(cx, || account.claim_transfer(TRANSFER_BYTES))).map_err(io::Error::other)?;
+            (self.claim, self.piece) = (None, Some(room));
+        }
+        let later_bytes = self.bytes.saturating_sub(SLICE_BYTES);
+        while self.bytes > later_bytes {
+            if let Some(Part::Names(names)) = self.parts.front_mut() {
+                let piece = names.next_piece();
+                if self.parts[0].len() == 0 {
+                    self.parts.pop_front();
+                }
+                self.parts.push_front(Part::Bytes(piece));
+            }
+            let (mut slices, mut count) = ([IoSlice::new(&[]); WRITE_PARTS_MAX], 0);
+            while count < WRITE_PARTS_MAX
+                && let Some(Part::Bytes(bytes)) = self.parts.get(count)
+            {
+                slices[count] = IoSlice::new(&bytes[..]);
+                count += 1;
+            }
+            let written = ready!(Pin::new(&mut *io).poll_write_vectored(cx, &slices[..count]))?;
+            if written == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+            }
+            account.moved(Direction::Leaving, written);
+            self.advance(written);
+        }
+        if self.bytes > 0 {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        Pin::new(io).poll_flush(cx)
+    }
+
+    fn advance(&mut self, mut written: usize) {
+        self.bytes -= written;
+        self.owed.set(self.bytes.max(1));
+        while let Some(Part::Bytes(bytes)) = self.parts.front_mut() {
+            if written < bytes.len() {
+                return bytes.advance(written);
+            }
+            written -= bytes.len();
+            self.parts.pop_front();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

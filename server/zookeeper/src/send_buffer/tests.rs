@@ -1,0 +1,64 @@
+use std::future::poll_fn;
+use std::task::Waker;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use quorate_jute::{Response, frame};
+use quorate_net::flow::{Cause, Flow, PIECE_BYTES};
+use quorate_types::Names;
+use tokio::io::{AsyncReadExt, duplex};
+
+use super::*;
+
+const DEAD_AFTER: Duration = Duration::from_secs(30);
+
+fn output_of(value: &Bytes) -> Output {
+    let mut output = Output::default();
+    output.put_frame(|output| output.put_value(Some(value.clone())));
+    output
+}
+
+#[tokio::test]
+async fn pieces_of_names_may_end_anywhere() {
+    let mut buffer = SendBuffer::new(Flow::new(DEAD_AFTER).open(None, |_| {}), false);
+    for first_bytes in PIECE_BYTES - 24..PIECE_BYTES + 4 {
+        let parts = [format!("{}/a", "x".repeat(first_bytes)), format!("b/{}/c", "ü".repeat(PIECE_BYTES))];
+        let names = Names::from_parts(parts.map(Into::into).into(), 5);
+        let (mut expected, mut output, mut written) = (BytesMut::new(), Output::default(), Vec::new());
+        frame::put(&mut expected, |out| Response::Names(names.iter().map(Into::into).collect()).encode(out));
+        assert_eq!(output.put_frame(|output| output.put_names(names)), expected.len());
+        assert_eq!(output.encoded.len(), 8);
+        poll_fn(|cx| buffer.poll_write(&mut written, &mut output, cx)).await.unwrap();
+        assert!(written == expected, "{first_bytes}");
+    }
+}
+
+#[test]
+fn value_waits_for_room_only_if_it_is_copied() {
+    let (flow, value) = (Flow::new(DEAD_AFTER), Bytes::from(vec![7; 100_000]));
+    let cx = &mut Context::from_waker(Waker::noop());
+    for is_encrypted in [false, true] {
+        let all_room = flow.open(None, |_| {}).charge(Direction::Leaving, 1 << 30);
+        let (mut buffer, mut written) = (SendBuffer::new(flow.open(None, |_| {}), is_encrypted), Vec::new());
+        assert_eq!(buffer.poll_write(&mut written, &mut output_of(&value), cx).is_pending(), is_encrypted);
+        drop(all_room);
+        assert!(buffer.poll_write(&mut written, &mut Output::default(), cx).is_ready());
+        assert!(written[8..] == value);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_reader_shares_its_value_and_is_closed_only_when_it_stops() {
+    let (flow, value) = (Flow::new(DEAD_AFTER), Bytes::from(vec![7; 900_000]));
+    let (close, mut closed) = tokio::sync::mpsc::unbounded_channel();
+    let mut buffer = SendBuffer::new(flow.open(None, move |cause| _ = close.send(cause)), false);
+    let ((mut io, mut client), mut output) = (duplex(10_000), output_of(&value));
+    tokio::spawn(flow.run());
+    tokio::spawn(poll_fn(move |cx| buffer.poll_write(&mut io, &mut output, cx)));
+    for _ in 0..2 * DEAD_AFTER.as_secs() {
+        client.read_exact(&mut [0; 10_000]).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    assert!(closed.is_empty() && !value.is_unique());
+    assert_eq!(tokio::time::timeout(2 * DEAD_AFTER, closed.recv()).await, Ok(Some(Cause::Dead)));
+}
