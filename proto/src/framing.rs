@@ -34,13 +34,15 @@ pub struct Messages<B> {
     bytes_max: usize,
     /// What has arrived, and is in no message yet.
     rest: Bytes,
-    /// The beginning of a message that arrives in several pieces, with its prefix.
+    /// The beginning of a prefix or a message that arrives in several pieces.
     partial: BytesMut,
+    /// Of the message whose prefix was read.
+    length: Option<usize>,
 }
 
 impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
     pub fn new(body: B, bytes_max: usize) -> Messages<B> {
-        Messages { body, bytes_max, rest: Bytes::new(), partial: BytesMut::new() }
+        Messages { body, bytes_max, rest: Bytes::new(), partial: BytesMut::new(), length: None }
     }
 
     /// Returns the next message, or `None` at the end. Must not be called after the end or an error.
@@ -48,10 +50,43 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
     /// # Errors
     /// The status in the trailers, or that of a broken stream. `OUT_OF_RANGE` for a message above the limit.
     pub fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+        let Some(length) = ready!(self.poll_length(context))? else { return Poll::Ready(Ok(None)) };
+        let message = ready!(self.poll_bytes(length, context))?;
+        self.length = None;
+        Poll::Ready(Ok(message))
+    }
+
+    /// Like [`Messages::poll_next`], but only learns how long the next message is, and takes no memory for it.
+    pub fn poll_length(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<usize>, Status>> {
+        if self.length.is_none()
+            && let Some(mut prefix) = ready!(self.poll_bytes(PREFIX_BYTES, context))?
+        {
+            if prefix.get_u8() != 0 {
+                return Poll::Ready(Err(Status::internal("the message is compressed, which was not agreed on")));
+            }
+            self.length = Some(self.check_length(prefix.get_u32() as usize)?);
+        }
+        Poll::Ready(Ok(self.length))
+    }
+
+    pub fn check_length(&self, bytes: usize) -> Result<usize, Status> {
+        let max = self.bytes_max;
+        if bytes > max {
+            Err(Status::out_of_range(format!("{bytes} bytes, but the limit is {max}")))
+        } else {
+            Ok(bytes)
+        }
+    }
+
+    /// What was read of the next message and its prefix.
+    pub fn begun_bytes(&self) -> usize {
+        self.length.map_or(0, |_| PREFIX_BYTES) + self.partial.len()
+    }
+
+    fn poll_bytes(&mut self, count: usize, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
         loop {
-            if let Some(mut message) = self.take_frame()? {
-                message.advance(PREFIX_BYTES);
-                return Poll::Ready(Ok(Some(message)));
+            if let Some(bytes) = self.take(count) {
+                return Poll::Ready(Ok(Some(bytes)));
             }
             let frame = ready!(Pin::new(&mut self.body).poll_frame(context)).transpose();
             let status = match frame.map_err(|error| Status::from_error(error.into()))?.map(|it| it.into_data()) {
@@ -64,56 +99,47 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
             };
             return Poll::Ready(match status.filter(|status| status.code() != Code::Ok) {
                 Some(status) => Err(status),
-                None if self.partial.is_empty() => Ok(None),
+                None if self.begun_bytes() == 0 => Ok(None),
                 None => Err(Status::internal("the stream has ended within a message")),
             });
         }
     }
 
-    fn take_frame(&mut self) -> Result<Option<Bytes>, Status> {
-        while !self.rest.is_empty() {
-            let begun = if self.partial.is_empty() { &self.rest[..] } else { &self.partial[..] };
-            let missing = self.frame_bytes(begun)? - self.partial.len();
-            let piece =
-                if missing < self.rest.len() { self.rest.split_to(missing) } else { std::mem::take(&mut self.rest) };
-            if self.partial.is_empty() && piece.len() == missing {
-                return Ok(Some(piece));
-            }
+    /// Returns the next `count` bytes if they have arrived. They are copied only if they came in several pieces.
+    fn take(&mut self, count: usize) -> Option<Bytes> {
+        let missing = count - self.partial.len();
+        let piece =
+            if missing < self.rest.len() { self.rest.split_to(missing) } else { std::mem::take(&mut self.rest) };
+        if piece.len() == count {
+            return Some(piece);
+        }
+        if !piece.is_empty() {
             self.partial.reserve(missing);
             self.partial.extend_from_slice(&piece);
-            if self.partial.len() == self.frame_bytes(&self.partial)? {
-                return Ok(Some(std::mem::take(&mut self.partial).freeze()));
-            }
         }
-        Ok(None)
-    }
-
-    /// The length of the frame that begins with these bytes, as far as they tell.
-    fn frame_bytes(&self, begun: &[u8]) -> Result<usize, Status> {
-        let Some([flag, length @ ..]) = begun.first_chunk::<PREFIX_BYTES>() else { return Ok(PREFIX_BYTES) };
-        match (u32::from_be_bytes(*length) as usize, self.bytes_max) {
-            _ if *flag != 0 => Err(Status::internal("the message is compressed, which was not agreed on")),
-            (bytes, max) if bytes > max => Err(Status::out_of_range(format!("{bytes} bytes, but the limit is {max}"))),
-            (bytes, _) => Ok(PREFIX_BYTES + bytes),
-        }
+        (self.partial.len() == count).then(|| std::mem::take(&mut self.partial).freeze())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::task::Waker;
+
     use super::*;
 
     #[test]
     fn messages_are_the_same_in_pieces_of_any_size() {
         let frames = ["", "a", "", "a longer message", "b"].map(|text| encode(&text.to_owned()));
-        let all = frames.concat();
+        let (all, expected) = (frames.concat(), frames.map(|frame| frame.slice(PREFIX_BYTES..)));
         for piece_bytes in 1..=all.len() {
             let (mut messages, mut found) = (Messages::new(String::new(), 100), Vec::new());
             for piece in all.chunks(piece_bytes) {
                 messages.rest = Bytes::copy_from_slice(piece);
-                found.extend(std::iter::from_fn(|| messages.take_frame().unwrap()));
+                while let Poll::Ready(Ok(Some(message))) = messages.poll_next(&mut Context::from_waker(Waker::noop())) {
+                    found.push(message);
+                }
             }
-            assert_eq!((&found[..], messages.partial.capacity()), (&frames[..], 0), "pieces of {piece_bytes}");
+            assert_eq!((&found[..], messages.partial.capacity()), (&expected[..], 0), "pieces of {piece_bytes}");
         }
     }
 }

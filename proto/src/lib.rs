@@ -5,6 +5,10 @@
 
 #[doc(hidden)]
 pub mod framing;
+#[doc(hidden)]
+pub mod handover;
+#[doc(hidden)]
+pub mod values;
 
 /// The public API, version 1.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub)]

@@ -281,14 +281,14 @@ impl Builder {
         let observed = Arc::new(ObservedState::default());
         let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout)
             .with_in_process(self.in_process);
-        let dialer = Arc::new(dialer.require_token_support(self.credentials.need_token_support()));
-        let new_pool = || {
-            let first = ConnectionManager::new(Arc::clone(&dialer), Arc::clone(&observed));
+        let dialer = dialer.require_token_support(self.credentials.need_token_support());
+        let new_pool = |dialer| {
+            let first = ConnectionManager::new(Arc::new(dialer), Arc::clone(&observed));
             Arc::new(ConnectionPool::new(Arc::new(first)))
         };
         let core = Arc::new(Core {
-            channel_connections: new_pool(),
-            watch_connections: new_pool(),
+            watch_connections: new_pool(dialer.for_watches()),
+            channel_connections: new_pool(dialer),
             observed: Arc::clone(&observed),
             credentials: self.credentials,
             ids: self.idempotent_writes.then(RequestIds::for_client).flatten(),

@@ -9,6 +9,7 @@ pub(crate) mod connection_pool;
 mod connector;
 mod dialer;
 mod handshake_probe;
+pub(crate) mod intake;
 mod proxy;
 mod response_check;
 mod standard_services;
@@ -17,8 +18,8 @@ mod tcp;
 pub(crate) mod tls;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::Either;
@@ -29,6 +30,7 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 
 use self::authorized_channel::{AuthorizedChannel, InProcess};
+use self::intake::Intake;
 use self::response_check::ResponseCheck;
 use crate::core::backoff::Backoff;
 use crate::core::observed_state::ObservedState;
@@ -60,6 +62,7 @@ pub(crate) struct Connection {
     grpc_channel: Channel,
     /// Takes the place of `grpc_channel` for all calls but the checks of the connection.
     in_process: Option<InProcess>,
+    intake: Arc<OnceLock<Arc<dyn Intake>>>,
     /// Index of the server's address in the [`Dialer`].
     address_index: usize,
     /// Address of the server if others on the network can read the connection; `None` with TLS and on loopback.
@@ -79,6 +82,7 @@ impl Connection {
             grpc_channel,
             address_index,
             in_process: dialer.in_process.clone(),
+            intake: Arc::clone(&dialer.intake),
             exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
             looking_since: Mutex::new(None),
             retired: watch::Sender::new(false),
@@ -105,7 +109,8 @@ impl Connection {
             _ => {
                 let channel =
                     self.in_process.clone().map_or_else(|| Either::Left(self.grpc_channel.clone()), Either::Right);
-                Ok(AuthorizedChannel::new(channel, token, tenant, credentials, self.response_check.clone()))
+                let (check, intake) = (self.response_check.clone(), self.intake.get().cloned());
+                Ok(AuthorizedChannel::new(channel, token, tenant, credentials, check, intake))
             }
         }
     }

@@ -4,7 +4,6 @@ pub(crate) mod channel;
 pub(crate) mod operation;
 pub(crate) mod request;
 pub(crate) mod unary;
-mod unary_codec;
 
 use std::sync::{Arc, OnceLock};
 

@@ -13,11 +13,10 @@ use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
-use quorate_net::connections::memory_budget::MemoryBudget;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
-use quorate_net::connections::time_shared::Executor;
+use quorate_net::flow::TRANSFER_BYTES;
 use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::{self, THREADS_MAX};
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
@@ -31,18 +30,19 @@ use tonic::body::Body;
 
 use super::Config;
 use super::credentials::{Authentication, CallAuthenticator};
+use super::drain_on_drop::DrainOnDrop;
+use super::link::Network;
 use super::lock::OpenedSessions;
 use super::reflection::Reflection;
-use super::request_body::DrainOnDrop;
 use super::route::{IncomingBody, Router};
 use super::snapshot::SnapshotFiles;
+use super::stream_task::Executor;
 
 /// The gRPC API of a server. Clones share their state.
 #[derive(Clone)]
 pub struct Api {
     handles: Arc<Handles>,
     config: Arc<Config>,
-    budget: Arc<MemoryBudget>,
     subscribers: Subscribers,
     started: Instant,
     reflection: Reflection,
@@ -56,14 +56,12 @@ impl Api {
     /// # Panics
     /// If the compiled-in protobuf descriptors are invalid.
     pub fn new(handles: Arc<Handles>, config: Config, snapshots: SnapshotDir<RealDisk>) -> Api {
-        let budget = Arc::new(MemoryBudget::new(config.receive_bytes_max));
         let (started, reflection, snapshots) =
             (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots, config.backup_label)));
         let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
         Api {
             handles,
             config,
-            budget,
             subscribers: Subscribers::default(),
             started,
             reflection,
@@ -90,7 +88,7 @@ impl Api {
     /// Returns a function that serves calls from this process without HTTP/2. The task that reads a response does the work
     /// of the call, so nothing is buffered on the way.
     pub fn local_calls(&self) -> impl Fn(http::Request<Body>) -> BoxFuture<'static, http::Response<Body>> + use<> {
-        let api = Api { budget: Arc::new(MemoryBudget::unlimited()), ..self.clone() };
+        let api = self.clone();
         let routers = vec![OnceLock::new(); 1 + THREADS_MAX];
         move |request| {
             let new = || api.router(Connection::new(None, &CancellationToken::new()), Vec::new());
@@ -210,7 +208,7 @@ impl Api {
             .keep_alive_timeout(config.keepalive_timeout)
             .initial_stream_window_size(config.stream_window_bytes)
             .initial_connection_window_size(config.connection_window_bytes)
-            .max_send_buf_size(config.send_buffer_bytes)
+            .max_send_buf_size(TRANSFER_BYTES)
             // gRPC does not use the `date` header.
             .auto_date_header(false);
         builder
@@ -232,10 +230,14 @@ impl Api {
         let authenticator = self.authentication.as_ref().map(|authentication| {
             Arc::new(CallAuthenticator::new(Arc::clone(authentication), connection.peer(), Arc::clone(&caller)))
         });
+        let stream_window_bytes = self.config.stream_window_bytes as usize;
+        let network = connection.peer().map(|_| {
+            Arc::new(Network { flow: self.handles.flow.clone(), connection: connection.clone(), stream_window_bytes })
+        });
         Arc::new(Router {
             handles: Arc::clone(&self.handles),
             config: Arc::clone(&self.config),
-            budget: Arc::clone(&self.budget),
+            network,
             subscribers: self.subscribers.clone(),
             caller,
             authenticator,

@@ -5,7 +5,7 @@
 //! operation that is rejected here enters the same queue, and gets its error after the replies to earlier operations.
 
 use std::collections::VecDeque;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -331,6 +331,11 @@ impl StreamHandler for Channel {
             PendingOperation::Refused(_) => None,
         });
         pending.max().unwrap_or(Idempotency::Read)
+    }
+
+    fn unanswered(&self) -> Range<u64> {
+        let kept = if let AttachState::Attaching(operations) = &self.attach_state { operations.len() } else { 0 };
+        self.answered..self.answered + (self.pending.len() + kept) as u64
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::ChannelResponse> {

@@ -1,60 +1,24 @@
-//! `Requests`: decodes the messages of a call, within limits. A malformed message is the fault of the client.
+//! Decodes the messages of a call, within limits. A malformed message is the fault of the client.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
-use std::task::{Context, Poll, ready};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost::{DecodeError, Message, Name};
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, FileDescriptorSet};
-use quorate_proto::framing::{Messages, PREFIX_BYTES};
 use quorate_proto::v1;
 use quorate_types::Code;
 use tonic::Status;
 
 use super::convert::Refusal;
 use super::error;
-use super::request_body::{RequestBody, UndecodedBytes};
-use super::route::IncomingBody;
-
-pub(super) struct Requests<M> {
-    pub(super) messages: Messages<RequestBody<IncomingBody>>,
-    pub(super) undecoded: Arc<UndecodedBytes>,
-    pub(super) decode: fn(Bytes) -> Result<M, Status>,
-}
-
-impl<M> Requests<M> {
-    /// Returns `None` after the last message.
-    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<M>, Status>> {
-        let message = ready!(self.messages.poll_next(cx)).map_err(receive_failure)?;
-        let message = message.inspect(|message| self.undecoded.remove_message(PREFIX_BYTES + message.len()));
-        Poll::Ready(message.map(self.decode).transpose())
-    }
-
-    pub(super) async fn message(&mut self) -> Result<Option<M>, Status> {
-        std::future::poll_fn(|cx| self.poll_next(cx)).await
-    }
-}
 
 pub(super) fn decode<M: Name + Default>(message: Bytes) -> Result<M, Status> {
     let malformed = |failed: DecodeError| Refusal::bad("message", failed.to_string());
     let counted = RepeatedFields::of::<M>().map_or(Ok(()), |repeated_fields| repeated_fields.check(&message));
     counted.and_then(|()| M::decode(message).map_err(malformed)).map_err(|refusal| error::refused(&refusal))
-}
-
-/// Converts the errors that have no details: to `TOO_LARGE` for an oversized message, otherwise to
-/// `BAD_ARGUMENTS`, for example for a request that ends within a message. Returns errors with details unchanged.
-fn receive_failure(status: Status) -> Status {
-    if !status.details().is_empty() {
-        return status;
-    }
-    let refusal = match status.code() {
-        tonic::Code::OutOfRange => Refusal::new("message", Code::TooLarge, status.message()),
-        _ => Refusal::bad("message", format!("cannot be read: {}", status.message())),
-    };
-    error::refused(&refusal)
 }
 
 /// Maximum number of elements in all repeated fields of one message. It allows the largest multi with 15 ACL entries

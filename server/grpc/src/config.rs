@@ -23,11 +23,6 @@ pub struct Config {
     /// Maximum size of a request message, beyond which the call fails with TOO_LARGE. It must be greater than the
     /// largest txn, to hold the largest multi.
     pub message_bytes_max: usize,
-    /// Maximum time from the first to the last byte of a message. In a call with one request, the time starts with the
-    /// call.
-    pub receive_timeout: Duration,
-    /// Memory for incomplete messages of all calls together, besides 64 KiB for each call.
-    pub receive_bytes_max: usize,
     /// Maximum concurrent calls on one connection; clients queue further ones (`SETTINGS_MAX_CONCURRENT_STREAMS`).
     pub concurrent_streams_max: u32,
     /// Maximum size of the headers of a call.
@@ -52,8 +47,6 @@ pub struct Config {
     /// Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the window of one
     /// stream. The unread bytes of a stream are still limited by its own window.
     pub connection_window_bytes: u32,
-    /// Maximum unsent response bytes of one stream.
-    pub send_buffer_bytes: usize,
     /// Polling interval of health watches.
     pub health_interval: Duration,
 }
@@ -67,8 +60,6 @@ impl Default for Config {
             member_addresses: BTreeMap::new(),
             backup_label: 0,
             message_bytes_max: 8 * 1024 * 1024,
-            receive_timeout: Duration::from_secs(20),
-            receive_bytes_max: 128 * 1024 * 1024,
             concurrent_streams_max: 1_000,
             header_list_bytes_max: 32 * 1024,
             handshake_timeout: Duration::from_secs(10),
@@ -79,7 +70,6 @@ impl Default for Config {
             connection_age_grace: Duration::from_secs(10),
             stream_window_bytes: 256 * 1024,
             connection_window_bytes: 128 * 1024 * 1024,
-            send_buffer_bytes: 128 * 1024,
             health_interval: Duration::from_secs(1),
         }
     }

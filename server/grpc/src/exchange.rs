@@ -4,14 +4,15 @@
 //! to the inbox as one batch, and combines all waiting deliveries into one message. While a client does not read its
 //! responses, HTTP/2 does not poll the stream, so nothing is taken from the outbox, and no further requests are read.
 
-use std::ops::ControlFlow;
+use std::collections::VecDeque;
+use std::ops::{ControlFlow, Range};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use prost::{Message, Name};
-use quorate_proto::{framing, v1};
+use quorate_net::flow::Room;
+use quorate_proto::v1;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::{Closed, DeliveryReceiver};
@@ -20,13 +21,16 @@ use quorate_runtime::published::Published;
 use quorate_types::{Code, Error, TenantName};
 use tokio_stream::Stream;
 use tonic::Status;
+use tonic::body::Body;
 
-use super::codec::Requests;
 use super::error::{self, Idempotency};
+use super::link::Link;
+use super::requests::Requests;
+use super::response_body::{Outbound, respond};
 use super::route::{Router, reply_header};
 use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
-use super::tenant_view;
+use super::{stream_task, tenant_view};
 
 /// Maximum number of requests sent to the inbox at once: enough for low overhead, few enough not to delay other
 /// clients.
@@ -86,6 +90,15 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
         Idempotency::Read
     }
 
+    /// The numbers of the operations that have no reply yet.
+    fn unanswered(&self) -> Range<u64> {
+        0..0
+    }
+
+    fn prepare(response: Self::Out, link: &mut Link) -> Outbound {
+        link.prepare(response)
+    }
+
     /// Returns the next message for the client, if there is output for one.
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<Self::Out>;
 
@@ -101,7 +114,10 @@ pub(super) struct Exchange<H: StreamHandler> {
     credentials: Option<Box<StreamCredentials>>,
     seat: Seat,
     /// `None` after the last request.
-    requests: Option<Requests<H::In>>,
+    requests: Option<Requests>,
+    /// Of large messages, each with the number of the first operation after it.
+    rooms: VecDeque<(u64, Room)>,
+    link: Link,
     outgoing: Outgoing,
     sender: PollSender,
     receiver: DeliveryReceiver,
@@ -118,20 +134,22 @@ impl<H: StreamHandler> Exchange<H> {
     /// If the caller's tenant or the process has too many open streams.
     pub(super) fn new(
         router: &Router,
+        mut link: Link,
         order: Order,
         is_counted: bool,
         credentials: Option<Box<StreamCredentials>>,
         handler: H,
-        requests: Option<Requests<H::In>>,
         outgoing: Outgoing,
     ) -> Result<Exchange<H>, Status> {
         let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
         let traffic = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant));
         let seat = Seat::take(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
-        // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
-        if order == Order::None || router.connection.peer().is_some() {
-            receiver.bind(&router.connection);
+        match &mut link {
+            Link::Network(link) => link.account = Some(receiver.bind(&stream_task::stream_of(&router.connection))),
+            Link::Local(_) if order == Order::None => _ = receiver.bind(&router.connection),
+            // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
+            Link::Local(_) => {}
         }
         receiver.set_origin(&router.origin);
         Ok(Exchange {
@@ -139,7 +157,9 @@ impl<H: StreamHandler> Exchange<H> {
             published: Arc::clone(published),
             credentials,
             seat,
-            requests,
+            requests: None,
+            rooms: VecDeque::new(),
+            link,
             outgoing,
             sender: PollSender::new(sender),
             receiver,
@@ -148,12 +168,42 @@ impl<H: StreamHandler> Exchange<H> {
         })
     }
 
+    pub(super) fn reading(self, mut requests: Requests) -> Exchange<H> {
+        requests.link = self.link.clone();
+        Exchange { requests: Some(requests), ..self }
+    }
+
+    pub(super) fn respond(self) -> http::Response<Body> {
+        // Keep-alives are read while a large response goes out. A large request is not: it would hold its room for as
+        // long as the client takes to read.
+        respond(self, |exchange, cx| exchange.poll_client(false, cx))
+    }
+
     /// Reads requests only as fast as the rates of the caller's tenant allow.
     pub(super) fn with_limited_rates(mut self) -> Exchange<H> {
         if let Some(traffic) = self.seat.traffic() {
             self.sender.limit_rates(Arc::clone(traffic));
         }
         self
+    }
+
+    fn poll_client(&mut self, may_claim: bool, cx: &mut Context<'_>) {
+        if let Some(requests) = &mut self.requests {
+            requests.may_claim = may_claim;
+            requests.pause();
+        }
+        if self.end.is_none() && !self.poll_credentials_ended(cx) {
+            self.handler.leave_if(|| self.seat.poll_leave(cx), &mut self.outgoing);
+            self.poll_requests(cx);
+        }
+        self.receiver.set_unheard(self.requests.as_ref().is_some_and(Requests::waits_for_room));
+    }
+
+    fn release_answered_rooms(&mut self) {
+        let unanswered = self.handler.unanswered();
+        while self.rooms.front().is_some_and(|(end, _)| unanswered.is_empty() || *end <= unanswered.start) {
+            self.rooms.pop_front();
+        }
     }
 
     /// Reads requests and sends them to the inbox, until no more have arrived or the inbox is full.
@@ -186,7 +236,7 @@ impl<H: StreamHandler> Exchange<H> {
         let batch_max = if self.handler.tenant().is_some() { TENANT_BATCH_REQUESTS_MAX } else { BATCH_REQUESTS_MAX };
         while self.outgoing.len() < batch_max && self.end.is_none() && self.handler.is_ready() {
             let Some(requests) = &mut self.requests else { return false };
-            let flow = match requests.poll_next(cx).map(Result::transpose) {
+            let flow = match requests.poll_next::<H::In>(cx).map(Result::transpose) {
                 Poll::Pending => return false,
                 Poll::Ready(None) => {
                     self.requests = None;
@@ -207,6 +257,7 @@ impl<H: StreamHandler> Exchange<H> {
                     }
                 }
             };
+            self.rooms.extend(requests.room.take().map(|room| (self.handler.unanswered().end, room)));
             let pending = || self.handler.pending_idempotency();
             let flow = flow.map_break(|end| end.map_err(|status| error::with_unanswered(status, pending())));
             self.apply(flow);
@@ -266,19 +317,17 @@ impl<H: StreamHandler> Exchange<H> {
 }
 
 impl<H: StreamHandler> Stream for Exchange<H> {
-    type Item = Result<Bytes, Status>;
+    type Item = Result<Outbound, Status>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
         loop {
-            if this.end.is_none() && !this.poll_credentials_ended(cx) {
-                this.handler.leave_if(|| this.seat.poll_leave(cx), &mut this.outgoing);
-                this.poll_requests(cx);
-            }
+            this.poll_client(true, cx);
             let is_idle = this.end.is_none() && this.poll_deliveries(cx).is_pending();
+            this.release_answered_rooms();
             this.end_with_credentials(is_idle);
             if let Some(message) = this.handler.next_response(|| reply_header(&this.published.header())) {
-                return Poll::Ready(Some(Ok(framing::encode(&message))));
+                return Poll::Ready(Some(Ok(H::prepare(message, &mut this.link))));
             }
             if is_idle && this.is_finished() {
                 this.end = Some(Ok(()));

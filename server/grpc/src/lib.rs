@@ -2,11 +2,15 @@
 //!
 //! ```text
 //! api ────────── one accepted connection: HTTP version, limits, maximum age
+//!   stream_task ─ closes one HTTP/2 stream without the others
 //!   route ────── call path -> handler; headers and deadline
 //!     credentials ─ who makes a call, and what the caller may request
 //!     web ────── gRPC-Web, for pages in browsers
-//!     request_body ─ timeout and memory limit for incomplete messages; discards what a call has not read
-//!     codec ──── counts the elements of a message, then decodes it
+//!     link ───── over the network with an account in the pool, or to the gateway of this process without an encoding
+//!     requests ─ room for arriving messages; drain_on_drop discards what a call has not read
+//!       codec ── counts the elements of a message, then decodes it
+//!     response_body ─ room for large responses, which go out in pieces
+//!       parts ── encodes a message around its large values
 //!     znode · session · watch · lock · cluster · monitor · tenant · health · reflection ── the services
 //!       options ── headers and `RequestOptions` -> the fields of a `Request` besides its operation
 //!       convert ── protobuf messages <-> `quorate_types`
@@ -30,16 +34,19 @@ mod config;
 mod convert;
 mod credentials;
 mod deadline;
+mod drain_on_drop;
 mod error;
 mod exchange;
 mod explanation;
 mod health;
 mod keep_alive;
+mod link;
 mod lock;
 mod monitor;
 mod options;
+mod parts;
 mod reflection;
-mod request_body;
+mod requests;
 mod response_body;
 mod restore;
 mod route;
@@ -48,6 +55,7 @@ mod seat;
 mod session;
 mod snapshot;
 mod stream_credentials;
+mod stream_task;
 mod takeover;
 mod tenant;
 mod tenant_view;

@@ -30,7 +30,8 @@ pub(super) use self::opened_sessions::OpenedSessions;
 use super::convert::{self, ParsedRequest, Refusal};
 use super::error::{self, Idempotency};
 use super::options::{self, Call};
-use super::route::{IncomingCall, Router, reply_header, respond_once};
+use super::response_body::respond_once;
+use super::route::{IncomingCall, Router, reply_header};
 use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
 
@@ -111,6 +112,7 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
 /// Thousands of these calls may wait at once, so the steps around the wait are boxed.
 pub(super) fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Response<Body>> {
     let (router, ends_with_token) = (call.router, true);
+    let mut link = call.link.clone();
     let (mut credentials, received) = (call.stream_credentials(ends_with_token), Box::pin(call.receive()));
     let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
     Box::pin(async move {
@@ -122,7 +124,7 @@ pub(super) fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Response<Bo
             status = ended(&mut credentials, Idempotency::RepeatableWrite) => Err(status),
             acquired = received.and_then(|(call, request)| acquire(router, call, request).map_err(of_write)) => acquired,
         };
-        respond_once(&router.connection, acquired)
+        respond_once(acquired.map(|response| link.prepare(response)))
     })
 }
 

@@ -17,10 +17,10 @@ use quorate_types::{
 };
 use tonic::Status;
 
-use super::codec::Requests;
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::options::Call;
+use super::requests::Requests;
 use super::route;
 use super::snapshot::LABEL_COUNT;
 
@@ -61,7 +61,7 @@ pub(super) async fn restore(
     handles: Arc<Handles>,
     label: u64,
     call: Call,
-    mut requests: Requests<v1::RestoreRequest>,
+    mut requests: Requests,
 ) -> Result<v1::RestoreResponse, Status> {
     let mut upload = RestoreUpload {
         handles,
@@ -90,7 +90,7 @@ pub(super) async fn restore(
 }
 
 impl RestoreUpload {
-    async fn run(&mut self, requests: &mut Requests<v1::RestoreRequest>) -> Result<v1::RestoreResponse, Status> {
+    async fn run(&mut self, requests: &mut Requests) -> Result<v1::RestoreResponse, Status> {
         let mut is_first = true;
         while let Some(request) = next_part(requests).await? {
             match request.part {
@@ -247,7 +247,7 @@ fn incomplete(failed: &Error) -> Error {
 }
 
 /// Receives the next part.
-async fn next_part(requests: &mut Requests<v1::RestoreRequest>) -> Result<Option<v1::RestoreRequest>, Status> {
+async fn next_part(requests: &mut Requests) -> Result<Option<v1::RestoreRequest>, Status> {
     match tokio::time::timeout(RECEIVE_TIMEOUT, requests.message()).await {
         Ok(received) => received,
         Err(_) => {

@@ -16,13 +16,10 @@ use http_body::Frame;
 use prost::{Message, Name};
 use quorate_auth::{Authenticator, basic_credentials, requested_tenant};
 use quorate_net::connections::connection::Connection;
-use quorate_net::connections::memory_budget::MemoryBudget;
-use quorate_net::memory::{NoMemory, PROCESS, SMALL_BYTES, Use};
 use quorate_net::subscribers::Subscribers;
-use quorate_proto::framing::{self, Messages};
+use quorate_proto::handover::Handover;
 use quorate_proto::v1;
 use quorate_replica::Order;
-use quorate_replica::outbox::response_bytes;
 use quorate_runtime::client_origin::ClientOrigin;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
@@ -34,16 +31,17 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-use super::codec::{self, Requests};
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
+use super::drain_on_drop::DrainOnDrop;
 use super::error::{self, Idempotency};
 use super::exchange::{Exchange, StreamHandler};
+use super::link::{Link, Network, NetworkLink};
 use super::lock::OpenedSessions;
 use super::options::Call;
 use super::reflection::Reflection;
-use super::request_body::{DrainOnDrop, RequestBody, RequestCount, UndecodedBytes};
-use super::response_body::respond;
+use super::requests::{RequestCount, Requests};
+use super::response_body::{Outbound, respond, respond_once};
 use super::snapshot::SnapshotFiles;
 use super::stream_credentials::StreamCredentials;
 use super::{
@@ -60,7 +58,8 @@ type Dispatched<'a> = Either<Ready<http::Response<Body>>, BoxFuture<'a, http::Re
 pub(super) struct Router {
     pub(super) handles: Arc<Handles>,
     pub(super) config: Arc<Config>,
-    pub(super) budget: Arc<MemoryBudget>,
+    /// `None` for the gateway of this process.
+    pub(super) network: Option<Arc<Network>>,
     pub(super) subscribers: Subscribers,
     pub(super) connection: Connection,
     /// The client of this connection.
@@ -126,7 +125,13 @@ impl Router {
             Ok(credentials) => credentials,
             Err(refused) => return answer(refused.into_http()),
         };
-        let call = IncomingCall { router: self, deadline_ms, credentials, headers: parts.headers, body };
+        let link = match self.network.clone() {
+            Some(network) => {
+                Link::Network(NetworkLink { network, tenant: credentials.caller.tenant.clone(), account: None })
+            }
+            None => Link::Local(parts.extensions.get::<Handover>().cloned()),
+        };
+        let call = IncomingCall { router: self, link, deadline_ms, credentials, headers: parts.headers, body };
         let response = match service {
             "quorate.v1.ZnodeService" => znode::serve(method, call).await,
             "quorate.v1.SessionService" => Box::pin(session::serve(method, call)).await,
@@ -213,6 +218,7 @@ impl http_body::Body for IncomingBody {
 /// A received call, before its handler runs.
 pub(super) struct IncomingCall<'a> {
     pub(super) router: &'a Router,
+    pub(super) link: Link,
     deadline_ms: u64,
     credentials: Credentials,
     headers: HeaderMap,
@@ -220,10 +226,11 @@ pub(super) struct IncomingCall<'a> {
 }
 
 impl IncomingCall<'_> {
-    /// Receives the only request of the call.
-    pub(super) async fn receive<Q: Name + Default>(self) -> Result<(Call, Q), Status> {
-        let (call, mut requests) = self.into_parts(RequestCount::One, Ok)?;
-        Ok((call, receive_single(&mut requests).await.and_then(codec::decode)?))
+    /// Receives the only request of a call that stays open, and so must not keep the room of its request.
+    pub(super) async fn receive<Q: Name + Default + 'static>(self) -> Result<(Call, Q), Status> {
+        let (call, mut requests) = self.into_parts(RequestCount::One)?;
+        let message = requests.single().await?;
+        Ok((call, requests.decode(message)?))
     }
 
     /// Handles one request with one response.
@@ -233,27 +240,27 @@ impl IncomingCall<'_> {
         R: Message + 'static,
         F: Future<Output = Result<R, Status>>,
     {
-        let connection = &self.router.connection;
         let response = async {
-            let (call, request) = self.receive().await?;
-            handler(call, request).await
+            let (call, mut requests) = self.into_parts(RequestCount::One)?;
+            let message = requests.single().await?;
+            let request = requests.decode(message)?;
+            handler(call, request).await.map(|response| requests.link.prepare(response))
         };
-        respond_once(connection, response.await)
+        respond_once(response.await)
     }
 
     /// Handles a stream of requests with one response.
-    pub(super) async fn collect<Q, R, F>(self, handler: impl FnOnce(Call, Requests<Q>) -> F) -> http::Response<Body>
+    pub(super) async fn collect<R, F>(self, handler: impl FnOnce(Call, Requests) -> F) -> http::Response<Body>
     where
-        Q: Name + Default + 'static,
         R: Message + 'static,
         F: Future<Output = Result<R, Status>>,
     {
-        let connection = &self.router.connection;
+        let mut link = self.link.clone();
         let response = async {
-            let (call, requests) = self.into_parts(RequestCount::Any, codec::decode)?;
+            let (call, requests) = self.into_parts(RequestCount::Any)?;
             handler(call, requests).await
         };
-        respond_once(connection, response.await)
+        respond_once(response.await.map(|response| link.prepare(response)))
     }
 
     /// Handles one request with a stream of responses.
@@ -264,18 +271,19 @@ impl IncomingCall<'_> {
         S: tokio_stream::Stream<Item = Result<R, Status>> + Send + 'static,
         F: Future<Output = Result<S, Status>>,
     {
-        let connection = &self.router.connection;
+        let mut link = self.link.clone();
         let response = async {
             let (call, request) = self.receive().await?;
             handler(call, request).await
         };
         match response.await {
-            Ok(responses) => respond(connection, Box::pin(responses.map_ok(|response| framing::encode(&response)))),
+            Ok(responses) => respond(Box::pin(responses.map_ok(move |response| link.prepare(response))), |_, _| {}),
             Err(status) => status.into_http(),
         }
     }
 
-    /// Sends one request to the replica, and converts the reply.
+    /// Sends one request to the replica, and converts the reply. A read whose reply finds no room drops that reply,
+    /// waits, and reads again.
     pub(super) async fn request<Q, R>(
         self,
         convert: fn(Q) -> Result<ParsedRequest, Refusal>,
@@ -286,16 +294,34 @@ impl IncomingCall<'_> {
         R: Message + 'static,
     {
         // Not through `unary`: each level of async functions keeps, and copies, its arguments once more.
-        let Router { handles, connection, .. } = self.router;
-        let (call, mut requests) = match self.into_parts(RequestCount::One, Ok) {
+        let handles = &self.router.handles;
+        let (mut call, mut requests) = match self.into_parts(RequestCount::One) {
             Ok(parts) => parts,
             Err(status) => return status.into_http(),
         };
-        let response = match receive_single(&mut requests).await.and_then(codec::decode) {
-            Ok(message) => call_replica(handles, &call, convert(message), convert_reply).await,
-            Err(status) => Err(status),
+        let response = async {
+            let (message, mut room) = (requests.single().await?, None);
+            loop {
+                let parsed = convert(requests.decode(message.clone())?);
+                let (reply, context, zxid, idempotency) = replica_reply(handles, &call, parsed).await?;
+                let response = converted(handles, (reply, context, zxid, idempotency), convert_reply)?;
+                let mut large = match requests.link.prepare(response) {
+                    Outbound::Large(large) if idempotency == Idempotency::Read => large,
+                    other => return Ok(other),
+                };
+                let mut claiming =
+                    room.take().map_or_else(|| Either::Left(large.claim()), |it| Either::Right(ready(it)));
+                if let Some(claimed) = (&mut claiming).now_or_never() {
+                    large.set_room(claimed.map_err(|refused| error::plain(&refused.into()))?);
+                    return Ok(Outbound::Large(large));
+                }
+                drop(large);
+                // The rates of its tenant have admitted the read.
+                call.traffic = None;
+                room = Some(claiming.await);
+            }
         };
-        respond_once(connection, response)
+        respond_once(response.await)
     }
 
     /// Handles a stream of requests with a stream of responses.
@@ -313,16 +339,16 @@ impl IncomingCall<'_> {
         // The server's own gateway has Channels on each thread, and limits them itself. If they counted, the number of
         // cores would decide how many streams are left for a tenant.
         let is_counted = !refuses_excess || router.connection.peer().is_some();
-        let opened = self.into_parts(RequestCount::Any, codec::decode).and_then(|(mut call, requests)| {
+        let opened = self.into_parts(RequestCount::Any).and_then(|(mut call, requests)| {
             if !refuses_excess {
                 call.traffic = None;
             }
-            let (handler, requests) = (new_handler(call), Some(requests));
-            Exchange::new(router, order, is_counted, credentials, handler, requests, Vec::new())
+            let (handler, link) = (new_handler(call), requests.link.clone());
+            Ok(Exchange::new(router, link, order, is_counted, credentials, handler, Vec::new())?.reading(requests))
         });
         match opened {
-            Ok(exchange) if refuses_excess => respond(&router.connection, exchange),
-            Ok(exchange) => respond(&router.connection, exchange.with_limited_rates()),
+            Ok(exchange) if refuses_excess => exchange.respond(),
+            Ok(exchange) => exchange.with_limited_rates().respond(),
             Err(status) => status.into_http(),
         }
     }
@@ -337,6 +363,7 @@ impl IncomingCall<'_> {
         Q: Name + Default + 'static,
     {
         let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
+        let link = self.link.clone();
         let started = async {
             let (mut call, message) = self.receive().await?;
             let (traffic, mut outgoing) = (call.traffic.take(), Outgoing::new());
@@ -351,11 +378,11 @@ impl IncomingCall<'_> {
             Ok::<_, Status>((handler, outgoing))
         };
         let opened = started.await.and_then(|(handler, outgoing)| {
-            let (is_counted, further_requests) = (true, None);
-            Exchange::new(router, Order::None, is_counted, credentials, handler, further_requests, outgoing)
+            let is_counted = true;
+            Exchange::new(router, link, Order::None, is_counted, credentials, handler, outgoing)
         });
         match opened {
-            Ok(exchange) => respond(&router.connection, exchange),
+            Ok(exchange) => exchange.respond(),
             Err(status) => status.into_http(),
         }
     }
@@ -367,11 +394,7 @@ impl IncomingCall<'_> {
     }
 
     /// Returns the context of the call, and its requests.
-    fn into_parts<Q: 'static>(
-        mut self,
-        request_count: RequestCount,
-        decode: fn(Bytes) -> Result<Q, Status>,
-    ) -> Result<(Call, Requests<Q>), Status> {
+    fn into_parts(mut self, request_count: RequestCount) -> Result<(Call, Requests), Status> {
         if self.headers.get("grpc-encoding").is_some_and(|encoding| encoding != "identity") {
             let detail = "compressed messages are not supported; use the encoding `identity`";
             let mut status = error::plain(&Error::new(Code::Unimplemented, detail));
@@ -397,16 +420,8 @@ impl IncomingCall<'_> {
         {
             body.reset_on_drop();
         }
-        let undecoded = UndecodedBytes::new(Arc::clone(&self.router.budget));
-        let body =
-            RequestBody::new(self.body, Arc::clone(&undecoded), self.router.config.receive_timeout, request_count);
-        Ok((call, Requests { messages: Messages::new(body, self.router.config.message_bytes_max), undecoded, decode }))
+        Ok((call, Requests::new(self.body, self.router.config.message_bytes_max, self.link, request_count)))
     }
-}
-
-/// Receives the message of a call with a single request. It is not decoded yet, so that all methods share this code.
-async fn receive_single(requests: &mut Requests<Bytes>) -> Result<Bytes, Status> {
-    requests.message().await?.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))
 }
 
 /// Sends a request to the replica, and converts the reply.
@@ -416,7 +431,14 @@ pub(super) async fn call_replica<R>(
     parsed: Result<ParsedRequest, Refusal>,
     convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
 ) -> Result<R, Status> {
-    let (reply, context, zxid, idempotency) = replica_reply(handles, call, parsed).await?;
+    converted(handles, replica_reply(handles, call, parsed).await?, convert_reply)
+}
+
+fn converted<R>(
+    handles: &Handles,
+    (reply, context, zxid, idempotency): (quorate_types::Reply, ReplyContext, Zxid, Idempotency),
+    convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
+) -> Result<R, Status> {
     let header = handles.published.header();
     convert_reply(reply, &context, Some(reply_header(&header)))
         .ok_or_else(|| error::status(&convert::unexpected_reply(), zxid, header, idempotency))
@@ -436,12 +458,6 @@ async fn replica_reply(
         (ReplyContext::of(&request.op), Idempotency::of(&request), LoggedOp::of(&request.op));
     let limited = error::limited_field(&request.op);
     let mut answer = handles.inbox.call(request).await;
-    if matches!(idempotency, Idempotency::Read)
-        && response_bytes(&answer.response) > SMALL_BYTES
-        && !PROCESS.has_room(Use::Unsent)
-    {
-        answer.response = Err(NoMemory.into());
-    }
     if let Some(tenant) = &call.caller.tenant {
         tenant_view::translate_response(tenant, &mut answer.response);
     }
@@ -465,8 +481,4 @@ pub(super) fn reply_header(header: &Header) -> v1::ReplyHeader {
         timeline_id: timeline.map_or(0, |timeline| timeline.id.0),
         unnamed_zxid: timeline.map_or(0, |timeline| timeline.last_zxid_without_id.0),
     }
-}
-
-pub(super) fn respond_once<R: Message>(connection: &Connection, response: Result<R, Status>) -> http::Response<Body> {
-    response.map_or_else(Status::into_http, |it| respond(connection, tokio_stream::once(Ok(framing::encode(&it)))))
 }

@@ -3,6 +3,7 @@
 mod channel;
 mod cluster;
 mod credentials;
+mod flow;
 mod limits;
 mod mock_driver;
 mod restore;

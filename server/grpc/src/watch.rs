@@ -17,7 +17,9 @@ use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, Refusal};
 use super::error;
 use super::exchange::{Flow, StreamHandler};
+use super::link::Link;
 use super::options::Call;
+use super::response_body::Outbound;
 use super::route::IncomingCall;
 use super::seat::{self, Purpose};
 use super::watch_response::{Item, WatchIdEncoder, WatchResponse};
@@ -235,6 +237,10 @@ impl StreamHandler for Watch {
         self.stream.next_response(header)
     }
 
+    fn prepare(response: WatchResponse, link: &mut Link) -> Outbound {
+        response.prepare(link)
+    }
+
     fn is_finished(&self) -> bool {
         self.stream.watches.is_empty()
     }
@@ -284,6 +290,10 @@ impl StreamHandler for Subscription {
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<WatchResponse> {
         self.stream.next_response(header)
+    }
+
+    fn prepare(response: WatchResponse, link: &mut Link) -> Outbound {
+        response.prepare(link)
     }
 
     fn is_finished(&self) -> bool {

@@ -9,6 +9,10 @@ use prost::Message;
 use quorate_proto::v1;
 use quorate_types::WatchId;
 
+use super::link::Link;
+use super::parts::is_shared;
+use super::response_body::Outbound;
+
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WatchResponse {
     #[prost(message, optional, tag = "1")]
@@ -25,6 +29,27 @@ pub(super) struct Item {
     pub(super) watch_ids: Bytes,
     #[prost(oneof = "v1::watch_item::Item", tags = "2, 3, 4, 5, 6")]
     pub(super) item: Option<v1::watch_item::Item>,
+}
+
+impl WatchResponse {
+    /// Only the generated type can be handed over, or share its values.
+    pub(super) fn prepare(self, link: &mut Link) -> Outbound {
+        if matches!(link, Link::Network(_)) && !self.items.iter().any(Item::has_shared_value) {
+            return link.prepare(self);
+        }
+        let items = self.items.into_iter().map(|Item { mut watch_ids, item }| {
+            let next = || (!watch_ids.is_empty()).then(|| prost::encoding::decode_varint(&mut watch_ids))?.ok();
+            v1::WatchItem { watch_ids: std::iter::from_fn(next).collect(), item }
+        });
+        link.prepare(v1::WatchResponse { header: self.header, items: items.collect() })
+    }
+}
+
+impl Item {
+    fn has_shared_value(&self) -> bool {
+        let Some(v1::watch_item::Item::Events(v1::WatchEvents { events })) = &self.item else { return false };
+        events.iter().flat_map(|event| [&event.data, &event.previous_data]).flatten().any(is_shared)
+    }
 }
 
 /// Encodes lists of watch ids, and keeps the last one.

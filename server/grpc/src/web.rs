@@ -17,7 +17,7 @@ use tonic::body::Body;
 use tonic_web::GrpcWebLayer;
 use tower::{Layer, ServiceExt};
 
-use super::request_body::DrainOnDrop;
+use super::drain_on_drop::DrainOnDrop;
 use super::route::{IncomingBody, Router};
 
 /// Content types of gRPC-Web: binary, or base64 for clients that can only receive text.

@@ -13,6 +13,7 @@ use tonic::codegen::http::{HeaderValue, Request, Response};
 use tonic::transport::Channel;
 use tower::Service;
 
+use crate::connection::intake::Intake;
 use crate::connection::response_check::ResponseCheck;
 use crate::credentials::Credentials;
 use crate::credentials::token::Token;
@@ -46,6 +47,7 @@ pub struct AuthorizedChannel {
     is_forwarding: bool,
     forwarded_for: Option<HeaderValue>,
     response_check: ResponseCheck,
+    pub(super) intake: Option<Arc<dyn Intake>>,
 }
 
 impl AuthorizedChannel {
@@ -55,10 +57,15 @@ impl AuthorizedChannel {
         tenant: Option<HeaderValue>,
         credentials: &Credentials,
         response_check: ResponseCheck,
+        intake: Option<Arc<dyn Intake>>,
     ) -> AuthorizedChannel {
         let forwarded_for = credentials.last_sender.lock().and_then(|address| address.to_string().try_into().ok());
         let is_forwarding = credentials.is_forwarding;
-        AuthorizedChannel { channel, token, tenant, is_forwarding, forwarded_for, response_check }
+        AuthorizedChannel { channel, token, tenant, is_forwarding, forwarded_for, response_check, intake }
+    }
+
+    pub(crate) fn is_in_process(&self) -> bool {
+        matches!(self.channel, Either::Right(_))
     }
 
     pub(crate) fn token(&self) -> Option<&Token> {

@@ -1,8 +1,8 @@
 //! `Dialer`: opens HTTP/2 connections.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -14,6 +14,7 @@ use super::address::{is_exposed, parse_address};
 use super::authorized_channel::InProcess;
 use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
+use super::intake::Intake;
 use crate::connection::standard_services;
 use crate::connection::tls::{self, Tls};
 use crate::error::root_cause;
@@ -22,6 +23,9 @@ use crate::error::root_cause;
 /// 1 MiB keeps a link of 1 Gbit/s busy if a round trip takes up to 8 ms. It also bounds the buffered data of an unread
 /// watch.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+
+/// The window of a watch of a gateway, which buffers this much for each of its subscribers that waits or reads slowly.
+const INTAKE_WINDOW_BYTES: u32 = 64 * 1024;
 
 /// HTTP/2 window of a connection: the protocol's maximum, so that only the stream windows apply and an unread watch
 /// does not block other streams.
@@ -44,6 +48,8 @@ pub(crate) struct Dialer {
     failures: Arc<[AtomicUsize]>,
     connector: Connector,
     pub(super) in_process: Option<InProcess>,
+    pub(super) intake: Arc<OnceLock<Arc<dyn Intake>>>,
+    is_for_watches: bool,
     /// Settings of encrypted connections. If set, addresses without a scheme use TLS.
     tls: Option<Tls>,
     timeout: Duration,
@@ -54,11 +60,25 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
         let failures = addresses.iter().map(|_| AtomicUsize::new(0)).collect();
-        Dialer { addresses, failures, connector, in_process: None, tls, timeout, needs_token_support: false }
+        Dialer {
+            addresses,
+            failures,
+            connector,
+            in_process: None,
+            intake: Arc::default(),
+            is_for_watches: false,
+            tls,
+            timeout,
+            needs_token_support: false,
+        }
     }
 
     pub(crate) fn with_in_process(self, in_process: Option<InProcess>) -> Dialer {
         Dialer { in_process, ..self }
+    }
+
+    pub(crate) fn for_watches(&self) -> Dialer {
+        Dialer { is_for_watches: true, ..self.clone() }
     }
 
     /// Sets whether connections to servers that ignore tokens fail.
@@ -123,11 +143,12 @@ impl Dialer {
             let io = once.lock().take();
             async move { io.map(TokioIo::new).ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)) }
         });
+        let is_narrow = self.is_for_watches && self.intake.get().is_some();
         // The stream has its TLS already. If another crate enables tonic's own, that would claim an endpoint with https.
         let endpoint = Endpoint::from_shared(format!("http://{host_and_port}"))?
             .origin(format!("{scheme}://{host_and_port}").parse()?)
             .user_agent(concat!("quorate-rust/", env!("CARGO_PKG_VERSION")))?
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_stream_window_size(if is_narrow { INTAKE_WINDOW_BYTES } else { STREAM_WINDOW_BYTES })
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_max_concurrent_reset_streams(CANCELED_CALLS_MAX)
             .http2_keep_alive_interval(PING_INTERVAL)

@@ -6,8 +6,8 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming;
 use crate::transport::operation::raise_min_zxid;
-use crate::transport::unary::{request, znode_service};
 use crate::{CallOptions, Client, Event};
 
 impl Client {
@@ -70,7 +70,8 @@ impl RpcOperation for ListChanges {
 
     async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<History> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let response = znode_service(channel).list_changes(request(self.0, timeout)).await?.into_inner();
+        let response: v1::ListChangesResponse =
+            streaming::unary(channel, "/quorate.v1.ZnodeService/ListChanges", timeout, self.0).await?;
         let event = |event: v1::Event| v1::Event { path: client.root.to_client(event.path), ..event }.into();
         let changes = response.changes.into_iter().map(event).collect();
         Ok((response.header, History { changes, since: response.since_zxid, next_before: response.next_before_zxid }))

@@ -9,7 +9,6 @@ use futures_util::future::BoxFuture;
 use quorate_proto::v1;
 
 use super::streamed::{Batch, Streamed};
-use crate::transport::unary::znode_service;
 use crate::{CallOptions, Client, Error, Stat, reply};
 
 impl Client {
@@ -78,11 +77,8 @@ impl Search {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<Matches, Error> {
-        let call = |channel, options| {
-            let request = v1::SearchRequest { options, ..self.request.clone() };
-            async move { znode_service(channel).search(request).await }
-        };
-        Streamed::open(self.client, &self.options, call).await.map(Matches)
+        let request = |options| v1::SearchRequest { options, ..self.request.clone() };
+        Streamed::open(self.client, &self.options, "/quorate.v1.ZnodeService/Search", request).await.map(Matches)
     }
 }
 

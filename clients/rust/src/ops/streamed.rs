@@ -1,21 +1,21 @@
 //! `Streamed`: the znodes that a server streams from the state at one zxid, for a tree or a search.
 
 use std::collections::VecDeque;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures_util::Stream as _;
+use futures_util::stream;
+use parking_lot::Mutex;
+use prost::Message;
 use quorate_proto::v1;
-use tonic::{Status, Streaming};
 
 use crate::connection::Connection;
-use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming::{self, Responses};
 use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// A message of the stream.
-pub(super) trait Batch {
+pub(super) trait Batch: Message + Default + 'static {
     type Item: std::fmt::Debug;
 
     fn header(&self) -> Option<&v1::ReplyHeader>;
@@ -27,7 +27,8 @@ pub(super) trait Batch {
 pub(super) struct Streamed<B: Batch> {
     pub(super) client: Client,
     connection: Arc<Connection>,
-    stream: Streaming<B>,
+    /// Never locked: it makes the public streams `Sync`.
+    stream: Mutex<Responses>,
     /// The last message, without its items.
     pub(super) last: B,
     /// Received items that were not returned yet.
@@ -36,11 +37,12 @@ pub(super) struct Streamed<B: Batch> {
 }
 
 impl<B: Batch> Streamed<B> {
-    /// Starts the stream, and returns when its first message has arrived. `call` gets the options of the request.
-    pub(super) async fn open<C: Future<Output = Result<tonic::Response<Streaming<B>>, Status>>>(
+    /// Starts the RPC at `path`, and returns when its first message has arrived.
+    pub(super) async fn open<Q: Message + 'static>(
         client: Client,
         options: &CallOptions,
-        call: impl Fn(AuthorizedChannel, Option<v1::RequestOptions>) -> C,
+        path: &str,
+        request: impl Fn(Option<v1::RequestOptions>) -> Q,
     ) -> Result<Streamed<B>, Error> {
         let core = &client.core;
         let deadline = core.deadline(options.timeout);
@@ -48,10 +50,10 @@ impl<B: Batch> Streamed<B> {
         let mut wire_options = client.wire_options(options);
         raise_min_zxid(&mut wire_options, core.observed.min_zxid());
         let start = |channel| {
-            let call = call(channel, wire_options.clone());
+            let call = streaming::open(channel, path, None, stream::iter([request(wire_options.clone())]));
             core.await_reply(deadline, &connection, async move {
-                let mut stream = call.await?.into_inner();
-                Ok((stream.message().await?, stream))
+                let mut stream = call.await?;
+                Ok((stream.message::<B>().await?, Mutex::new(stream)))
             })
         };
         let started = core.call_with_token(deadline, &connection, start).await;
@@ -63,7 +65,7 @@ impl<B: Batch> Streamed<B> {
 
     pub(super) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<B::Item, Error>>> {
         while self.items.is_empty() && !self.has_ended {
-            match ready!(Pin::new(&mut self.stream).poll_next(context)) {
+            match ready!(self.stream.get_mut().poll_message::<B>(context)).transpose() {
                 Some(Ok(mut message)) => {
                     self.client.core.call_connections().record_header(&self.connection, message.header());
                     (self.items, self.last) = (message.take_items().into(), message);

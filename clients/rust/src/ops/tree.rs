@@ -9,7 +9,6 @@ use quorate_proto::v1;
 
 use super::streamed::{Batch, Streamed};
 use crate::reply::{self, TreeNode};
-use crate::transport::unary::znode_service;
 use crate::{CallOptions, Client, Error};
 
 impl Client {
@@ -64,11 +63,8 @@ impl StreamTree {
     /// See [`Error`].
     pub async fn send(mut self) -> Result<Tree, Error> {
         self.request.path = self.client.root.to_server(self.request.path);
-        let call = |channel, options| {
-            let request = v1::StreamTreeRequest { options, ..self.request.clone() };
-            async move { znode_service(channel).stream_tree(request).await }
-        };
-        Streamed::open(self.client, &self.options, call).await.map(Tree)
+        let request = |options| v1::StreamTreeRequest { options, ..self.request.clone() };
+        Streamed::open(self.client, &self.options, "/quorate.v1.ZnodeService/StreamTree", request).await.map(Tree)
     }
 }
 

@@ -1,11 +1,14 @@
 //! Tests of watches: no gaps, no repetitions.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 
 use crate::fake::{FakeEnsemble, WatchFault};
-use crate::{Error, Event, Reason, Watch, WatchEvent, WatchKind};
+use crate::{Error, Event, Intake, Reason, Watch, WatchEvent, WatchKind};
 
 /// Returns the next item of a watch that is not a progress message.
 async fn next(watch: &mut Watch) -> Result<WatchEvent, Error> {
@@ -232,4 +235,38 @@ async fn watch_leaves_an_unavailable_server() {
     assert!(matches!(next(&mut watch).await, Ok(WatchEvent::Created { .. })));
     let server_ids: Vec<_> = fake.state.lock().watches.iter().map(|(server, _)| *server).collect();
     assert_eq!(server_ids, [1, 2]);
+}
+
+/// Admits a message after a time in which a silent server would be left. Has one value.
+struct SlowIntake(Bytes);
+
+const ADMISSION: Duration = Duration::from_secs(200);
+
+impl Intake for SlowIntake {
+    fn admit(&self, _: usize) -> BoxFuture<'static, Box<dyn Send + Sync>> {
+        Box::pin(async {
+            tokio::time::sleep(ADMISSION).await;
+            Box::new(()) as _
+        })
+    }
+
+    fn share(&self, value: &[u8]) -> Bytes {
+        assert!(self.0 == value);
+        self.0.clone()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn intake_delays_events_but_not_replies_and_shares_their_values() {
+    let (fake, text): (_, &str) = (FakeEnsemble::default(), "x".repeat(200_000).leak());
+    let (client, value) = (fake.client(), Bytes::copy_from_slice(text.as_bytes()));
+    client.set_intake(Arc::new(SlowIntake(value.clone())));
+    let mut watch = client.watch("/a").with_data().start();
+    next(&mut watch).await.expect("created");
+    fake.state.lock().set_all(&["/a"], text);
+    let started = tokio::time::Instant::now();
+    let read = client.get("/a").await.expect("within its time limit").data;
+    let event = next_events(&mut watch).await.remove(0).data;
+    assert!(started.elapsed() >= ADMISSION);
+    assert_eq!([read, event].map(|data| data.expect("set").as_ptr()), [value.as_ptr(); 2]);
 }

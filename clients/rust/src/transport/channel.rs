@@ -7,7 +7,7 @@
 //! Channel has two tasks: one keeps a stream open and dispatches replies, the other fails calls that time out. The
 //! tasks end with the runtime in which they were started; the next call that is polled starts them again.
 
-mod codec;
+mod batch;
 mod shared;
 mod state;
 mod tasks;

@@ -4,17 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, TryFutureExt as _, stream};
+use prost::Message;
 use quorate_proto::v1;
-use tonic::client::Grpc;
 use tonic::{Request, Status};
 use v1::session_service_client::SessionServiceClient;
 use v1::znode_service_client::ZnodeServiceClient;
 
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX};
+use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX, streaming};
 use crate::transport::operation::{self, WireOperation, WireReply};
-use crate::transport::unary_codec::UnaryCodec;
 
 pub(crate) fn znode_service(channel: AuthorizedChannel) -> ZnodeServiceClient<AuthorizedChannel> {
     ZnodeServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -40,21 +40,58 @@ pub(crate) async fn call(
     operation: WireOperation,
     timeout: Duration,
 ) -> Result<(u64, WireReply), Status> {
-    let (header, reply) = if let WireOperation::KeepAlive(message) = operation {
-        // Keep the request stream open until the reply has arrived: a server may end the call when the requests end.
-        let messages = stream::iter([message]).chain(stream::pending());
-        let mut replies = session_service(channel).keep_alive(request(messages, timeout)).await?.into_inner();
-        let reply = replies.message().await?;
-        let reply = reply.ok_or_else(|| Status::unavailable("the server ended the stream without a reply"))?;
-        (reply.header, WireReply::KeepAlive(reply))
-    } else {
-        let path = format!("/{}", operation::rpc(&operation)).try_into().expect("the name of an RPC is a path");
-        let (message, codec) =
-            UnaryCodec::of(operation).ok_or_else(|| Status::unimplemented("watches need a stream"))?;
-        let mut grpc = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        grpc.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
-        grpc.unary(request(message, timeout), path, codec).await?.into_inner()
+    use {WireOperation as Op, WireReply as Reply};
+    let call = Call { channel, path: format!("/{}", operation::rpc(&operation)), timeout };
+    let replying = match operation {
+        Op::Get(request) => call.send(request, Reply::Get, |it| it.header),
+        Op::SetData(request) => call.send(request, Reply::SetData, |it| it.header),
+        Op::Create(request) => call.send(request, Reply::Create, |it| it.header),
+        Op::Delete(request) => call.send(request, Reply::Delete, |it| it.header),
+        Op::Exists(request) => call.send(request, Reply::Exists, |it| it.header),
+        Op::ListChildren(request) => call.send(request, Reply::ListChildren, |it| it.header),
+        Op::GetAcl(request) => call.send(request, Reply::GetAcl, |it| it.header),
+        Op::SetAcl(request) => call.send(request, Reply::SetAcl, |it| it.header),
+        Op::Multi(request) => call.send(request, Reply::Multi, |it| it.header),
+        Op::MultiRead(request) => call.send(request, Reply::MultiRead, |it| it.header),
+        Op::Sync(request) => call.send(request, Reply::Sync, |it| it.header),
+        Op::GetEphemerals(request) => call.send(request, Reply::GetEphemerals, |it| it.header),
+        Op::CheckAccess(request) => call.send(request, Reply::CheckAccess, |it| it.header),
+        Op::CountDescendants(request) => call.send(request, Reply::CountDescendants, |it| it.header),
+        Op::Open(request) => call.send(request, Reply::Open, |it| it.header),
+        Op::Close(request) => call.send(request, Reply::Close, |it| it.header),
+        Op::KeepAlive(request) => Box::pin(call.keep_alive(request)),
+        Op::Watch(_) | Op::CancelWatch(_) => return Err(Status::unimplemented("watches need a stream")),
     };
+    let (header, reply) = replying.await?;
     connections.record_header(connection, header.as_ref());
     Ok((header.map_or(0, |header| header.zxid), reply))
+}
+
+type Replied = Result<(Option<v1::ReplyHeader>, WireReply), Status>;
+
+struct Call {
+    channel: AuthorizedChannel,
+    path: String,
+    timeout: Duration,
+}
+
+impl Call {
+    fn send<R: Message + Default + 'static>(
+        self,
+        request: impl Message + 'static,
+        variant: fn(R) -> WireReply,
+        header: fn(&R) -> Option<v1::ReplyHeader>,
+    ) -> BoxFuture<'static, Replied> {
+        let replying = streaming::unary(self.channel, &self.path, self.timeout, request);
+        Box::pin(replying.map_ok(move |reply| (header(&reply), variant(reply))))
+    }
+
+    async fn keep_alive(self, request: v1::KeepAliveRequest) -> Replied {
+        // Keep the request stream open until the reply has arrived: a server may end the call when the requests end.
+        let requests = stream::iter([request]).chain(stream::pending());
+        let mut replies = streaming::open(self.channel, &self.path, Some(self.timeout), requests).await?;
+        let reply: Option<v1::KeepAliveResponse> = replies.message().await?;
+        let reply = reply.ok_or_else(|| Status::unavailable("the server ended the stream without a reply"))?;
+        Ok((reply.header, WireReply::KeepAlive(reply)))
+    }
 }

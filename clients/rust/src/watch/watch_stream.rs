@@ -5,10 +5,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_channel::mpsc;
-use futures_util::FutureExt as _;
-use quorate_proto::{framing, v1};
+use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_proto::v1;
 use tokio::time::timeout;
 
 use super::event::WatchEvent;
@@ -58,7 +57,8 @@ pub(super) struct WatchStream {
 #[derive(Debug)]
 struct OpenStream {
     connection: Arc<Connection>,
-    requests: mpsc::Sender<Bytes>,
+    /// Boxed, because even an empty queue has the memory of one element.
+    requests: mpsc::Sender<Box<v1::WatchRequest>>,
     items: Responses,
     next_id: u64,
     /// Token of the RPC.
@@ -72,7 +72,7 @@ impl OpenStream {
     fn renew_token(&mut self, token: Token) {
         let action = v1::watch_request::Action::Token(token.text().to_owned());
         // If the connection takes no requests, the watches continue on another stream after the expiry.
-        let _ = self.requests.try_send(framing::encode(&v1::WatchRequest { action: Some(action) }));
+        let _ = self.requests.try_send(Box::new(v1::WatchRequest { action: Some(action) }));
         self.newest_token = Some(token);
     }
 
@@ -177,7 +177,8 @@ impl WatchStream {
             // Cannot fail: the queue has space for the requests of all watches.
             let _ = requests.try_send(create_request(create));
         }
-        match timeout(self.core.stall_timeout, streaming::open(channel, PATH, None, outgoing)).await {
+        let opening = streaming::open(channel, PATH, None, outgoing.map(|request| *request));
+        match timeout(self.core.stall_timeout, opening).await {
             Ok(Ok(items)) => {
                 let (first_token, newest_token) = (token.clone(), token);
                 self.stream = Some(OpenStream { connection, requests, items, next_id, first_token, newest_token });
@@ -336,15 +337,20 @@ impl WatchStream {
     }
 }
 
-fn create_request(create: v1::WatchCreate) -> Bytes {
-    framing::encode(&v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) })
+fn create_request(create: v1::WatchCreate) -> Box<v1::WatchRequest> {
+    Box::new(v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) })
 }
 
 async fn next_message(items: &mut Responses, stall_timeout: Duration) -> Result<v1::WatchResponse, Error> {
-    match timeout(stall_timeout, items.message()).await {
-        Ok(Ok(Some(message))) => Ok(message),
-        Ok(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),
-        Ok(Err(status)) => Err(status.into()),
-        Err(_) => Err(Error::new(Reason::ConnectionLost, "the server stopped replying")),
+    loop {
+        let before = items.progress();
+        return match timeout(stall_timeout, items.message()).await {
+            Ok(Ok(Some(message))) => Ok(message),
+            Ok(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),
+            Ok(Err(status)) => Err(status.into()),
+            // A large event on a thin link would take as long on another stream.
+            Err(_) if before.is_none() || items.progress() != before => continue,
+            Err(_) => Err(Error::new(Reason::ConnectionLost, "the server stopped replying")),
+        };
     }
 }

@@ -123,13 +123,8 @@ impl http_body::Body for IncompleteBody {
     }
 }
 
-/// Returns the `grpc-status` of a call with an incomplete request: 4 is DEADLINE_EXCEEDED, 8 is RESOURCE_EXHAUSTED.
-async fn status_of(client: Client, path: &str, body: IncompleteBody) -> String {
-    response_headers(client, path, Body::new(body)).await["grpc-status"].to_str().unwrap().to_owned()
-}
-
 /// Returns the headers and the trailers of the response to a call.
-async fn response_headers(mut client: Client, path: &str, body: Body) -> http::HeaderMap {
+pub(super) async fn response_headers(mut client: Client, path: &str, body: Body) -> http::HeaderMap {
     let request = http::Request::post(path).header("content-type", "application/grpc").body(body);
     let mut response = client.call(request.unwrap()).await.unwrap();
     let mut headers = response.headers().clone();
@@ -142,27 +137,27 @@ async fn response_headers(mut client: Client, path: &str, body: Body) -> http::H
 }
 
 #[tokio::test(start_paused = true)]
-async fn incomplete_messages_time_out() {
-    let (mut driver, client) = MockDriver::connected().await;
+async fn message_that_stops_arriving_ends_its_call_without_effect() {
+    let (_driver, client) = MockDriver::remote().await;
     for (path, body) in [
         ("/quorate.v1.ZnodeService/SetData", IncompleteBody::new(1_000, 10)),
+        ("/quorate.v1.ZnodeService/SetData", IncompleteBody::new(900_000, 100_000)),
         ("/quorate.v1.ZnodeService/SetData", IncompleteBody(None)),
         ("/quorate.v1.WatchService/Subscribe", IncompleteBody::new(1_000, 10)),
+        ("/quorate.v1.SessionService/Channel", IncompleteBody::new(1_000, 10)),
     ] {
         let started = tokio::time::Instant::now();
-        assert_eq!(status_of(client.clone(), path, body).await, "4");
-        assert_eq!(started.elapsed().as_secs(), 20, "{path}");
+        let headers = response_headers(client.clone(), path, Body::new(body)).await;
+        let status = tonic::Status::from_header_map(&headers).unwrap();
+        check_status(&status, tonic::Code::DeadlineExceeded, "DEADLINE_EXCEEDED");
+        assert_eq!(status.get_error_details().error_info().unwrap().metadata["maybe_applied"], "false", "{path}");
+        assert!((30..=31).contains(&started.elapsed().as_secs()), "{path}: {:?}", started.elapsed());
     }
-    let started = tokio::time::Instant::now();
-    let channel = status_of(client.clone(), "/quorate.v1.SessionService/Channel", IncompleteBody::new(1_000, 10));
-    let (status, (outbox, _)) = tokio::join!(channel, driver.opened());
-    assert_eq!((status.as_str(), started.elapsed().as_secs()), ("4", 20));
-    assert_eq!(driver.closed().await, outbox.id());
 }
 
 #[tokio::test(start_paused = true)]
 async fn streams_may_be_silent_between_messages() {
-    let (mut driver, client) = MockDriver::connected().await;
+    let (mut driver, client) = MockDriver::remote().await;
     let (requests, stream) = requests();
     let mut sessions = SessionServiceClient::new(client);
     let (responses, (outbox, _)) = tokio::join!(sessions.channel(stream), driver.opened());
@@ -175,34 +170,6 @@ async fn streams_may_be_silent_between_messages() {
         outbox.reply(driver.batch().await[0].0, Zxid(5), Ok(Reply::Synced));
         assert_eq!(responses.message().await.unwrap().unwrap().items.len(), 1);
     }
-}
-
-#[tokio::test]
-async fn incomplete_messages_share_one_budget() {
-    let (mut driver, api) = MockDriver::new(Config { receive_bytes_max: 100_000, ..Config::default() });
-    let client = mock_driver::connect(&api, Connection::new(None, &CancellationToken::new())).await;
-    let path = "/quorate.v1.ZnodeService/SetData";
-    // 150,000 bytes, of which 65,536 are outside of the budget.
-    let incomplete = || IncompleteBody::new(1_000_000, 150_000);
-    let first = tokio::spawn(status_of(client.clone(), path, incomplete()));
-    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    assert!(!first.is_finished());
-    assert_eq!(status_of(client.clone(), path, incomplete()).await, "8", "THROTTLED");
-    // Short messages do not use the budget.
-    let mut znodes = ZnodeServiceClient::new(client.clone());
-    let replica = async {
-        let (tag, _) = driver.call().await;
-        driver.reply(tag, Zxid(6), Ok(Reply::Created { path: "/a".into(), stat: Stat::default() }));
-    };
-    let (response, ()) = tokio::join!(znodes.create(create(vec![0; 50_000].into())), replica);
-    response.unwrap();
-    first.abort();
-    let _ = first.await;
-    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    let third = tokio::spawn(status_of(client, path, incomplete()));
-    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    assert!(!third.is_finished(), "the first call has released its memory");
-    third.abort();
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use hyper::client::conn::http2::SendRequest;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
+use quorate_net::flow::Flow;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::delivery_queue::DeliveryQueue;
 use quorate_runtime::inbox::{Batch, ClientItem};
@@ -62,6 +63,17 @@ impl MockDriver {
         let (driver, api) = MockDriver::new(Config::default());
         let api = api.with_authenticator(Authenticator::load(file.path()).unwrap());
         (driver, connect(&api, Connection::new(None, &CancellationToken::new())).await)
+    }
+
+    /// Returns a client that counts as one on the network, and lets the pool apply its rule.
+    pub(super) async fn remote() -> (MockDriver, Client) {
+        let (driver, api) = MockDriver::new(Config::default());
+        tokio::spawn(driver.flow().clone().run());
+        (driver, connect(&api, remote_connection()).await)
+    }
+
+    pub(super) fn flow(&self) -> &Flow {
+        &self.runtime.handles.flow
     }
 
     /// Publishes the status of the server.
@@ -138,7 +150,7 @@ impl MockOutbox {
 
     /// Makes further requests wait, as the driver does while earlier ones wait for another turn.
     pub(super) fn hold(&self) {
-        self.delivery_queue.hold(&[].into());
+        self.delivery_queue.hold();
     }
 
     /// Whether the unread data exceeds the limit above which no more requests are read (1 MiB).
@@ -147,7 +159,7 @@ impl MockOutbox {
     }
 
     pub(super) fn deliver(&self, deliveries: impl IntoIterator<Item = Delivery>) {
-        self.delivery_queue.push(deliveries.into_iter(), 0, &mut Vec::new());
+        self.delivery_queue.push(deliveries.into_iter(), &mut Vec::new());
     }
 
     pub(super) fn reply(&self, tag: Tag, zxid: Zxid, response: Response) {
@@ -158,6 +170,10 @@ impl MockOutbox {
 /// Client end of a connection within the process.
 #[derive(Clone)]
 pub(super) struct Client(SendRequest<Body>);
+
+pub(super) fn remote_connection() -> Connection {
+    Connection::new(Some(([127, 0, 0, 1], 1).into()), &CancellationToken::new())
+}
 
 pub(super) async fn connect(api: &Api, connection: Connection) -> Client {
     connect_as(api, connection, Vec::new()).await
@@ -170,7 +186,7 @@ pub(super) async fn connect_as(api: &Api, connection: Connection, identities: Ve
     tokio::spawn(async move { api.serve(far, connection, identities, CancellationToken::new()).await });
     let (send, connection) = hyper::client::conn::http2::Builder::new(TokioExecutor::new())
         .initial_stream_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
+        .initial_connection_window_size(4 * WINDOW_BYTES)
         .handshake(TokioIo::new(near))
         .await
         .unwrap();

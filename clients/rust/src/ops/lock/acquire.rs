@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_proto::{framing, v1};
+use quorate_proto::v1;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
-use tonic::Status;
 
 use super::attempts::{Answered, Attempts, Effect};
 use super::{Hold, LockMode};
@@ -191,14 +190,8 @@ impl AcquireLock {
             let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());
             let message =
                 v1::AcquireRequest { path, wait_ms, options: client.wire_options(options), ..message.clone() };
-            let opening =
-                streaming::open(channel, PATH, Some(remaining), tokio_stream::once(framing::encode(&message)));
-            opening.and_then(async move |mut responses| {
-                let response: Option<v1::AcquireResponse> = responses.message().await?;
-                let response = response.ok_or_else(|| Status::internal("the response has no message"))?;
-                responses.message::<()>().await?;
-                Ok((response.header, (response, delay)))
-            })
+            streaming::unary(channel, PATH, remaining, message)
+                .map_ok(move |response: v1::AcquireResponse| (response.header, (response, delay)))
         });
         let Answered { content: (response, delay), zxid, .. } = acquired.await?;
         let (Some(v1::Hold { session: Some(session), sequence, owns_session, .. }), Some(check)) =

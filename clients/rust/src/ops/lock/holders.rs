@@ -9,14 +9,17 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use quorate_proto::v1;
 use tokio::time::{Instant, timeout};
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::LockMode;
 use super::attempts::{Answered, Attempts, Effect};
 use crate::connection::ConnectionManager;
+use crate::connection::streaming::{self, Responses};
 use crate::health::{Upkeep, WhenStale};
 use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Consistency, Error, Health, Timeline};
+
+const PATH: &str = "/quorate.v1.LockService/Observe";
 
 /// Time without a message after which the client asks again. A server sends nothing while the holders stay, so only a
 /// new call shows whether the server still works.
@@ -96,7 +99,7 @@ pub struct ObserveLock {
 }
 
 /// A stream and its first message.
-type Opened = Answered<(Streaming<v1::ObserveResponse>, v1::ObserveResponse)>;
+type Opened = Answered<(Responses, v1::ObserveResponse)>;
 
 impl ObserveLock {
     /// Sets the options for reading the present state. The default consistency is [`Consistency::Linearizable`].
@@ -137,8 +140,8 @@ impl ObserveLock {
         }
         let message = &v1::ObserveRequest { path: self.path.clone(), options };
         let attempts = Attempts::new(&self.client, Effect::None, self.options.timeout).lasting(lease, Duration::ZERO);
-        let opened = attempts.send(|mut service, _| async move {
-            let mut stream = service.observe(message.clone()).await?.into_inner();
+        let opened = attempts.send_on_channel(|channel, _| async move {
+            let mut stream = streaming::open(channel, PATH, None, stream::iter([message.clone()])).await?;
             let first = next_message(&mut stream).await?;
             Ok((first.header, (stream, first)))
         });
@@ -227,6 +230,6 @@ impl Follower {
     }
 }
 
-async fn next_message(stream: &mut Streaming<v1::ObserveResponse>) -> Result<v1::ObserveResponse, Status> {
+async fn next_message(stream: &mut Responses) -> Result<v1::ObserveResponse, Status> {
     stream.message().await?.ok_or_else(|| Status::unavailable("the server ended the stream"))
 }

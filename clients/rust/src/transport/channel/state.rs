@@ -7,12 +7,11 @@ use std::collections::VecDeque;
 use std::task::Waker;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use quorate_proto::v1;
 use slotmap::{DefaultKey, Key, KeyData, SlotMap};
 use tokio::time::Instant;
 
-use super::codec;
+use super::batch::Batch;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
 use crate::transport::operation::{WireOperation, WireReply, is_large, require_min_zxid};
@@ -283,15 +282,15 @@ impl State {
     /// Appends queued calls to `message`, up to the bounds of a message and the maximum of calls in flight. Reads wait
     /// until the server has applied `min_zxid`. If the window of request ids has no space for the next write, stops
     /// there, and `waker` is woken when the window has space.
-    pub(super) fn encode_batch(
+    pub(super) fn fill_batch(
         &mut self,
         now: Instant,
         min_zxid: Option<v1::ZxidBound>,
         waker: &Waker,
-        message: &mut BytesMut,
+        message: &mut Batch,
     ) {
         let mut operations = 0;
-        while message.len() < BATCH_BYTES_MAX
+        while message.operation_bytes() < BATCH_BYTES_MAX
             && operations < BATCH_OPERATIONS_MAX
             && let Some(id) = self.queue.pop_front()
         {
@@ -320,7 +319,7 @@ impl State {
             // The message takes the operation by value, and the call gets it back for another attempt.
             let taken = std::mem::replace(&mut call.operation, PLACEHOLDER);
             let operation = v1::ChannelOperation { id: id.data().as_ffi(), timeout_ms, operation: Some(taken) };
-            codec::put_operation(message, &operation);
+            message.push(&operation);
             call.operation = operation.operation.unwrap_or(PLACEHOLDER);
         }
         if operations > 0 {

@@ -5,14 +5,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
 use futures_util::Stream;
-use futures_util::StreamExt as _;
 use quorate_proto::v1;
 use tokio::time::{Instant, sleep_until};
 use tonic::Code;
 
-use super::codec;
+use super::batch::Batch;
 use super::shared::{Shared, StallTimeout, StreamTaskGuard};
 use super::state::{Deferred, State};
 use super::unary_calls::UnaryCalls;
@@ -21,6 +19,8 @@ use crate::connection::{Connection, streaming};
 use crate::core::backoff::Backoff;
 use crate::transport::operation::WireReply;
 use crate::{Error, Reason, SessionState};
+
+const PATH: &str = "/quorate.v1.SessionService/Channel";
 
 /// Time after which a stream without response headers may be stuck in a proxy. A server sends them at once.
 const OPENING_MAX: Duration = Duration::from_millis(500);
@@ -31,35 +31,34 @@ struct Outgoing {
     /// Number of the stream: see [`State::begin_stream`].
     stream: u64,
     is_first_message: bool,
-    message: BytesMut,
+    is_encoded: bool,
 }
 
 impl Stream for Outgoing {
-    type Item = Bytes;
+    type Item = Batch;
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Batch>> {
         let this = &mut *self;
         let mut state = this.shared.state.lock();
         if state.is_stale(this.stream) {
             return Poll::Ready(None);
         }
+        let mut batch = Batch::new(this.is_encoded);
         if std::mem::take(&mut this.is_first_message)
             && let Some(attachment) = &this.shared.attachment
         {
-            codec::put_attach(&mut this.message, &attachment.credential);
+            batch.request.attach = Some(attachment.credential.clone());
         }
-        if let Some(token) = state.take_newer_token() {
-            codec::put_token(&mut this.message, &token);
-        }
+        batch.request.token = state.take_newer_token().map(|token| token.text().to_owned());
         if state.has_queued_calls() {
             let min_zxid = this.shared.observed.newer_than(state.stream_zxid());
-            state.encode_batch(Instant::now(), min_zxid, context.waker(), &mut this.message);
+            state.fill_batch(Instant::now(), min_zxid, context.waker(), &mut batch);
         }
-        if this.message.is_empty() {
+        if batch.is_empty() {
             state.park_sender(context.waker());
             return Poll::Pending;
         }
-        Poll::Ready(Some(this.message.split().freeze()))
+        Poll::Ready(Some(batch))
     }
 }
 
@@ -138,15 +137,17 @@ async fn run_stream(
     let first_token = channel.token().cloned();
     let mut newest_token = first_token.clone();
     let stream = shared.update(State::begin_stream);
-    let outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true, message: BytesMut::new() };
+    let needs_unary_calls = connection.needs_unary_calls();
+    let is_encoded = !needs_unary_calls && !channel.is_in_process();
+    let outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true, is_encoded };
     let exchange = async {
-        if connection.needs_unary_calls() {
+        if needs_unary_calls {
             shared.state.lock().set_refusal(None);
             return UnaryCalls::new(shared, connection).run(outgoing, has_received).await.map(|()| StreamEnd::Finished);
         }
         let opened = tokio::select! {
             biased;
-            opened = streaming::open(channel, codec::PATH, None, outgoing.map(codec::frame)) => opened,
+            opened = streaming::open(channel, PATH, None, outgoing) => opened,
             () = detect_buffering_proxy(connection) => {
                 connection.use_unary_calls();
                 return Ok(StreamEnd::Blocked(Error::new(Reason::ConnectionLost, "a proxy holds the Channel back")));
@@ -167,7 +168,7 @@ async fn run_stream(
         // A broken connection is no refusal by the server.
         let refusal = opened.as_ref().err().filter(|error| error.reason() != Reason::ConnectionLost);
         shared.state.lock().set_refusal(refusal.cloned());
-        let mut incoming = opened?;
+        let mut incoming = opened?.without_waiting();
         let mut deferred = Deferred::default();
         while let Some(message) = incoming.message().await? {
             *has_received = true;

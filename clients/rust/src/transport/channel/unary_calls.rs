@@ -6,14 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _};
-use prost::Message as _;
 use quorate_proto::v1;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::batch::Batch;
 use super::shared::Shared;
 use super::state::is_keep_alive;
 use crate::connection::Connection;
@@ -41,11 +40,11 @@ impl<'a> UnaryCalls<'a> {
         UnaryCalls { shared, connection, turn: Mutex::new(()) }
     }
 
-    /// Makes the calls in `messages`, which are encoded `ChannelRequest`s. Fails with the first error that would have
+    /// Makes the calls in `messages`, which must not be encoded. Fails with the first error that would have
     /// ended a stream. Sets `has_received` when a reply arrives.
     pub(super) async fn run(
         &self,
-        mut messages: impl Stream<Item = Bytes> + Unpin,
+        mut messages: impl Stream<Item = Batch> + Unpin,
         has_received: &mut bool,
     ) -> Result<(), Error> {
         self.confirm_session().await?;
@@ -63,8 +62,7 @@ impl<'a> UnaryCalls<'a> {
                     });
                 }
                 message = messages.next() => {
-                    let Some(message) = message else { return Ok(()) };
-                    let request = v1::ChannelRequest::decode(message).expect("this client has encoded the message");
+                    let Some(Batch { request, .. }) = message else { return Ok(()) };
                     calls.extend(request.operations.into_iter().map(|operation| self.call_in_turn(operation)));
                 }
             }

@@ -322,7 +322,7 @@ async fn stream_sends_a_full_outbox_after_its_credentials_have_ended() {
         let response = Ok(Reply::Data { data: Some(vec![0; 33_000].into()), stat: Stat::default() });
         Delivery::Reply { tag: Tag(tag), zxid: Zxid(1), response }
     };
-    assert!(!delivery_queue.push((0..REPLIES).map(reply), 0, &mut Vec::new()), "the outbox is too small for this test");
+    assert!(!delivery_queue.push((0..REPLIES).map(reply), &mut Vec::new()), "the outbox is too small for this test");
 
     assert!(!stream.renew(&connection.token(in_tenant("bank"))));
     let (mut sent, mut cx) = (Vec::new(), Context::from_waker(Waker::noop()));

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use prost::Message as _;
-
 use super::*;
 use crate::core::request_ids::RequestIds;
 
@@ -58,16 +56,15 @@ impl Harness {
 
     /// Encodes the next message. Returns the paths of its operations.
     fn send(&mut self) -> Vec<String> {
-        let mut message = BytesMut::new();
-        self.state.encode_batch(self.now, None, Waker::noop(), &mut message);
-        let message = v1::ChannelRequest::decode(message).expect("well-formed");
+        let mut message = Batch::new(false);
+        self.state.fill_batch(self.now, None, Waker::noop(), &mut message);
         let path = |operation: v1::ChannelOperation| match operation.operation {
             Some(WireOperation::Get(request)) => request.path,
             Some(WireOperation::Delete(request)) => request.path,
             Some(WireOperation::KeepAlive(_)) => "keep-alive".to_owned(),
             other => panic!("{other:?}"),
         };
-        message.operations.into_iter().map(path).collect()
+        message.request.operations.into_iter().map(path).collect()
     }
 
     /// Delivers a successful reply. Returns the number of tasks that it woke.

@@ -1,0 +1,49 @@
+//! `Intake`: lets a gateway limit the memory of what it receives from the servers.
+
+use std::any::Any;
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use crate::Client;
+
+/// Longer messages have to be admitted.
+pub(super) const UNADMITTED_BYTES_MAX: usize = 16 * 1024;
+
+/// Shorter values are copied.
+pub(super) const SHARED_BYTES_MIN: usize = 4 * 1024;
+
+/// For gateways: sees the large messages and values that arrive from a server in another process.
+pub trait Intake: Send + Sync + 'static {
+    /// Waits until a message of this length may be read. The result is dropped when its values are shared. The messages
+    /// of a Channel do not wait, because they answer many callers.
+    fn admit(&self, bytes: usize) -> BoxFuture<'static, Box<dyn Send + Sync>>;
+
+    /// Returns equal bytes, which take the place of a large value.
+    fn share(&self, value: &[u8]) -> Bytes;
+}
+
+impl dyn Intake {
+    /// Replaces all values, so that none keeps the memory of the whole message.
+    pub(super) fn take_values(&self, message: &mut dyn Any) {
+        quorate_proto::values::for_each(message, &mut |value| {
+            *value = if value.len() < SHARED_BYTES_MIN { Bytes::copy_from_slice(value) } else { self.share(value) };
+        });
+    }
+}
+
+impl fmt::Debug for dyn Intake {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Intake")
+    }
+}
+
+impl Client {
+    /// Sets the intake of all clients that come from the same builder, unless they have one.
+    #[doc(hidden)]
+    pub fn set_intake(&self, intake: Arc<dyn Intake>) {
+        self.core.call_connections().dialer.intake.get_or_init(|| intake);
+    }
+}

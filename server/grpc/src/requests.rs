@@ -1,0 +1,167 @@
+//! `Requests`: receives the messages of a call.
+//!
+//! A large message is read only when it has room for its whole length. Until then the stream's window is withheld, and
+//! the other streams of the connection go on. Once a message has begun, the client owes its rest.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Name;
+use quorate_net::flow::{Claiming, Direction, FLOOR_BYTES, Owed, Room};
+use quorate_proto::framing::{Messages, PREFIX_BYTES};
+use quorate_types::{Code, Error};
+use tokio::time::Sleep;
+use tonic::Status;
+
+use super::codec;
+use super::convert::Refusal;
+use super::error::{self, Idempotency};
+use super::link::Link;
+use super::route::IncomingBody;
+
+/// A small message often arrives just after its headers, or in two frames. Only one that is this late gets an account.
+const LATE: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RequestCount {
+    /// The client owes the request from the beginning.
+    One,
+    /// The client may be silent between requests.
+    Any,
+}
+
+pub(super) struct Requests {
+    messages: Messages<IncomingBody>,
+    pub(super) link: Link,
+    count: RequestCount,
+    /// `None` unless the next message is large or incomplete.
+    arrival: Option<Box<Arrival>>,
+    /// Of the last message, until the next one is asked for.
+    pub(super) room: Option<Room>,
+    /// Otherwise a large message waits, without a wake-up.
+    pub(super) may_claim: bool,
+}
+
+#[derive(Default)]
+struct Arrival {
+    needs_room: bool,
+    claiming: Option<Claiming>,
+    room: Option<Room>,
+    late: Option<Pin<Box<Sleep>>>,
+    owed: Option<Owed>,
+    moved_bytes: usize,
+}
+
+impl Requests {
+    pub(super) fn new(body: IncomingBody, bytes_max: usize, link: Link, count: RequestCount) -> Requests {
+        Requests { messages: Messages::new(body, bytes_max), link, count, arrival: None, room: None, may_claim: true }
+    }
+
+    /// Returns `None` after the last message.
+    pub(super) fn poll_next<M: Name + Default + 'static>(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Option<M>, Status>> {
+        Poll::Ready(ready!(self.poll_encoded(cx))?.map(|message| self.decode(message)).transpose())
+    }
+
+    pub(super) async fn message<M: Name + Default + 'static>(&mut self) -> Result<Option<M>, Status> {
+        poll_fn(|cx| self.poll_next(cx)).await
+    }
+
+    /// Receives the only message of a call. It is not decoded yet, so that all methods share this code.
+    pub(super) async fn single(&mut self) -> Result<Bytes, Status> {
+        poll_fn(|cx| self.poll_encoded(cx)).await?.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))
+    }
+
+    pub(super) fn decode<M: Name + Default + 'static>(&self, message: Bytes) -> Result<M, Status> {
+        let Link::Local(Some(handover)) = &self.link else { return codec::decode(message) };
+        let message: M = handover.take()?;
+        self.messages.check_length(message.encoded_len()).map(|_| message).map_err(receive_failure)
+    }
+
+    pub(super) fn waits_for_room(&self) -> bool {
+        self.arrival.as_ref().is_some_and(|arrival| arrival.needs_room)
+    }
+
+    /// The client owes nothing until the next poll, because the server does not read.
+    pub(super) fn pause(&mut self) {
+        self.arrival.iter_mut().flat_map(|arrival| &mut arrival.owed).for_each(|owed| owed.set(0));
+    }
+
+    fn poll_encoded(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+        self.room = None;
+        let length = match self.messages.poll_length(cx).map_err(receive_failure)? {
+            Poll::Ready(Some(length)) => length,
+            Poll::Ready(None) => return Poll::Ready(Ok(None)),
+            Poll::Pending if self.count == RequestCount::Any && self.messages.begun_bytes() == 0 => {
+                return Poll::Pending;
+            }
+            Poll::Pending => return self.poll_closed(0, cx).map(Err),
+        };
+        if length > FLOOR_BYTES {
+            ready!(self.poll_room(length, cx))?;
+        }
+        let Poll::Ready(message) = self.messages.poll_next(cx).map_err(receive_failure)? else {
+            return self.poll_closed(length, cx).map(Err);
+        };
+        if let (Some(arrival), Link::Network(link)) = (self.arrival.take(), &self.link) {
+            link.account
+                .iter()
+                .for_each(|it| it.moved(Direction::Arriving, PREFIX_BYTES + length - arrival.moved_bytes));
+            self.room = arrival.room;
+        }
+        Poll::Ready(Ok(message))
+    }
+
+    fn poll_room(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        let Link::Network(link) = &mut self.link else { return Poll::Ready(Ok(())) };
+        let arrival = self.arrival.get_or_insert_default();
+        if arrival.room.is_none() {
+            (arrival.needs_room, arrival.owed) = (true, None);
+            if arrival.claiming.is_none() && !self.may_claim {
+                return Poll::Pending;
+            }
+            let parked_bytes = length.min(link.network.stream_window_bytes);
+            let claim = || link.account().claim(Direction::Arriving, length, parked_bytes);
+            let claimed = ready!(Pin::new(arrival.claiming.get_or_insert_with(claim)).poll(cx));
+            (arrival.needs_room, arrival.claiming) = (false, None);
+            arrival.room = Some(claimed.map_err(|refused| incomplete_message(&refused.into()))?);
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Lets the client owe the rest of a message of `length` bytes. Ready when the pool has closed the call.
+    fn poll_closed(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Status> {
+        let Link::Network(link) = &mut self.link else { return Poll::Pending };
+        let arrival = self.arrival.get_or_insert_default();
+        if link.account.is_none() {
+            ready!(arrival.late.get_or_insert_with(|| Box::pin(tokio::time::sleep(LATE))).as_mut().poll(cx));
+        }
+        let (account, begun_bytes) = (link.account(), self.messages.begun_bytes());
+        account.moved(Direction::Arriving, begun_bytes - std::mem::replace(&mut arrival.moved_bytes, begun_bytes));
+        arrival.owed.get_or_insert_with(|| account.owed(Direction::Arriving)).set(PREFIX_BYTES + length - begun_bytes);
+        if !link.is_closed() {
+            return Poll::Pending;
+        }
+        let detail = "the rest of the message did not arrive; it had no effect";
+        Poll::Ready(incomplete_message(&Error::new(Code::DeadlineExceeded, detail)))
+    }
+}
+
+/// Returns the status for an incomplete message, which has no effect. If earlier requests of the stream have no reply,
+/// [`error::with_unanswered`] adds that they may have been applied.
+fn incomplete_message(error: &Error) -> Status {
+    error::unanswered(error, Idempotency::Write)
+}
+
+/// `TOO_LARGE` for an oversized message, otherwise `BAD_ARGUMENTS`, as for a request that ends within a message.
+fn receive_failure(status: Status) -> Status {
+    error::refused(&match status.code() {
+        tonic::Code::OutOfRange => Refusal::new("message", Code::TooLarge, status.message()),
+        _ => Refusal::bad("message", format!("cannot be read: {}", status.message())),
+    })
+}

@@ -1,0 +1,108 @@
+//! The task of an HTTP/2 stream, which can be closed without the other streams of its connection.
+//!
+//! hyper does not poll a response that its client does not read, so such a response cannot end by itself. But dropping
+//! its task resets the stream. That frees the pieces that HTTP/2 has queued only if the socket still takes bytes.
+//! Otherwise no stream of the connection is healthy, and the connection is closed.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_net::connections::connection::Connection;
+use quorate_net::connections::time_shared;
+use tokio_util::sync::WaitForCancellationFutureOwned;
+
+/// Time in which a socket that is read takes the frame before a reset.
+const RESET_TIME: Duration = Duration::from_secs(1);
+
+tokio::task_local! {
+    /// `None` until a call needs it, which small unary calls never do.
+    static CLOSER: RefCell<Option<Closer>>;
+}
+
+struct Closer {
+    connection: Connection,
+    stream: Connection,
+    closed: Pin<Box<WaitForCancellationFutureOwned>>,
+    /// Each piece has a reference.
+    pieces: Arc<()>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Executor;
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, call: F) {
+        let (mut call, mut closer) = (Box::pin(call), None::<Closer>);
+        time_shared::spawn(poll_fn(move |cx| {
+            // A closed call has one more turn, to tell the reason to a client that still reads.
+            let is_last_turn = closer.as_ref().is_some_and(|closer| closer.stream.token().is_cancelled());
+            let polled;
+            (polled, closer) =
+                CLOSER.sync_scope(RefCell::new(closer.take()), || (call.as_mut().poll(cx), CLOSER.with(RefCell::take)));
+            if polled.is_ready() || is_last_turn {
+                closer.take().into_iter().for_each(Closer::finish);
+                return Poll::Ready(());
+            }
+            if closer.as_mut().is_some_and(|closer| closer.closed.as_mut().poll(cx).is_ready()) {
+                cx.waker().wake_by_ref();
+            }
+            Poll::Pending
+        }));
+    }
+}
+
+impl Closer {
+    fn new(connection: &Connection) -> Closer {
+        let stream = Connection::new(connection.peer(), connection.token());
+        let closed = Box::pin(stream.token().clone().cancelled_owned());
+        Closer { connection: connection.clone(), stream, closed, pieces: Arc::default() }
+    }
+
+    /// Looks after the pieces that outlive the task.
+    fn finish(self) {
+        let Closer { connection, stream, pieces, .. } = self;
+        if Arc::weak_count(&pieces) == 0 {
+            return;
+        }
+        tokio::spawn(async move {
+            let mut was_closed = false;
+            while Arc::weak_count(&pieces) > 0 {
+                if was_closed {
+                    return connection.abort();
+                }
+                was_closed = stream.token().is_cancelled();
+                tokio::time::sleep(RESET_TIME).await;
+            }
+        });
+    }
+}
+
+/// Returns the part of `connection` that the present call has to itself: its stream, or all of it with HTTP/1.
+pub(super) fn stream_of(connection: &Connection) -> Connection {
+    let stream = CLOSER.try_with(|it| it.borrow_mut().get_or_insert_with(|| Closer::new(connection)).stream.clone());
+    stream.unwrap_or_else(|_| connection.clone())
+}
+
+/// Returns the same bytes, which the closing of the present stream is certain to free.
+pub(super) fn track(bytes: Bytes) -> Bytes {
+    match CLOSER.try_with(|closer| closer.borrow().as_ref().map(|closer| Arc::downgrade(&closer.pieces))) {
+        Ok(Some(_reference)) => Bytes::from_owner(Piece { bytes, _reference }),
+        Ok(None) | Err(_) => bytes,
+    }
+}
+
+struct Piece {
+    bytes: Bytes,
+    _reference: Weak<()>,
+}
+
+impl AsRef<[u8]> for Piece {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}

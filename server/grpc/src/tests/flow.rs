@@ -1,0 +1,197 @@
+//! Tests of large messages: they wait for room, are not copied, and a slow client delays only itself.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use http_body::Frame;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorate_net::flow::{Direction, Room};
+use quorate_proto::handover::Handover;
+use quorate_proto::v1::channel_operation::Operation;
+use quorate_proto::v1::session_service_client::SessionServiceClient;
+use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
+use quorate_proto::{framing, v1};
+use quorate_types::{Reply, Stat, Zxid};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tonic::body::Body;
+use tower::Service as _;
+
+use super::check_status;
+use super::limits::response_headers;
+use super::mock_driver::{Client, MockDriver, remote_connection, requests};
+use crate::Config;
+
+const GET: &str = "/quorate.v1.ZnodeService/Get";
+const CREATE: &str = "/quorate.v1.ZnodeService/Create";
+const SECOND: Duration = Duration::from_secs(1);
+
+fn large() -> Bytes {
+    vec![7; 900_000].into()
+}
+
+fn get() -> v1::GetRequest {
+    v1::GetRequest { path: "/a".into(), options: None }
+}
+
+fn create() -> v1::CreateRequest {
+    v1::CreateRequest { path: "/a".into(), data: Some(large()), ..Default::default() }
+}
+
+fn data(value: &Bytes) -> Reply {
+    Reply::Data { data: Some(value.clone()), stat: Stat::default() }
+}
+
+fn created() -> Reply {
+    Reply::Created { path: "/a".into(), stat: Stat::default() }
+}
+
+fn on_channel(operation: Operation) -> v1::ChannelRequest {
+    let operations = vec![v1::ChannelOperation { id: 1, timeout_ms: 0, operation: Some(operation) }];
+    v1::ChannelRequest { operations, ..Default::default() }
+}
+
+fn post(path: &str, content_type: &str, frame: Bytes) -> http::Request<Body> {
+    http::Request::post(path).header("content-type", content_type).body(Body::new(Full::new(frame))).unwrap()
+}
+
+fn take_all_room(driver: &MockDriver, direction: Direction) -> Room {
+    driver.flow().open(None, |_| {}).charge(direction, 1 << 30)
+}
+
+async fn answer(driver: &mut MockDriver, reply: Reply) {
+    let (tag, _) = driver.call().await;
+    driver.reply(tag, Zxid(6), Ok(reply));
+}
+
+async fn check_read(driver: &mut MockDriver, client: &Client, value: Bytes) {
+    let mut znodes = ZnodeServiceClient::new(client.clone());
+    let (response, ()) = tokio::join!(znodes.get(get()), answer(driver, data(&value)));
+    assert!(response.unwrap().into_inner().data == Some(value));
+}
+
+#[tokio::test(start_paused = true)]
+async fn thin_upload_finishes() {
+    let (mut driver, client) = MockDriver::remote().await;
+    let pieces: Vec<_> = framing::encode(&create()).chunks(9_000).map(Bytes::copy_from_slice).collect();
+    let frames = stream::iter(pieces).then(async |piece| {
+        sleep(SECOND).await;
+        Ok::<_, Status>(Frame::data(piece))
+    });
+    tokio::spawn(async move { answer(&mut driver, created()).await });
+    assert_eq!(response_headers(client, CREATE, Body::new(StreamBody::new(frames))).await["grpc-status"], "0");
+}
+
+#[tokio::test(start_paused = true)]
+async fn thin_reader_gets_the_value_itself() {
+    for content_type in ["application/grpc", "application/grpc-web"] {
+        let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+        let call = client.call(post(GET, content_type, framing::encode(&get())));
+        let mut body = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
+        let mut bytes = 0;
+        while let Some(frame) = body.frame().await {
+            bytes += frame.unwrap().data_ref().map_or(0, Bytes::len);
+            assert!(bytes > 700_000 || !value.is_unique(), "a copy is sent");
+            sleep(SECOND).await;
+        }
+        assert!(bytes > value.len() && value.is_unique());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_stream_is_reset_without_its_connection() {
+    let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+    let call = client.call(post(GET, "application/grpc", framing::encode(&get())));
+    let stalled = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
+    sleep(40 * SECOND).await;
+    assert!(value.is_unique() && stalled.collect().await.is_err());
+    check_read(&mut driver, &client, value).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_socket_loses_its_connection() {
+    let (mut driver, api) = MockDriver::new(Config { keepalive_interval: 600 * SECOND, ..Config::default() });
+    tokio::spawn(driver.flow().clone().run());
+    let ([(near, mut inner), (mut outer, far)], value) = ([1_024; 2].map(tokio::io::duplex), large());
+    let serving =
+        tokio::spawn(async move { api.serve(far, remote_connection(), Vec::new(), CancellationToken::new()).await });
+    let (mut client, connection) =
+        hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(near)).await.unwrap();
+    tokio::spawn(connection);
+    let _call = client.send_request(post(&format!("http://test{GET}"), "application/grpc", framing::encode(&get())));
+    tokio::select! {
+    _ = tokio::io::copy_bidirectional(&mut inner, &mut outer) => unreachable!(),
+    () = answer(&mut driver, data(&value)) => {}
+    }
+    sleep(20 * SECOND).await;
+    assert!(!value.is_unique() && !serving.is_finished());
+    sleep(20 * SECOND).await;
+    assert!(value.is_unique() && serving.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_waits_for_room_without_its_reply() {
+    let ((mut driver, client), value) = (MockDriver::remote().await, large());
+    let (all, mut znodes) = (take_all_room(&driver, Direction::Leaving), ZnodeServiceClient::new(client.clone()));
+    let reading = tokio::spawn(async move { znodes.get(get()).await });
+    answer(&mut driver, data(&value)).await;
+    sleep(10 * SECOND).await;
+    assert!(value.is_unique() && !reading.is_finished());
+    check_read(&mut driver, &client, vec![1; 8_000].into()).await;
+    drop(all);
+    answer(&mut driver, data(&value)).await;
+    assert!(reading.await.unwrap().unwrap().into_inner().data == Some(value));
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_that_never_gets_room_is_throttled() {
+    let (driver, client) = MockDriver::remote().await;
+    let _all = take_all_room(&driver, Direction::Arriving);
+    let status = ZnodeServiceClient::new(client).create(create()).await.unwrap_err();
+    check_status(&status, tonic::Code::ResourceExhausted, "THROTTLED");
+}
+
+#[tokio::test(start_paused = true)]
+async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
+    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let [arriving, leaving] = Direction::BOTH.map(|direction| take_all_room(&driver, direction));
+    let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
+    let (outbox, _) = driver.opened().await;
+    requests.send(on_channel(Operation::Get(get())));
+    outbox.reply(driver.batch().await[0].0, Zxid(6), Ok(data(&large())));
+    // Longer than one claim waits.
+    assert!(timeout(20 * SECOND, responses.message()).await.is_err());
+    requests.send(on_channel(Operation::Get(get())));
+    let (second, _) = timeout(SECOND, driver.batch()).await.unwrap()[0];
+    requests.send(on_channel(Operation::Create(create())));
+    drop(leaving);
+    responses.message().await.unwrap().unwrap();
+    assert!(timeout(5 * SECOND, driver.batch()).await.is_err());
+    outbox.reply(second, Zxid(6), Ok(data(&large())));
+    responses.message().await.unwrap().unwrap();
+    drop(arriving);
+    let (write, _) = driver.batch().await[0];
+    assert!(!driver.flow().report().holders.is_empty());
+    outbox.reply(write, Zxid(7), Ok(created()));
+    responses.message().await.unwrap().unwrap();
+    assert!(driver.flow().report().holders.is_empty());
+}
+
+#[tokio::test]
+async fn local_calls_hand_their_messages_over_within_the_same_limit() {
+    let (mut driver, api) = MockDriver::new(Config { message_bytes_max: 1_000, ..Config::default() });
+    let (handover, value, serve) = (Handover::default(), large(), api.local_calls());
+    let call = |path, frame| {
+        let mut request = post(path, "application/grpc", frame);
+        request.extensions_mut().insert(handover.clone());
+        serve(request)
+    };
+    let (mut response, ()) = tokio::join!(call(GET, handover.put(get())), answer(&mut driver, data(&value)));
+    response.frame().await.unwrap().unwrap();
+    assert_eq!(handover.take::<v1::GetResponse>().unwrap().data.unwrap().as_ptr(), value.as_ptr());
+    let refused = call(CREATE, handover.put(create())).await;
+    check_status(&Status::from_header_map(refused.headers()).unwrap(), tonic::Code::InvalidArgument, "TOO_LARGE");
+}
