@@ -321,6 +321,23 @@ tests:
           - { labels: '{alertname="QuorateGatewayErrors", instance="g"}', value: 1 }
           - { labels: '{alertname="QuorateGatewaySlow", instance="g"}', value: 1 }
 
+  # Servers a and b and gateway g stay short of memory. Server c has short waits, one burst, and clients that vanish.
+  - interval: 15s
+    input_series:
+      - { series: 'quorate_pool_wait_seconds{job="quorate", instance="a"}', values: "3x40" }
+      - { series: 'quorate_pool_refused_total{job="quorate", instance="b"}', values: "0+1x40" }
+      - { series: 'quorate_pool_closed_total{job="gw", instance="g", cause="stalled"}', values: "0+1x40" }
+      - { series: 'quorate_pool_wait_seconds{job="quorate", instance="c"}', values: "0.25x40" }
+      - { series: 'quorate_pool_closed_total{job="quorate", instance="c", cause="stalled"}', values: "0x28 50x11" }
+      - { series: 'quorate_pool_closed_total{job="quorate", instance="c", cause="dead"}', values: "0+1x40" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="QuorateShortOfMemory", instance="a"}', value: 1 }
+          - { labels: '{alertname="QuorateShortOfMemory", instance="b"}', value: 1 }
+          - { labels: '{alertname="QuorateShortOfMemory", instance="g"}', value: 1 }
+
   # The clock of server a is right, that of server b two minutes ahead.
   - interval: 15s
     input_series:

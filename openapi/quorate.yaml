@@ -9372,6 +9372,121 @@ components:
           type: number
           format: double
           description: Requests that change znodes. A multi counts once, for the path of its first operation.
+    Pool:
+      type: object
+      description: The memory for large messages between a server and its clients.
+      required:
+      - size_bytes
+      - waiting
+      - wait_ms
+      - tenants
+      - holders
+      - closings
+      properties:
+        closings:
+          type: array
+          items:
+            $ref: '#/components/schemas/PoolClosing'
+          description: The clients that were last closed in a shortage, the latest first.
+        holders:
+          type: array
+          items:
+            $ref: '#/components/schemas/PoolHolder'
+          description: The clients that hold most, the largest first.
+        size_bytes:
+          type: integer
+          format: int64
+          description: Its size in each direction.
+          minimum: 0
+        tenants:
+          type: array
+          items:
+            $ref: '#/components/schemas/PoolTenant'
+          description: The tenants with the most waiting messages, and then with the most memory.
+        wait_ms:
+          type: integer
+          format: int64
+          description: For how long the oldest of them has waited.
+          minimum: 0
+        waiting:
+          type: integer
+          format: int64
+          description: Number of messages that wait for it.
+          minimum: 0
+    PoolClosing:
+      type: object
+      description: A connection or stream that was closed to free memory.
+      required:
+      - address
+      - tenant
+      - cause
+      - age_ms
+      properties:
+        address:
+          type:
+          - string
+          - 'null'
+          description: '`HOST:PORT`; null if it is not known.'
+        age_ms:
+          type: integer
+          format: int64
+          description: Time since it was closed.
+          minimum: 0
+        cause:
+          type: string
+          description: '`stalled`: it made no progress. `overrun`: its data piled up faster than it read.'
+          example: stalled
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: Null for a caller without a tenant.
+    PoolHolder:
+      type: object
+      description: A connection or stream that holds memory of the pool.
+      required:
+      - address
+      - tenant
+      - held_bytes
+      properties:
+        address:
+          type:
+          - string
+          - 'null'
+          description: '`HOST:PORT`; null if it is not known.'
+        held_bytes:
+          type: integer
+          format: int64
+          description: Memory that its messages hold.
+          minimum: 0
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: Null for a caller without a tenant.
+    PoolTenant:
+      type: object
+      description: The part that a tenant has in the pool.
+      required:
+      - tenant
+      - held_bytes
+      - waiting
+      properties:
+        held_bytes:
+          type: integer
+          format: int64
+          description: Memory that its messages hold.
+          minimum: 0
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: Null for the callers without a tenant.
+        waiting:
+          type: integer
+          format: int64
+          description: Number of its messages that wait.
+          minimum: 0
     PreviousData:
       type: object
       description: The data before a change.
@@ -9773,6 +9888,11 @@ components:
             minimum: 0
           propertyNames:
             type: string
+        pool:
+          oneOf:
+          - $ref: '#/components/schemas/Pool'
+            description: Who waits for memory, who holds it, and who was closed; null if it has an earlier release.
+          - type: 'null'
         process_memory_bytes:
           type:
           - integer

@@ -20,6 +20,15 @@ const GROWTH_PER_MS: u64 = 2 << 20;
 const PAUSE_MS_MIN: u64 = 10;
 const PAUSE_MS_MAX: u64 = 1_000;
 
+/// Where the system uses transparent huge pages unasked, one byte in use keeps 2 MiB resident. Children inherit this
+/// choice, so client commands do not make it.
+pub(crate) fn refuse_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::info!(%error, "cannot turn off transparent huge pages: with them, the process may exceed its memory");
+    }
+}
+
 /// Starts the thread, unless the system does not tell the resident memory.
 pub(crate) fn start_trimming() -> io::Result<()> {
     if resident_bytes().is_none() {

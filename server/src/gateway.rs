@@ -16,7 +16,7 @@ use quorate_client::Client;
 use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
-use quorate_net::memory::PROCESS;
+use quorate_net::flow::DEAD_AFTER;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::{Acceptor, FileStatuses};
 use quorate_runtime::telemetry::process_metrics;
@@ -113,7 +113,7 @@ pub(crate) struct Options {
     stop_with_stdin: bool,
 
     /// Threads that serve clients, beside the main thread; 0: the main thread serves them [default: one less than the
-    /// usable cores, at most 16; 0 with up to two cores]
+    /// usable cores, at most 16 and one for each 64MiB of memory; 0 with up to two cores]
     #[arg(long, env = "QUORATE_THREADS", value_name = "COUNT")]
     threads: Option<usize>,
 
@@ -160,13 +160,14 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
     if client.token_file.is_some() {
         tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway: --tokens passes on the tokens of its clients");
     }
-    let thread_count = config::threads(options.threads)?;
     let Options { subscribers_max, connections_max, watch_age_max_ms, .. } = options;
     let capacity = CapacitySettings { process_memory_limit: None, subscribers_max, connections_max, watch_age_max_ms };
     let capacity = capacity.complete(SUBSCRIBER_BYTES)?;
-    tokio::spawn(PROCESS.start(capacity.memory_bytes, thread_count));
+    let thread_count = config::threads(options.threads, capacity)?;
+    tokio::spawn(capacity.limit_memory(thread_count));
     let config = gateway_config(&options, &client, capacity, allow_remote)?;
-    listener::detect_vanished_hosts(&listener, config.write_timeout);
+    tokio::spawn(config.flow.clone().run());
+    listener::detect_vanished_hosts(&listener, DEAD_AFTER);
     // A gateway has no log, so it needs no file descriptors for one.
     let segments_between_snapshots = 0;
     let shared_connections = Descriptors::raise(segments_between_snapshots, thread_count).client_permits();
@@ -243,6 +244,7 @@ fn exposition(config: &quorate_gateway::Config, threads: &ApiThreads, tls: Optio
     }
     registry.register_collector(Box::new(certificates));
     registry.register_collector(Box::new(threads.clone()));
+    registry.register_collector(Box::new(config.flow.clone()));
     Exposition::new(move || {
         let mut metrics = process_metrics();
         ready(text::encode(&mut metrics, &registry).map(|()| metrics))

@@ -107,6 +107,7 @@ fn run_daemon(
             Ok(telemetry) => telemetry,
             Err(error) => return fail(EXIT_CONFIG, &error),
         };
+        allocator::refuse_huge_pages();
         let result = daemon.await;
         telemetry.stop().await;
         result.map_or_else(|error| fail(exit_code(&error), &error), |()| ExitCode::SUCCESS)

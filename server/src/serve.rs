@@ -275,8 +275,8 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         connections_max: config.capacity.connections_max,
         subscribers: server.subscribers(),
         shared_connections: server.connection_permits(),
-        // Both names mean the time after which a client that does not read is disconnected.
-        write_timeout: config.read_timeout,
+        flow: server.handles().flow.clone(),
+        is_in_server: true,
         slow_request: config.slow_request,
         drain_timeout: HTTP_DRAIN_TIMEOUT,
         placement: gateway::placement(server.threads()),

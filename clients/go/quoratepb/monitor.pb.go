@@ -362,7 +362,9 @@ type ServerFigures struct {
 	// How often the process has replaced a wrong state, from its files or from other servers.
 	Repairs uint32 `protobuf:"varint,18,opt,name=repairs,proto3" json:"repairs,omitempty"`
 	// The members that this server last saw with data from another founding of an ensemble with the same name.
-	ForeignIds    []uint32 `protobuf:"varint,19,rep,packed,name=foreign_ids,json=foreignIds,proto3" json:"foreign_ids,omitempty"`
+	ForeignIds []uint32 `protobuf:"varint,19,rep,packed,name=foreign_ids,json=foreignIds,proto3" json:"foreign_ids,omitempty"`
+	// Who waits for memory, who holds it, and who was closed. Absent in earlier releases.
+	Pool          *PoolFigures `protobuf:"bytes,20,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +532,305 @@ func (x *ServerFigures) GetForeignIds() []uint32 {
 	return nil
 }
 
+func (x *ServerFigures) GetPool() *PoolFigures {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
+// The memory for large messages between a server and its clients.
+type PoolFigures struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its size in each direction.
+	SizeBytes uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Number of messages that wait for it.
+	Waiting uint64 `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// For how long the oldest of them has waited.
+	WaitMs uint64 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// The tenants with the most waiting messages, and then with the most memory.
+	Tenants []*PoolTenant `protobuf:"bytes,4,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// The clients that hold most, the largest first.
+	Holders []*PoolHolder `protobuf:"bytes,5,rep,name=holders,proto3" json:"holders,omitempty"`
+	// The clients that were last closed in a shortage, the latest first.
+	Closings      []*PoolClosing `protobuf:"bytes,6,rep,name=closings,proto3" json:"closings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolFigures) Reset() {
+	*x = PoolFigures{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolFigures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolFigures) ProtoMessage() {}
+
+func (x *PoolFigures) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolFigures.ProtoReflect.Descriptor instead.
+func (*PoolFigures) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PoolFigures) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *PoolFigures) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *PoolFigures) GetWaitMs() uint64 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *PoolFigures) GetTenants() []*PoolTenant {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *PoolFigures) GetHolders() []*PoolHolder {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *PoolFigures) GetClosings() []*PoolClosing {
+	if x != nil {
+		return x.Closings
+	}
+	return nil
+}
+
+// The part that a tenant has in the pool.
+type PoolTenant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for the callers without a tenant.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Memory that its messages hold.
+	HeldBytes uint64 `protobuf:"varint,2,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
+	// Number of its messages that wait.
+	Waiting       uint64 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolTenant) Reset() {
+	*x = PoolTenant{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolTenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolTenant) ProtoMessage() {}
+
+func (x *PoolTenant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolTenant.ProtoReflect.Descriptor instead.
+func (*PoolTenant) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *PoolTenant) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PoolTenant) GetHeldBytes() uint64 {
+	if x != nil {
+		return x.HeldBytes
+	}
+	return 0
+}
+
+func (x *PoolTenant) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+// A connection or stream that holds memory of the pool.
+type PoolHolder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// HOST:PORT; empty if it is not known.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Empty for a caller without a tenant.
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Memory that its messages hold.
+	HeldBytes     uint64 `protobuf:"varint,3,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolHolder) Reset() {
+	*x = PoolHolder{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolHolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolHolder) ProtoMessage() {}
+
+func (x *PoolHolder) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolHolder.ProtoReflect.Descriptor instead.
+func (*PoolHolder) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PoolHolder) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PoolHolder) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PoolHolder) GetHeldBytes() uint64 {
+	if x != nil {
+		return x.HeldBytes
+	}
+	return 0
+}
+
+// A connection or stream that was closed to free memory.
+type PoolClosing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// HOST:PORT; empty if it is not known.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Empty for a caller without a tenant.
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// "stalled": it made no progress. "overrun": its data piled up faster than it read.
+	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// Time since it was closed.
+	AgeMs         uint64 `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolClosing) Reset() {
+	*x = PoolClosing{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolClosing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolClosing) ProtoMessage() {}
+
+func (x *PoolClosing) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolClosing.ProtoReflect.Descriptor instead.
+func (*PoolClosing) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PoolClosing) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PoolClosing) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PoolClosing) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *PoolClosing) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 // A part of the memory of a process.
 type MemoryUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -543,7 +844,7 @@ type MemoryUse struct {
 
 func (x *MemoryUse) Reset() {
 	*x = MemoryUse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +856,7 @@ func (x *MemoryUse) String() string {
 func (*MemoryUse) ProtoMessage() {}
 
 func (x *MemoryUse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +869,7 @@ func (x *MemoryUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
 func (*MemoryUse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemoryUse) GetName() string {
@@ -618,7 +919,7 @@ type ServerSample struct {
 
 func (x *ServerSample) Reset() {
 	*x = ServerSample{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +931,7 @@ func (x *ServerSample) String() string {
 func (*ServerSample) ProtoMessage() {}
 
 func (x *ServerSample) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +944,7 @@ func (x *ServerSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSample.ProtoReflect.Descriptor instead.
 func (*ServerSample) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ServerSample) GetTimeMs() uint64 {
@@ -743,7 +1044,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +1056,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +1069,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Certificate) GetApi() string {
@@ -796,7 +1097,7 @@ type GetLoadRequest struct {
 
 func (x *GetLoadRequest) Reset() {
 	*x = GetLoadRequest{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +1109,7 @@ func (x *GetLoadRequest) String() string {
 func (*GetLoadRequest) ProtoMessage() {}
 
 func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +1122,7 @@ func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadRequest.ProtoReflect.Descriptor instead.
 func (*GetLoadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetLoadRequest) GetLimit() uint32 {
@@ -856,7 +1157,7 @@ type GetLoadResponse struct {
 
 func (x *GetLoadResponse) Reset() {
 	*x = GetLoadResponse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1169,7 @@ func (x *GetLoadResponse) String() string {
 func (*GetLoadResponse) ProtoMessage() {}
 
 func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1182,7 @@ func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadResponse.ProtoReflect.Descriptor instead.
 func (*GetLoadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetLoadResponse) GetHeader() *ReplyHeader {
@@ -955,7 +1256,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1268,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1281,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Load) GetReadsPerSecond() float64 {
@@ -1017,7 +1318,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1330,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1343,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Place) GetPath() string {
@@ -1076,7 +1377,7 @@ type PathLoad struct {
 
 func (x *PathLoad) Reset() {
 	*x = PathLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1389,7 @@ func (x *PathLoad) String() string {
 func (*PathLoad) ProtoMessage() {}
 
 func (x *PathLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1402,7 @@ func (x *PathLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathLoad.ProtoReflect.Descriptor instead.
 func (*PathLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PathLoad) GetPlace() *Place {
@@ -1157,7 +1458,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1470,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1483,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClientLoad) GetServerId() uint32 {
@@ -1261,7 +1562,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xb0\x06\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xdd\x06\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1285,8 +1586,34 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x12differs_since_zxid\x18\x11 \x01(\x04H\x00R\x10differsSinceZxid\x88\x01\x01\x12\x18\n" +
 	"\arepairs\x18\x12 \x01(\rR\arepairs\x12\x1f\n" +
 	"\vforeign_ids\x18\x13 \x03(\rR\n" +
-	"foreignIdsB\x15\n" +
-	"\x13_differs_since_zxid\"5\n" +
+	"foreignIds\x12+\n" +
+	"\x04pool\x18\x14 \x01(\v2\x17.quorate.v1.PoolFiguresR\x04poolB\x15\n" +
+	"\x13_differs_since_zxid\"\xf8\x01\n" +
+	"\vPoolFigures\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\x04R\awaiting\x12\x17\n" +
+	"\await_ms\x18\x03 \x01(\x04R\x06waitMs\x120\n" +
+	"\atenants\x18\x04 \x03(\v2\x16.quorate.v1.PoolTenantR\atenants\x120\n" +
+	"\aholders\x18\x05 \x03(\v2\x16.quorate.v1.PoolHolderR\aholders\x123\n" +
+	"\bclosings\x18\x06 \x03(\v2\x17.quorate.v1.PoolClosingR\bclosings\"]\n" +
+	"\n" +
+	"PoolTenant\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +
+	"\n" +
+	"held_bytes\x18\x02 \x01(\x04R\theldBytes\x12\x18\n" +
+	"\awaiting\x18\x03 \x01(\x04R\awaiting\"]\n" +
+	"\n" +
+	"PoolHolder\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1d\n" +
+	"\n" +
+	"held_bytes\x18\x03 \x01(\x04R\theldBytes\"l\n" +
+	"\vPoolClosing\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x15\n" +
+	"\x06age_ms\x18\x04 \x01(\x04R\x05ageMs\"5\n" +
 	"\tMemoryUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x8e\x04\n" +
@@ -1371,7 +1698,7 @@ func file_quorate_v1_monitor_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_monitor_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_quorate_v1_monitor_proto_goTypes = []any{
 	(AbsenceReason)(0),          // 0: quorate.v1.AbsenceReason
 	(*ListServersRequest)(nil),  // 1: quorate.v1.ListServersRequest
@@ -1379,52 +1706,60 @@ var file_quorate_v1_monitor_proto_goTypes = []any{
 	(*Server)(nil),              // 3: quorate.v1.Server
 	(*Absence)(nil),             // 4: quorate.v1.Absence
 	(*ServerFigures)(nil),       // 5: quorate.v1.ServerFigures
-	(*MemoryUse)(nil),           // 6: quorate.v1.MemoryUse
-	(*ServerSample)(nil),        // 7: quorate.v1.ServerSample
-	(*Certificate)(nil),         // 8: quorate.v1.Certificate
-	(*GetLoadRequest)(nil),      // 9: quorate.v1.GetLoadRequest
-	(*GetLoadResponse)(nil),     // 10: quorate.v1.GetLoadResponse
-	(*Load)(nil),                // 11: quorate.v1.Load
-	(*Place)(nil),               // 12: quorate.v1.Place
-	(*PathLoad)(nil),            // 13: quorate.v1.PathLoad
-	(*ClientLoad)(nil),          // 14: quorate.v1.ClientLoad
-	(*StatusResponse)(nil),      // 15: quorate.v1.StatusResponse
-	(Role)(0),                   // 16: quorate.v1.Role
-	(*StorageSummary)(nil),      // 17: quorate.v1.StorageSummary
-	(*ReplyHeader)(nil),         // 18: quorate.v1.ReplyHeader
+	(*PoolFigures)(nil),         // 6: quorate.v1.PoolFigures
+	(*PoolTenant)(nil),          // 7: quorate.v1.PoolTenant
+	(*PoolHolder)(nil),          // 8: quorate.v1.PoolHolder
+	(*PoolClosing)(nil),         // 9: quorate.v1.PoolClosing
+	(*MemoryUse)(nil),           // 10: quorate.v1.MemoryUse
+	(*ServerSample)(nil),        // 11: quorate.v1.ServerSample
+	(*Certificate)(nil),         // 12: quorate.v1.Certificate
+	(*GetLoadRequest)(nil),      // 13: quorate.v1.GetLoadRequest
+	(*GetLoadResponse)(nil),     // 14: quorate.v1.GetLoadResponse
+	(*Load)(nil),                // 15: quorate.v1.Load
+	(*Place)(nil),               // 16: quorate.v1.Place
+	(*PathLoad)(nil),            // 17: quorate.v1.PathLoad
+	(*ClientLoad)(nil),          // 18: quorate.v1.ClientLoad
+	(*StatusResponse)(nil),      // 19: quorate.v1.StatusResponse
+	(Role)(0),                   // 20: quorate.v1.Role
+	(*StorageSummary)(nil),      // 21: quorate.v1.StorageSummary
+	(*ReplyHeader)(nil),         // 22: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_monitor_proto_depIdxs = []int32{
-	15, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
+	19, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
 	3,  // 1: quorate.v1.ListServersResponse.servers:type_name -> quorate.v1.Server
 	5,  // 2: quorate.v1.Server.figures:type_name -> quorate.v1.ServerFigures
 	4,  // 3: quorate.v1.Server.absence:type_name -> quorate.v1.Absence
 	0,  // 4: quorate.v1.Absence.reason:type_name -> quorate.v1.AbsenceReason
-	16, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
-	7,  // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
-	17, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
-	8,  // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
-	7,  // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
-	6,  // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
-	18, // 11: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
-	11, // 12: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
-	4,  // 13: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
-	13, // 14: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
-	13, // 15: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
-	14, // 16: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
-	12, // 17: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
-	11, // 18: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
-	14, // 19: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
-	11, // 20: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
-	12, // 21: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
-	1,  // 22: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
-	9,  // 23: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
-	2,  // 24: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
-	10, // 25: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
-	24, // [24:26] is the sub-list for method output_type
-	22, // [22:24] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	20, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
+	11, // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
+	21, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
+	12, // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
+	11, // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
+	10, // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
+	6,  // 11: quorate.v1.ServerFigures.pool:type_name -> quorate.v1.PoolFigures
+	7,  // 12: quorate.v1.PoolFigures.tenants:type_name -> quorate.v1.PoolTenant
+	8,  // 13: quorate.v1.PoolFigures.holders:type_name -> quorate.v1.PoolHolder
+	9,  // 14: quorate.v1.PoolFigures.closings:type_name -> quorate.v1.PoolClosing
+	22, // 15: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
+	15, // 16: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
+	4,  // 17: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
+	17, // 18: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
+	17, // 19: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
+	18, // 20: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
+	16, // 21: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
+	15, // 22: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
+	18, // 23: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
+	15, // 24: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
+	16, // 25: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
+	1,  // 26: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
+	13, // 27: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
+	2,  // 28: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
+	14, // 29: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
+	28, // [28:30] is the sub-list for method output_type
+	26, // [26:28] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_monitor_proto_init() }
@@ -1435,14 +1770,14 @@ func file_quorate_v1_monitor_proto_init() {
 	file_quorate_v1_cluster_proto_init()
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
-	file_quorate_v1_monitor_proto_msgTypes[6].OneofWrappers = []any{}
+	file_quorate_v1_monitor_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_monitor_proto_rawDesc), len(file_quorate_v1_monitor_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

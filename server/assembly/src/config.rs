@@ -334,7 +334,7 @@ impl Settings {
             log: self.log.unwrap_or_else(|| "info".to_owned()),
             log_format: self.log_format.unwrap_or_default(),
             otlp_endpoint: self.otlp_endpoint,
-            threads: threads(self.threads)?,
+            threads: threads(self.threads, capacity)?,
             capacity,
             memory_limit: self
                 .memory_limit
@@ -391,10 +391,11 @@ pub fn slow_request(ms: u64) -> Duration {
     if ms == 0 { Duration::MAX } else { Duration::from_millis(ms) }
 }
 
-/// Returns the number of API threads. The default follows the cores that the process may use: its affinity, and the
-/// quota of its container.
-pub fn threads(setting: Option<usize>) -> Result<usize, ConfigError> {
-    let count = setting.unwrap_or_else(|| default_count(std::thread::available_parallelism().map_or(1, usize::from)));
+/// Returns the number of API threads. The default follows the memory, and the cores that the process may use: its
+/// affinity, and the quota of its container.
+pub fn threads(setting: Option<usize>, capacity: Capacity) -> Result<usize, ConfigError> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let count = setting.unwrap_or_else(|| default_count(cores, capacity.memory_bytes));
     check("threads", count, count <= THREADS_MAX, &format!("the maximum is {THREADS_MAX}"))?;
     Ok(count)
 }

@@ -23,7 +23,6 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use quorate_auth::Authenticator;
 use quorate_net::connections::descriptors::{Descriptors, raise_limit};
-use quorate_net::memory::PROCESS;
 use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::FileStatuses;
@@ -86,7 +85,7 @@ impl Server {
         let peer = peers::Socket::bind(config).await;
 
         let tasks = Tasks::default();
-        tasks.spawn_until_stop(PROCESS.start(config.capacity.memory_bytes, config.threads));
+        tasks.spawn_until_stop(config.capacity.limit_memory(config.threads));
         let runtime::Running { handles, replica, disk, snapshots, disk_limits } = runtime::start(config, &tasks)?;
         let descriptors = Descriptors::divide(open_files_max, disk_limits.segments_between_snapshots(), config.threads);
         let threads = runtime::start_api_threads(config, &handles)?;
@@ -101,8 +100,7 @@ impl Server {
 
         let was_alone = replica.configured_members().is_some_and(|members| members.servers.len() == 1);
         let peers = (peers, peers::relocation(config, grpc_listeners, zookeeper_listeners));
-        let driver =
-            Driver::new(replica, Arc::clone(&handles), disk, peers, config.read_timeout, authenticator.clone());
+        let driver = Driver::new(replica, Arc::clone(&handles), disk, peers, authenticator.clone());
         let stop_driver = CancellationToken::new();
         Ok(Server {
             handles,

@@ -1,6 +1,6 @@
 //! `Pace`: whether a peer makes progress in one direction.
 
-/// A peer makes progress if it takes or sends this much in [`STALL_MS`]: 4 KiB per second. Sockets report no smaller steps.
+/// A peer makes progress if it takes or sends this much in [`STALL_MS`]: 4 KiB per second.
 pub const PROGRESS_BYTES: u64 = 16 * 1024;
 
 /// Longer than a few retransmissions, or a client's collection of garbage.
@@ -21,23 +21,27 @@ pub struct Traffic {
 pub(crate) struct Pace {
     moved_bytes: u64,
     moved_bytes_at_progress: u64,
-    /// 0 while it is not the peer's turn.
     pub(crate) owed_bytes: usize,
+    /// The peer still owes some of what it owed at the previous sweep.
+    pub(crate) is_behind: bool,
+    was_its_turn: bool,
     pub(crate) silent_ms: u64,
     stalled_ms: u64,
 }
 
 impl Pace {
     /// Counts `elapsed_ms` against the peer only if it was the peer's turn at both ends of that time.
-    pub(crate) fn observe(&mut self, Traffic { moved_bytes, owed_bytes, .. }: Traffic, elapsed_ms: u64) {
+    pub(crate) fn observe(&mut self, traffic: Traffic, is_its_turn: bool, elapsed_ms: u64) {
+        let Traffic { moved_bytes, owed_bytes, .. } = traffic;
         let step_bytes = moved_bytes - self.moved_bytes;
-        let has_kept_up = owed_bytes == 0 || step_bytes >= self.owed_bytes as u64;
-        self.silent_ms = if has_kept_up || step_bytes > 0 { 0 } else { self.silent_ms + elapsed_ms };
+        self.is_behind = step_bytes < self.owed_bytes as u64;
+        let is_to_blame = self.is_behind && self.was_its_turn && is_its_turn;
+        self.silent_ms = if is_to_blame && step_bytes == 0 { self.silent_ms + elapsed_ms } else { 0 };
         self.stalled_ms += elapsed_ms;
-        if has_kept_up || moved_bytes - self.moved_bytes_at_progress >= PROGRESS_BYTES {
+        if !is_to_blame || moved_bytes - self.moved_bytes_at_progress >= PROGRESS_BYTES {
             (self.stalled_ms, self.moved_bytes_at_progress) = (0, moved_bytes);
         }
-        (self.moved_bytes, self.owed_bytes) = (moved_bytes, owed_bytes);
+        (self.moved_bytes, self.owed_bytes, self.was_its_turn) = (moved_bytes, owed_bytes, is_its_turn);
     }
 
     pub(crate) fn is_stalled(&self) -> bool {

@@ -1,44 +1,47 @@
-//! `Pool`: the accounts of all connections and streams, the room of both directions, and the rule for who has to go.
+//! `Pool`: the accounts of all connections and streams, and the room of both directions.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use crate::pace::{Pace, Traffic};
+use crate::pace::{Pace, STALL_MS, Traffic};
+use crate::rule::{Cause, Debtor, choose};
 use crate::side::{Claim, RoomId, Side, TenantUse, Verdict};
-use crate::{Direction, FLOOR_BYTES};
+use crate::{Direction, Tenant};
+
+/// Without a shortage, sweeps look at the accounts more rarely the more there are, so an idle crowd costs little time.
+const CALM_ACCOUNTS_PER_MS: u64 = 25;
+const CALM_MS_MAX: u64 = STALL_MS / 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AccountId(u64);
-
-/// Why an account is closed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// The peer has not moved a byte for the long timeout.
-    Dead,
-    /// The peer makes no progress, and others need the memory.
-    Stalled,
-    /// The last resort: what cannot wait piles up faster than the peer takes it.
-    Overrun,
-}
 
 /// `P` is the caller's handle of a peer. After each call that changes the pool, call [`Pool::next_decided`] until it
 /// returns `None`.
 #[derive(Debug)]
 pub struct Pool<P> {
-    accounts: BTreeMap<AccountId, (P, [Pace; 2])>,
+    accounts: BTreeMap<AccountId, P>,
     sides: [Side; 2],
+    seen: [Seen; 2],
     dead_ms: u64,
     /// The sum of the times that sweeps have reported.
     now_ms: u64,
     last_number: u64,
 }
 
+/// The last look at the accounts in one direction.
+#[derive(Debug, Default)]
+struct Seen {
+    at_ms: u64,
+    /// Only of those that owed bytes.
+    paces: BTreeMap<AccountId, Pace>,
+}
+
 impl<P> Pool<P> {
     /// Each direction has `size_bytes`. A peer is dead after it has moved nothing for `dead_ms`.
     pub fn new(size_bytes: usize, dead_ms: u64) -> Pool<P> {
-        let mut pool =
-            Pool { accounts: BTreeMap::new(), sides: Default::default(), dead_ms, now_ms: 0, last_number: 0 };
+        let (accounts, sides, seen) = Default::default();
+        let mut pool = Pool { accounts, sides, seen, dead_ms, now_ms: 0, last_number: 0 };
         pool.set_size(size_bytes);
         pool
     }
@@ -49,16 +52,16 @@ impl<P> Pool<P> {
 
     pub fn open(&mut self, peer: P) -> AccountId {
         let id = AccountId(self.next_number());
-        self.accounts.insert(id, (peer, Default::default()));
+        self.accounts.insert(id, peer);
         id
     }
 
     /// The room of a closed account counts until it is released, because the memory is in use until then.
     pub fn close(&mut self, account: AccountId) -> Option<P> {
-        self.accounts.remove(&account).map(|(peer, _)| peer)
+        self.accounts.remove(&account)
     }
 
-    /// Asks for the room of a whole message. A message that holds room must not claim more, or two could block each other.
+    /// Asks for the room of a whole message. One that holds room must not claim more, or two could block each other.
     pub fn claim(&mut self, claim: Claim) -> (RoomId, Verdict) {
         let id = RoomId(claim.direction, self.next_number());
         (id, self.sides[id.0 as usize].claim(id, claim, self.now_ms))
@@ -94,17 +97,33 @@ impl<P> Pool<P> {
         self.sides[direction as usize].held_bytes()
     }
 
-    pub fn uses(&self, direction: Direction) -> Vec<TenantUse> {
-        self.sides[direction as usize].uses()
+    /// Of each direction.
+    pub fn size_bytes(&self) -> usize {
+        self.sides[0].size_bytes
     }
 
-    /// The open accounts that have room, with its size, the largest first.
-    pub fn holders(&self, direction: Direction) -> Vec<(&P, usize)> {
-        let holdings = self.sides[direction as usize].holdings().into_iter().filter(|(_, bytes)| *bytes > 0);
-        let mut holders: Vec<_> =
-            holdings.filter_map(|(id, bytes)| Some((&self.accounts.get(&id)?.0, bytes))).collect();
-        holders.sort_by_key(|(_, bytes)| Reverse(*bytes));
-        holders
+    /// For how long the oldest claim has waited.
+    pub fn wait_ms(&self) -> u64 {
+        self.sides.iter().filter_map(Side::waiting_since_ms).min().map_or(0, |since_ms| self.now_ms - since_ms)
+    }
+
+    /// The number of all claims that were refused.
+    pub fn refused(&self) -> u64 {
+        self.sides.iter().map(|side| side.refused).sum()
+    }
+
+    /// The tenants that hold or wait.
+    pub fn uses(&self) -> BTreeMap<Tenant, TenantUse> {
+        let mut uses = BTreeMap::new();
+        self.sides.iter().for_each(|side| side.add_uses(&mut uses));
+        uses
+    }
+
+    /// The open accounts that have room in a direction, with its size, the largest first.
+    pub fn holders(&self) -> impl Iterator<Item = (&P, usize)> {
+        let mut holdings: Vec<_> = self.sides.iter().flat_map(|side| &side.holdings).collect();
+        holdings.sort_by_key(|(_, bytes)| Reverse(**bytes));
+        holdings.into_iter().filter_map(|(id, bytes)| Some((self.accounts.get(id)?, *bytes)))
     }
 
     /// Lets time pass, and closes the accounts that have to go. `kept_bytes` are the shared values that only their
@@ -117,72 +136,45 @@ impl<P> Pool<P> {
     ) -> Vec<(P, Cause)> {
         self.now_ms += elapsed_ms;
         let mut closed = Vec::new();
-        for (direction, mut unclaimed_bytes) in [(Direction::Arriving, 0), (Direction::Leaving, kept_bytes)] {
-            let side = &self.sides[direction as usize];
-            let (holdings, mut debtors) = (side.holdings(), Vec::new());
-            for (id, (peer, paces)) in &mut self.accounts {
-                let (pace, mut traffic) = (&mut paces[direction as usize], traffic_of(peer, direction));
-                let held_bytes = holdings.get(id).copied();
-                let owed_bytes = traffic.owed_bytes;
-                if held_bytes == Some(0) {
-                    // The peer waits for us.
-                    traffic.owed_bytes = 0;
-                }
-                pace.observe(traffic, elapsed_ms);
-                unclaimed_bytes += if pace.is_stalled() { traffic.floor_bytes } else { 0 };
-                if owed_bytes > 0 {
-                    debtors.push(Debtor { id: *id, held_bytes: held_bytes.unwrap_or(0), owed_bytes, pace: *pace });
-                }
-            }
-            for (id, cause) in choose(debtors, side, unclaimed_bytes + side.overdrawn_bytes(), self.dead_ms) {
-                closed.extend(self.close(id).map(|peer| (peer, cause)));
-            }
+        for (direction, kept_bytes) in [(Direction::Arriving, 0), (Direction::Leaving, kept_bytes)] {
+            let chosen = self.sweep_side(direction, kept_bytes, |peer| traffic_of(peer, direction));
+            closed.extend(chosen.into_iter().filter_map(|(id, cause)| Some((self.close(id)?, cause))));
         }
         closed
+    }
+
+    fn sweep_side(
+        &mut self,
+        direction: Direction,
+        kept_bytes: usize,
+        traffic_of: impl Fn(&P) -> Traffic,
+    ) -> Vec<(AccountId, Cause)> {
+        let (side, seen) = (&mut self.sides[direction as usize], &mut self.seen[direction as usize]);
+        side.find_blocked();
+        let (waiters, elapsed_ms) = (side.waiters(), self.now_ms - seen.at_ms);
+        let mut unclaimed_bytes = kept_bytes + side.overdrawn_bytes();
+        let is_short = !waiters.is_empty() || unclaimed_bytes > side.size_bytes;
+        if !is_short && elapsed_ms < (self.accounts.len() as u64 / CALM_ACCOUNTS_PER_MS).min(CALM_MS_MAX) {
+            return Vec::new();
+        }
+        let mut debtors = Vec::new();
+        for (&id, peer) in &self.accounts {
+            let traffic = traffic_of(peer);
+            if traffic.owed_bytes == 0 {
+                continue;
+            }
+            let held_bytes = side.holdings.get(&id).copied().unwrap_or(0);
+            let mut pace = seen.paces.get(&id).copied().unwrap_or_default();
+            pace.observe(traffic, held_bytes > 0 || !waiters.contains(&id), elapsed_ms);
+            unclaimed_bytes += if pace.is_stalled() { traffic.floor_bytes } else { 0 };
+            debtors.push(Debtor { id, held_bytes, pace });
+        }
+        *seen = Seen { at_ms: self.now_ms, paces: debtors.iter().map(|debtor| (debtor.id, debtor.pace)).collect() };
+        choose(debtors, side, unclaimed_bytes, self.dead_ms)
     }
 
     fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
     }
-}
-
-/// An account whose peer has bytes to take or to send.
-struct Debtor {
-    id: AccountId,
-    held_bytes: usize,
-    owed_bytes: usize,
-    pace: Pace,
-}
-
-/// The rule for who has to go. `unclaimed_bytes` is the memory that could not wait for room. It may take as much as
-/// the side before it counts as a shortage, and twice as much before progress is no excuse.
-fn choose(mut debtors: Vec<Debtor>, side: &Side, unclaimed_bytes: usize, dead_ms: u64) -> Vec<(AccountId, Cause)> {
-    debtors.sort_by_key(|debtor| Reverse(debtor.held_bytes));
-    let (mut missing_bytes, mut chosen) = (side.missing_bytes(), Vec::new());
-    for Debtor { id, held_bytes, pace, .. } in &debtors {
-        let is_in_the_way = missing_bytes > 0 && *held_bytes > 0 || unclaimed_bytes > side.size_bytes;
-        if pace.silent_ms >= dead_ms {
-            chosen.push((*id, Cause::Dead));
-        } else if pace.is_stalled() && is_in_the_way {
-            chosen.push((*id, Cause::Stalled));
-        } else {
-            continue;
-        }
-        missing_bytes = missing_bytes.saturating_sub(*held_bytes);
-    }
-    if !chosen.is_empty() {
-        return chosen;
-    }
-    // Readers that owe equally much probably share their values, which only the last of them frees.
-    debtors.sort_by_key(|debtor| Reverse(debtor.owed_bytes));
-    let mut excess_bytes = unclaimed_bytes.saturating_sub(2 * side.size_bytes);
-    for equals in debtors.chunk_by(|one, other| one.owed_bytes == other.owed_bytes) {
-        if excess_bytes == 0 || equals[0].owed_bytes <= FLOOR_BYTES {
-            break;
-        }
-        chosen.extend(equals.iter().map(|debtor| (debtor.id, Cause::Overrun)));
-        excess_bytes = excess_bytes.saturating_sub(equals[0].owed_bytes);
-    }
-    chosen
 }

@@ -6,7 +6,6 @@ pub mod connection;
 pub mod descriptors;
 pub mod listener;
 pub mod listener_set;
-pub mod memory_budget;
 pub mod poll_when_woken;
 pub mod probed;
 pub mod protocol_sniffer;

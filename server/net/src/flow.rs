@@ -4,21 +4,28 @@
 //! the memory that is its own. All of that takes no lock up to [`FLOOR_BYTES`].
 
 mod account;
+mod report;
 mod room;
+mod transfer;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-pub use quorate_flow::{Cause, Direction, FLOOR_BYTES};
+pub use quorate_flow::{Cause, Direction, FLOOR_BYTES, STALL_MS, WAIT_MS_MAX};
 use quorate_flow::{Pool, RoomId};
+pub use quorate_types::{SHARED_VALUE_BYTES, TenantName};
 
 use self::account::Peer;
 pub use self::account::{Account, Owed};
+pub use self::report::{Client, Closings, Report};
 pub use self::room::{Claiming, Room};
-use crate::memory::{PROCESS, Use};
+pub use self::transfer::Transfer;
+use crate::memory::{Charge, PROCESS, Use};
 
 /// A large message goes to its connection in pieces of at most this size: a record of TLS, or a frame of HTTP/2.
 pub const PIECE_BYTES: usize = 16 * 1024;
@@ -26,57 +33,103 @@ pub const PIECE_BYTES: usize = 16 * 1024;
 /// What a connection copies of a large message at a time, even if the message is shared: a piece and its framing.
 pub const TRANSFER_BYTES: usize = PIECE_BYTES + 4 * 1024;
 
+/// The default of `read_timeout_ms`.
+pub const DEAD_AFTER: Duration = Duration::from_secs(30);
+
 /// More room in one direction would only make queues longer.
 const SIZE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// A late sweep counts no more time than this, so a pause of this process is not held against its clients.
 const SWEEP_MS: u64 = 250;
 
-/// Clones share their pool.
-#[derive(Clone, Debug)]
-pub struct Flow(Arc<Mutex<State>>);
+/// Clones share their pool. As a collector, it has the metrics of the pool and of the memory of the process.
+#[derive(Clone)]
+pub struct Flow(Arc<Shared>);
 
-#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    spare_bytes: AtomicUsize,
+}
+
 struct State {
     pool: Pool<Arc<Peer>>,
     wakers: BTreeMap<RoomId, Waker>,
+    size_bytes_max: usize,
+    /// By [`Direction`].
+    held: [Charge; 2],
+    closings: Closings,
 }
 
 impl Flow {
     /// A peer that owes bytes, and moves none for `dead_after`, is closed even if there is room.
     pub fn new(dead_after: Duration) -> Flow {
-        let pool = Pool::new(size_bytes(), dead_after.as_millis() as u64);
-        Flow(Arc::new(Mutex::new(State { pool, wakers: BTreeMap::new() })))
+        Flow::with_size(SIZE_BYTES_MAX, dead_after)
+    }
+
+    /// Each direction has `size_bytes_max`, or a share of the memory of the process if that is less.
+    pub fn with_size(size_bytes_max: usize, dead_after: Duration) -> Flow {
+        let dead_ms = dead_after.as_millis().try_into().unwrap_or(u64::MAX);
+        let state = State {
+            pool: Pool::new(PROCESS.share().min(size_bytes_max), dead_ms),
+            size_bytes_max,
+            wakers: BTreeMap::new(),
+            held: [Use::Requests, Use::Queued].map(|kind| PROCESS.charge(kind, 0)),
+            closings: Closings::default(),
+        };
+        Flow(Arc::new(Shared { spare_bytes: spare_bytes(&state.pool).into(), state: Mutex::new(state) }))
+    }
+
+    /// How much may be charged for replies that could also wait. Takes no lock.
+    pub fn spare_bytes(&self) -> usize {
+        self.0.spare_bytes.load(Ordering::Relaxed)
     }
 
     /// Applies the rule for who has to go. Never returns.
     pub async fn run(self) {
         loop {
             tokio::time::sleep(Duration::from_millis(SWEEP_MS)).await;
-            let closed = self.change(|State { pool, .. }| {
-                pool.set_size(size_bytes());
-                PROCESS.set(Use::Requests, pool.held_bytes(Direction::Arriving));
-                PROCESS.set(Use::Queued, pool.held_bytes(Direction::Leaving));
-                pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
+            let closed = self.change(|State { pool, size_bytes_max, closings, .. }| {
+                pool.set_size(PROCESS.share().min(*size_bytes_max));
+                let closed = pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction));
+                closed.iter().for_each(|(peer, cause)| closings.add(peer.client(), *cause));
+                closed
             });
             closed.into_iter().for_each(|(peer, cause)| peer.close(cause));
         }
     }
 
-    /// Changes the pool, and wakes the claims that this decides. Wakers and peers can own room, so `change` has to return
-    /// those that it removes, to be dropped without the lock.
+    /// Changes the pool, and wakes the claims that this decides. Wakers and peers can own room, so `change` has to
+    /// return those that it removes, to be dropped without the lock.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let mut state = self.0.lock();
+        let mut state = self.0.state.lock();
         let result = change(&mut state);
-        let State { pool, wakers } = &mut *state;
+        let State { pool, wakers, held, .. } = &mut *state;
         let decided: Vec<Waker> =
             std::iter::from_fn(|| pool.next_decided()).filter_map(|id| wakers.remove(&id)).collect();
+        held.iter_mut().zip(Direction::BOTH).for_each(|(held, direction)| held.set(pool.held_bytes(direction)));
+        self.0.spare_bytes.store(spare_bytes(pool), Ordering::Relaxed);
         drop(state);
         decided.into_iter().for_each(Waker::wake);
         result
     }
 }
 
-fn size_bytes() -> usize {
-    PROCESS.share().min(SIZE_BYTES_MAX)
+/// The other half of the room is granted in turn.
+fn spare_bytes(pool: &Pool<Arc<Peer>>) -> usize {
+    (pool.size_bytes() / 2).saturating_sub(pool.held_bytes(Direction::Leaving))
 }
+
+impl Default for Flow {
+    fn default() -> Flow {
+        Flow::new(DEAD_AFTER)
+    }
+}
+
+impl fmt::Debug for Flow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flow").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | [`connections`] | listeners, the limits of connections, and their share of a thread |
+//! | [`flow`] | the pool for large messages, and the rule for slow clients |
 //! | [`memory`] | what the process uses its memory for, and what it has room for |
 //! | [`subscribers`] | how many streams of events there may be, and for how long |
 //! | [`threads`] | the threads over which connections are spread |

@@ -2,27 +2,19 @@
 //!
 //! The program and the replicated state take what they need. What they leave is for clients. Connections, streams and
 //! watches *stay*, so they are admitted or refused. What those leave is divided into equal *shares* for the data that
-//! passes through, and work waits or is refused while its share is used up.
+//! passes through, and work waits while its share is used up: see [`crate::flow`].
 //!
 //! The sizes are estimates. The resident memory would be no basis for a refusal: it includes what the allocator has got
 //! back and will use again.
-
-mod unsent;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quorate_types::{Code, Error};
 
-use self::unsent::Unsent;
-pub use self::unsent::{PATIENCE, Place};
-
-/// The memory of this process. It has no limit until [`Memory::start`].
+/// The memory of this process. It has no limit until [`Memory::set_limit`].
 pub static PROCESS: Memory = Memory::new();
 
 const MIB: usize = 1024 * 1024;
-
-/// Messages up to this size are part of the estimate for their stream. They never wait, and are never refused.
-pub const SMALL_BYTES: usize = 4 * 1024;
 
 /// The code, and the records on their way through the log.
 const PROGRAM_BYTES: usize = 32 * MIB;
@@ -32,6 +24,10 @@ const THREAD_BYTES: usize = 2 * MIB;
 
 /// What stays gets this much even if the state leaves less, so that all data that a server can load is served.
 const CLIENTS_BYTES_MIN: usize = 48 * MIB;
+
+/// What stays, the most needed first. Each kind leaves one more of the [`STEPS`] free than the kind before it.
+const STAYING: [Use; 6] = [Use::Streams, Use::Connections, Use::Waits, Use::Downloads, Use::Watches, Use::Subscribers];
+const STEPS: usize = 40;
 
 /// One for each kind of data that passes through, and two for its copies and for the gaps that it leaves.
 const SHARES: usize = 6;
@@ -51,11 +47,11 @@ pub enum Use {
     /// Of trees and backups over HTTP.
     Downloads,
     Watches,
-    /// Those that arrive, or wait for the replica.
+    /// The room of the pool for arriving bytes.
     Requests,
-    /// Replies and events in outboxes.
+    /// The room of the pool for leaving bytes.
     Queued,
-    /// Replies and events that are encoded, and wait for their connections.
+    /// Shared values that only their readers keep in memory.
     Unsent,
     /// Of znodes, for a snapshot or an initial state in progress.
     OldVersions,
@@ -83,7 +79,8 @@ pub struct Memory {
     limit: AtomicUsize,
     /// By [`Use`].
     used: [AtomicUsize; NAMES.len()],
-    unsent: Unsent,
+    /// The part of each use that is not from charges.
+    measured: [AtomicUsize; NAMES.len()],
 }
 
 /// Counts memory until it is dropped.
@@ -105,14 +102,17 @@ impl From<NoMemory> for Error {
 
 impl Memory {
     const fn new() -> Memory {
-        Memory { limit: AtomicUsize::new(0), used: [const { AtomicUsize::new(0) }; NAMES.len()], unsent: Unsent::new() }
+        Memory {
+            limit: AtomicUsize::new(0),
+            used: [const { AtomicUsize::new(0) }; NAMES.len()],
+            measured: [const { AtomicUsize::new(0) }; NAMES.len()],
+        }
     }
 
-    /// Sets the limit, or 0 for none. Returns the task that lets waiting replies continue.
-    pub fn start(&'static self, limit: u64, threads: usize) -> impl Future<Output = ()> {
+    /// Sets the limit, or 0 for none, of a process with this number of API threads.
+    pub fn set_limit(&self, limit: u64, threads: usize) {
         self.limit.store(limit.try_into().unwrap_or(0), Ordering::Relaxed);
         self.set(Use::Program, PROGRAM_BYTES + threads * THREAD_BYTES);
-        self.make_room()
     }
 
     /// 0 for none.
@@ -129,9 +129,10 @@ impl Memory {
         NAMES.into_iter().map(|(kind, name)| (name, self.used(kind) as u64))
     }
 
-    /// For a use that is measured, and has no charges.
+    /// Replaces the last measurement of a use. Its charges count in addition.
     pub fn set(&self, kind: Use, bytes: usize) {
-        self.used[kind as usize].store(bytes, Ordering::Relaxed);
+        let before = self.measured[kind as usize].swap(bytes, Ordering::Relaxed);
+        self.used[kind as usize].fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
     }
 
     /// Counts memory that is in use already.
@@ -146,30 +147,17 @@ impl Memory {
         self.has_room(kind).then(|| self.charge(kind, bytes)).ok_or(NoMemory)
     }
 
-    /// Whether one more thing of this kind fits. Subscribers are refused first, so that they leave room for the rest.
+    /// Whether one more thing of this kind fits.
     pub fn has_room(&self, kind: Use) -> bool {
-        let staying_below = |percent: usize| self.staying() < self.for_clients() / 100 * percent;
-        match kind {
-            Use::Program | Use::Znodes | Use::History => true,
-            Use::Subscribers => staying_below(85),
-            Use::Watches => staying_below(87),
-            Use::Downloads => staying_below(89),
-            Use::Waits => staying_below(93),
-            Use::Connections => staying_below(95),
-            Use::Streams => staying_below(96),
-            Use::Requests | Use::Queued | Use::Unsent | Use::OldVersions => self.used(kind) < self.share(),
+        match STAYING.iter().position(|staying| *staying == kind) {
+            Some(rank) => self.staying() < self.for_clients() / STEPS * (STEPS - 1 - rank),
+            None => self.used(kind) < self.share(),
         }
-    }
-
-    /// Whether a request that has `own_bytes` may get more. Only the other requests count, so that even the longest one
-    /// can arrive.
-    pub fn may_grow_request(&self, own_bytes: usize) -> bool {
-        self.used(Use::Requests).saturating_sub(own_bytes) < self.share()
     }
 
     /// Whether subscribers have to go, because the state has grown into the room that they were to leave.
     pub fn has_too_many_subscribers(&self) -> bool {
-        self.staying() > self.for_clients() / 100 * 90
+        !self.has_room(Use::Downloads)
     }
 
     /// The bytes for each kind of data that passes through.
@@ -191,10 +179,7 @@ impl Memory {
     }
 
     fn staying(&self) -> usize {
-        [Use::Connections, Use::Subscribers, Use::Waits, Use::Streams, Use::Downloads, Use::Watches]
-            .map(|it| self.used(it))
-            .iter()
-            .sum()
+        STAYING.into_iter().map(|kind| self.used(kind)).sum()
     }
 }
 

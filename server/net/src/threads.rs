@@ -25,8 +25,11 @@ use crate::connections::time_shared;
 /// Maximum number of API threads. Far fewer can keep the replica's thread busy.
 pub const THREADS_MAX: usize = 64;
 
-/// Maximum of the default. A container without a quota sees all cores of its host, and each thread needs memory.
+/// Maximum of the default. A container without a quota sees all cores of its host.
 const DEFAULT_THREADS_MAX: usize = 16;
+
+/// Memory of the process for each thread of the default. The allocator keeps partly used pages for each thread.
+const MEMORY_BYTES_PER_THREAD: u64 = 64 << 20;
 
 /// Number of the main thread. The API threads are numbered from 1.
 pub const MAIN: usize = 0;
@@ -42,9 +45,11 @@ pub fn current() -> usize {
 
 /// Returns the number of API threads for a process that can use this number of cores. One core is left for the main
 /// thread. A single API thread would serve no more clients than the main thread does, at the price of two wake-ups for
-/// each request.
-pub fn default_count(cores: usize) -> usize {
-    if cores <= 2 { 0 } else { (cores - 1).min(DEFAULT_THREADS_MAX) }
+/// each request. `memory_bytes` is the limit of the process, or 0 for none.
+pub fn default_count(cores: usize, memory_bytes: u64) -> usize {
+    let affordable = if memory_bytes == 0 { usize::MAX } else { (memory_bytes / MEMORY_BYTES_PER_THREAD) as usize };
+    let count = cores.saturating_sub(1).min(affordable).min(DEFAULT_THREADS_MAX);
+    if count < 2 { 0 } else { count }
 }
 
 /// Returns the future that serves a connection.

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use quorate_net::flow::Flow;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_types::{ClusterId, ServerId};
 
@@ -24,6 +25,8 @@ pub struct Handles {
     pub clock: Clock,
     /// Limits the streams and rates of tenants.
     pub traffic: Traffic,
+    /// Has the memory for the large messages of all APIs.
+    pub flow: Flow,
     pub metrics: Arc<Metrics>,
     pub monitor: Monitor,
     pub stage_times: Arc<StageTimes>,
@@ -42,6 +45,7 @@ pub struct Options {
     pub threads: usize,
     pub clock: Clock,
     pub outbox_limits: OutboxLimits,
+    pub flow: Flow,
     pub metrics: Arc<Metrics>,
     pub audit: Option<AuditLog>,
     pub slow_ms: u64,
@@ -51,13 +55,14 @@ impl Handles {
     pub fn new(options: Options) -> Arc<Handles> {
         let published = Arc::new(Published::new(options.cluster, options.server));
         let inbox = Inbox::new(&options, Arc::clone(&published));
-        let Options { clock, metrics, audit, slow_ms, .. } = options;
+        let Options { clock, flow, metrics, audit, slow_ms, .. } = options;
         let (traffic, stage_times) = (Traffic::new(published.registry()), Arc::default());
         Arc::new(Handles {
             inbox,
             published,
             clock,
             traffic,
+            flow,
             metrics,
             monitor: Monitor::default(),
             stage_times,

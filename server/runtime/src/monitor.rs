@@ -5,6 +5,7 @@
 
 mod figures;
 mod load;
+mod pool;
 pub(crate) mod ranking;
 pub(crate) mod sampler;
 

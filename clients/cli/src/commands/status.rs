@@ -6,7 +6,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use comfy_table::{Table, presets};
 use quorate_client::Client;
-use quorate_json::{CutLinkDocument, Ensemble, FiguresDocument, MemberDocument, SLOW_SYNC_MS, ServerDocument};
+use quorate_json::{
+    CutLinkDocument, Ensemble, FiguresDocument, MemberDocument, PoolDocument, SLOW_SYNC_MS, ServerDocument,
+};
 use serde::Serialize;
 
 use super::members;
@@ -228,7 +230,31 @@ fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
             bytes.copied().map_or_else(|| "-".to_owned(), format_size)
         });
     }
+    for (row, name) in ["waiting for memory", "largest holders", "closed for memory"].into_iter().enumerate() {
+        let cell = |server: &ServerDocument<'_>| {
+            let lines = &pool_lines(server.figures.as_ref()?.pool.as_ref()?)[row];
+            (!lines.is_empty()).then(|| lines.join("\n"))
+        };
+        if servers.iter().any(|server| cell(server).is_some()) {
+            add(name, &|server| cell(server).unwrap_or_else(|| "-".to_owned()));
+        }
+    }
     table
+}
+
+/// Returns who waits, who holds, and who was closed.
+fn pool_lines(pool: &PoolDocument<'_>) -> [Vec<String>; 3] {
+    let of = |tenant: Option<&str>| tenant.map(|name| format!(" of {name}")).unwrap_or_default();
+    let who = |address: Option<&str>, tenant| format!("{}{}", address.unwrap_or("a client"), of(tenant));
+    let waiting = pool.tenants.iter().filter(|part| part.waiting > 0);
+    let holders =
+        pool.holders.iter().map(|it| format!("{}: {}", who(it.address, it.tenant), format_size(it.held_bytes)));
+    let closings = pool.closings.iter().map(|closing| {
+        let age = format_duration(closing.age_ms.into());
+        format!("{}: {}, {age} ago", who(closing.address, closing.tenant), closing.cause)
+    });
+    let waiting = waiting.map(|part| count_of(part.waiting, "message") + &of(part.tenant));
+    [waiting.collect(), holders.collect(), closings.collect()]
 }
 
 #[cfg(test)]
@@ -246,6 +272,19 @@ mod tests {
         for (size, text) in [(0, "0 bytes"), (9_999, "9999 bytes"), (12_345, "12 KiB"), (12_345_678, "11 MiB")] {
             assert_eq!(format_size(size), text);
         }
+    }
+
+    #[test]
+    fn pool_names_its_clients() {
+        let part = |name: &str, waiting| proto::PoolTenant { tenant: name.into(), held_bytes: 1, waiting };
+        let pool = proto::PoolFigures {
+            tenants: vec![part("shop", 3), part("bank", 0)],
+            holders: vec![proto::PoolHolder { address: "[::1]:5".into(), tenant: "bank".into(), held_bytes: 20_480 }],
+            closings: vec![proto::PoolClosing { cause: "stalled".into(), age_ms: 2_000, ..Default::default() }],
+            ..Default::default()
+        };
+        let expected = ["3 messages of shop", "[::1]:5 of bank: 20 KiB", "a client: stalled, 2 s ago"];
+        assert_eq!(pool_lines(&(&pool).into()).concat(), expected);
     }
 
     #[test]

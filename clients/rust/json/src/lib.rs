@@ -12,6 +12,7 @@ mod holders;
 mod load;
 mod members;
 mod mode;
+mod pool;
 mod problems;
 mod search;
 mod servers;
@@ -33,6 +34,7 @@ pub use self::members::{
     MemberDocument, MembersDocument,
 };
 pub use self::mode::Mode;
+pub use self::pool::{PoolClosingDocument, PoolDocument, PoolHolderDocument, PoolTenantDocument};
 pub use self::problems::{ClusterProblem, Ensemble, SLOW_SYNC_MS};
 pub use self::search::MatchDocument;
 pub use self::servers::{AbsenceDocument, FiguresDocument, ServerDocument};

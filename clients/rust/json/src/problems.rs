@@ -17,6 +17,10 @@ pub const SLOW_SYNC_MS: u64 = 500;
 /// Lag from which a follower is reported: a hundred times the usual one under load.
 const LAG_MIN: Duration = Duration::from_secs(1);
 
+/// Wait for memory from which a shortage is reported, and the time for which a client that it has closed is.
+const WAIT_MS_MIN: u64 = 1_000;
+const CLOSING_AGE_MS_MAX: u64 = 60_000;
+
 /// Difference from which clocks are reported. Synchronized clocks differ by milliseconds.
 const CLOCK_DIFFERENCE_MS_MIN: u64 = 5_000;
 
@@ -109,6 +113,7 @@ impl Ensemble {
         problems.extend(members().filter_map(|member| self.of_member(member)));
         problems.extend(members().filter_map(|member| self.of_cut_links(member)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
+        problems.extend(self.figures().filter_map(|(id, figures)| of_pool(id, figures.pool.as_ref()?)));
         problems.extend(self.figures().flat_map(|(id, figures)| of_files(id, figures)));
         problems.extend(self.of_clocks(clock_ahead_ms));
         problems.extend(self.figures().flat_map(|(id, figures)| of_certificates(id, figures)));
@@ -343,6 +348,21 @@ fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
     (limit > 0 && used > limit / 10 * 9).then(|| problem(severity, id, "reference/limits.md#memory", text))
 }
 
+fn of_pool(id: u32, pool: &proto::PoolFigures) -> Option<ClusterProblem> {
+    let effect = if pool.wait_ms >= WAIT_MS_MIN {
+        let (messages, wait) = (count_of(pool.waiting, "large message"), format_duration(pool.wait_ms.into()));
+        format!("has kept {messages} waiting for up to {wait}")
+    } else {
+        let latest = pool.closings.first().filter(|closing| closing.age_ms < CLOSING_AGE_MS_MAX)?;
+        format!("closed a slow client {} ago", format_duration(latest.age_ms.into()))
+    };
+    let text = format!(
+        "server {id} is short of memory, and {effect}: check the clients at the end of `quorate status`, or give the \
+         server more memory"
+    );
+    Some(problem(Warning, id, "operating/memory.md#a-shortage", text))
+}
+
 fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterProblem> {
     let now_ms = figures.now.unwrap_or_default().time_ms;
     figures.certificates.iter().filter_map(move |proto::Certificate { api, expires_ms }| {
@@ -440,6 +460,13 @@ mod tests {
         check(|all| figures(all, 2).unsound = true, Critical, Some(2), "memory of server 2 is damaged");
         check(|all| figures(all, 2).differs_since_zxid = Some(26), Critical, Some(2), "since zxid 0x1a");
         check(|all| figures(all, 2).repairs = 2, Warning, Some(2), "a wrong state 2 times");
+        fn pool(wait_ms: u64, age_ms: u64) -> Option<proto::PoolFigures> {
+            let closings = vec![proto::PoolClosing { age_ms, ..Default::default() }];
+            Some(proto::PoolFigures { waiting: 7, wait_ms, closings, ..Default::default() })
+        }
+        check(|all| figures(all, 2).pool = pool(3_000, 0), Warning, Some(2), "7 large messages waiting for up to 3 s");
+        check(|all| figures(all, 2).pool = pool(0, 9_000), Warning, Some(2), "closed a slow client 9 s ago");
+        assert_eq!(judge(|all| figures(all, 2).pool = pool(750, 60_000)), []);
         fn estrange(all: &mut proto::ListServersResponse, has_quorum: bool) {
             (figures(all, 2).foreign_ids, figures(all, 3).foreign_ids) = (vec![3], vec![2]);
             figures(all, 2).serving = has_quorum;

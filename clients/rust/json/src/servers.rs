@@ -7,7 +7,7 @@ use quorate_client::proto::{self, AbsenceReason};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::Ensemble;
+use crate::{Ensemble, PoolDocument};
 
 /// What one server has reported.
 #[derive(Debug, Serialize, ToSchema)]
@@ -71,6 +71,8 @@ pub struct FiguresDocument<'a> {
     /// The bytes that the process uses for each purpose, by its own estimate. Empty if it has an earlier release.
     #[schema(required = false, value_type = BTreeMap<String, u64>)]
     pub memory_uses: BTreeMap<&'a str, u64>,
+    /// Who waits for memory, who holds it, and who was closed; null if it has an earlier release.
+    pub pool: Option<PoolDocument<'a>>,
     /// CPU time of the process, where 100 is one core; null if it is not known.
     #[schema(required)]
     pub cpu_percent: Option<f64>,
@@ -201,6 +203,7 @@ impl<'a> From<&'a proto::ServerFigures> for FiguresDocument<'a> {
             process_memory_bytes: now.process_memory_bytes,
             process_memory_limit_bytes: Some(figures.process_memory_limit_bytes).filter(|limit| *limit > 0),
             memory_uses: figures.memory_uses.iter().map(|part| (part.name.as_str(), part.bytes)).collect(),
+            pool: figures.pool.as_ref().map(PoolDocument::from),
             cpu_percent: now.cpu_percent,
             disk_available_bytes: now.disk_available_bytes,
             disk_capacity_bytes: Some(disk.capacity_bytes).filter(|capacity| *capacity > 0),

@@ -345,6 +345,21 @@ groups:
             raise the limit: connections_max, or zookeeper_connections_per_address for the connections of one host.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/limits.md#server
 
+      - alert: QuorateShortOfMemory
+        # A single burst leaves these ranges before the alert fires.
+        expr: |
+          max_over_time(quorate_pool_wait_seconds[2m]) >= 1
+          or increase(quorate_pool_refused_total[2m]) > 0
+          or sum without (cause) (increase(quorate_pool_closed_total{cause!="dead"}[2m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "clients of {{ $labels.instance }} wait for memory, or are closed to free it"
+          action: >-
+            `quorate status` shows who waits, who holds the memory, and who was closed. A separate gateway logs the
+            clients that it closes. Check those clients, or give the process more memory.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/memory.md#a-shortage
+
       - alert: QuorateReadersTooSlow
         expr: rate(quorate_watches_lagged_total[10m]) > 1 or rate(quorate_outboxes_lost_total[10m]) > 1
         for: 10m

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_net::memory::PROCESS;
 use quorate_net::subscribers::{DEFAULT_MIN, Subscribers};
 use rustix::process::{Resource, getrlimit};
 
@@ -16,6 +17,9 @@ const SUBSCRIBERS_PER_FILE: u64 = 64;
 /// Connections that a port has by default beyond one for each subscriber.
 const OTHER_CONNECTIONS: usize = 10_000;
 
+/// Time between two looks at the memory of the control group.
+const RESIZE_INTERVAL: Duration = Duration::from_secs(2);
+
 /// See the fields of [`super::Settings`].
 #[derive(Clone, Copy, Debug)]
 pub struct CapacitySettings {
@@ -27,8 +31,10 @@ pub struct CapacitySettings {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capacity {
-    /// Of the whole process; 0 for no limit.
+    /// Of the whole process at its start; 0 for no limit.
     pub memory_bytes: u64,
+    /// The setting, which a control group that grows does not lift.
+    memory_bytes_max: u64,
     pub subscribers_max: usize,
     /// Of each API.
     pub connections_max: usize,
@@ -58,6 +64,7 @@ impl CapacitySettings {
         check("connections_max", connections_max, connections_max > 0, "it must be at least 1")?;
         Ok(Capacity {
             memory_bytes: usable.filter(|_| set != Some(0)).unwrap_or(0),
+            memory_bytes_max: set.unwrap_or(u64::MAX),
             subscribers_max,
             connections_max,
             watch_age_max: (age_ms > 0).then(|| Duration::from_millis(age_ms)),
@@ -66,10 +73,49 @@ impl CapacitySettings {
 }
 
 impl Capacity {
+    /// Sets the limit of the process. Returns the task that adjusts it when a container is resized in place.
+    pub fn limit_memory(self, threads: usize) -> impl Future<Output = ()> {
+        PROCESS.set_limit(self.memory_bytes, threads);
+        // Only Linux has control groups.
+        let available = || cfg!(target_os = "linux").then(memory::available).flatten();
+        self.follow_memory(available, move |bytes| PROCESS.set_limit(bytes, threads))
+    }
+
+    async fn follow_memory(self, mut available: impl FnMut() -> Option<u64>, mut set_limit: impl FnMut(u64)) {
+        let (mut limit, mut previous) = (self.memory_bytes, None);
+        loop {
+            let found = available().map(|bytes| bytes.min(self.memory_bytes_max));
+            // A file that could not be read, for lack of descriptors, looks like a lifted limit.
+            if let Some(bytes) = found.filter(|bytes| *bytes < limit || *bytes > limit && found == previous) {
+                tracing::info!(before = limit, process_memory_limit = bytes, "the memory of the process was resized");
+                set_limit(bytes);
+                limit = bytes;
+            }
+            previous = found;
+            tokio::time::sleep(RESIZE_INTERVAL).await;
+        }
+    }
+
     /// Returns a new count, for all APIs of the process.
     #[must_use]
     pub fn subscribers(&self) -> Subscribers {
         tracing::info!(process_memory_limit = self.memory_bytes, subscribers_max = self.subscribers_max, "capacity");
         Subscribers::new(self.subscribers_max, self.watch_age_max)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn limit_follows_the_control_group_up_to_the_setting() {
+        let (memory_bytes, memory_bytes_max) = (500, 800);
+        let capacity =
+            Capacity { memory_bytes, memory_bytes_max, subscribers_max: 1, connections_max: 1, watch_age_max: None };
+        let (mut readings, mut limits) = ([500, 9_000, 500, 300, 600, 600, 9_000, 9_000].into_iter(), Vec::new());
+        let following = capacity.follow_memory(|| readings.next(), |bytes| limits.push(bytes));
+        tokio::time::timeout(20 * RESIZE_INTERVAL, following).await.unwrap_err();
+        assert_eq!(limits, [300, 600, 800]);
     }
 }

@@ -147,7 +147,7 @@ pub struct Settings {
     pub audit_writes: Option<bool>,
 
     /// Threads that serve clients, beside the main thread; 0: the main thread serves them [default: one less than the
-    /// usable cores, at most 16; 0 with up to two cores]
+    /// usable cores, at most 16 and one for each 64MiB of memory; 0 with up to two cores]
     #[arg(long, env = "QUORATE_THREADS", value_name = "COUNT")]
     pub threads: Option<usize>,
 

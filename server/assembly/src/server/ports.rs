@@ -62,6 +62,7 @@ impl ClientPorts {
         serve: impl Fn(TcpStream, Connection, CancellationToken) -> BoxFuture<'static, ()> + Send + Sync + 'static,
     ) -> CancellationToken {
         listener::detect_vanished_hosts(&socket, self.read_timeout);
+        listener::limit_unsent_bytes(&socket);
         let ClientPorts { tasks: Tasks { tracker, stop, abort }, permits, threads, connections_max, counts, .. } =
             self.clone();
         let admission = Admission::new(connections_max, &permits, Some(connection_bytes));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_net::flow::Flow;
 use quorate_net::threads::ApiThreads;
 use quorate_replica::{Control, Input, Replica};
 use quorate_runtime::audit::AuditLog;
@@ -35,6 +36,7 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let dir = snapshots.dir().clone();
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
     tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
+    tasks.spawn_until_stop(handles.flow.clone().run());
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
 }
 
@@ -51,8 +53,11 @@ fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) 
     let audit = audit.transpose().map_err(StartError::Thread)?;
     metrics.recovery_ended(clock.uptime_ms());
     let (outbox_limits, slow_ms) = (config.outbox, config.slow_request.as_millis().try_into().unwrap_or(u64::MAX));
-    let threads = config.threads;
-    Ok(Handles::new(Options { cluster, server, incarnation, threads, clock, outbox_limits, metrics, audit, slow_ms }))
+    let (threads, flow) = (config.threads, Flow::new(config.read_timeout));
+    metrics.register(|registry| registry.register_collector(Box::new(flow.clone())));
+    let options =
+        Options { cluster, server, incarnation, threads, clock, outbox_limits, flow, metrics, audit, slow_ms };
+    Ok(Handles::new(options))
 }
 
 /// Compares the recovered state with the settings of the takeover and of the members.

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use quorate_flow::{AccountId, Cause, Claim, Direction, Traffic};
 use quorate_types::TenantName;
 
-use super::Flow;
+use super::{Client, Flow};
 
 /// Clones are the same account, which ends with the last of them, and of its [`super::Room`]s and [`Owed`]s.
 #[derive(Clone, Debug)]
@@ -41,14 +41,14 @@ pub(super) struct Counters {
 /// Bytes that only wait for the peer: to be taken, or to be sent. Time counts against a peer only while it owes some.
 #[derive(Debug)]
 pub struct Owed {
-    account: Account,
+    pub(super) account: Account,
     direction: Direction,
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl Flow {
-    /// Opens an account, which takes the lock of the pool. `close` has to free its memory without help from the peer, and
-    /// must not own the account.
+    /// Opens an account, which takes the lock of the pool. `close` has to free its memory without help from the peer,
+    /// and must not own the account.
     pub fn open(&self, address: Option<SocketAddr>, close: impl Fn(Cause) + Send + Sync + 'static) -> Account {
         let peer =
             Arc::new(Peer { address, tenant: OnceLock::new(), counters: Default::default(), close: Box::new(close) });
@@ -82,7 +82,8 @@ impl Account {
     }
 
     pub(super) fn claim_of(&self, direction: Direction, bytes: usize, parked_bytes: usize) -> Claim {
-        Claim { account: self.0.id, tenant: self.0.peer.tenant.get().cloned(), direction, bytes, parked_bytes }
+        let tenant = self.0.peer.tenant.get().cloned();
+        Claim { account: self.0.id, tenant, direction, bytes, parked_bytes, drains_account: false }
     }
 }
 
@@ -98,8 +99,13 @@ impl Peer {
         Traffic { moved_bytes: moved.load(Relaxed), owed_bytes: owed.load(Relaxed), floor_bytes: floor.load(Relaxed) }
     }
 
+    pub(super) fn client(&self) -> Client {
+        Client { address: self.address, tenant: self.tenant.get().cloned() }
+    }
+
     pub(super) fn close(&self, cause: Cause) {
-        tracing::info!(peer = self.address.map(tracing::field::display), ?cause, "client closed");
+        let (peer, tenant) = (self.address.map(tracing::field::display), self.tenant.get().map(TenantName::as_str));
+        tracing::info!(peer, tenant, cause = cause.name(), "closed: the client sends or reads too slowly");
         (self.close)(cause);
     }
 }

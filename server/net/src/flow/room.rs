@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
 
-use quorate_flow::{Direction, FLOOR_BYTES, RoomId, Verdict};
+use quorate_flow::{Claim, Direction, FLOOR_BYTES, RoomId, Verdict};
 
 use super::Account;
 use crate::memory::NoMemory;
@@ -30,13 +30,24 @@ impl Account {
         room
     }
 
-    /// Waits for the room of a whole message, which takes `parked_bytes` even while it waits. Fails if too many wait, or
-    /// after [`quorate_flow::WAIT_MS_MAX`]. Room that only this message can free must not be held meanwhile.
+    /// Waits for the room of a whole message, which takes `parked_bytes` even while it waits. Fails if too many wait,
+    /// or after [`quorate_flow::WAIT_MS_MAX`]. Room that only this message can free must not be held meanwhile.
     pub fn claim(&self, direction: Direction, bytes: usize, parked_bytes: usize) -> Claiming {
+        self.claim_with(direction, bytes, || self.claim_of(direction, bytes, parked_bytes))
+    }
+
+    /// As [`Account::claim`], to send a message from an outbox. It does not wait while the account holds room for
+    /// leaving bytes, because only sending frees that room.
+    pub fn claim_transfer(&self, bytes: usize) -> Claiming {
+        let direction = Direction::Leaving;
+        self.claim_with(direction, bytes, || Claim { drains_account: true, ..self.claim_of(direction, bytes, 0) })
+    }
+
+    fn claim_with(&self, direction: Direction, bytes: usize, claim: impl FnOnce() -> Claim) -> Claiming {
         if bytes <= FLOOR_BYTES {
             return Claiming(Some(self.charge(direction, bytes)));
         }
-        let (id, _) = self.flow().change(|state| state.pool.claim(self.claim_of(direction, bytes, parked_bytes)));
+        let (id, _) = self.flow().change(|state| state.pool.claim(claim()));
         Claiming(Some(Room { account: self.clone(), direction, bytes, id: Some(id) }))
     }
 }

@@ -1,21 +1,17 @@
 //! Tests of the room that the uses of memory leave each other.
 
-use std::future::poll_fn;
-
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-
 use super::*;
-use crate::connections::connection::Connection;
+use crate::connections::connection::{HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
+use crate::flow::{DEAD_AFTER, Flow, TRANSFER_BYTES};
 
 fn with_limit(mib: u64) -> &'static Memory {
     let memory = Box::leak(Box::new(Memory::new()));
-    tokio::spawn(memory.start(mib << 20, 0));
+    memory.set_limit(mib << 20, 4);
     memory
 }
 
-#[tokio::test]
-async fn subscribers_leave_room_and_yield_to_znodes() {
+#[test]
+fn subscribers_leave_room_and_yield_to_znodes() {
     let memory = with_limit(1024);
     let mut subscribers: Vec<_> = std::iter::from_fn(|| memory.admit(Use::Subscribers, MIB).ok()).collect();
     let others = [Use::Waits, Use::Connections, Use::Streams, Use::Requests];
@@ -28,28 +24,26 @@ async fn subscribers_leave_room_and_yield_to_znodes() {
     }
 }
 
-#[tokio::test]
-async fn full_server_receives_one_request_of_any_length_at_a_time() {
+#[test]
+fn measurements_and_charges_add_up() {
     let memory = with_limit(256);
-    memory.set(Use::Znodes, 300 * MIB);
-    let longest = memory.charge(Use::Requests, 28 * MIB);
-    assert!(memory.may_grow_request(longest.bytes()) && !memory.may_grow_request(0));
+    let charge = memory.charge(Use::Unsent, 1);
+    [50, 20].into_iter().for_each(|bytes| memory.set(Use::Unsent, bytes));
+    assert_eq!(memory.used(Use::Unsent), 21);
+    drop(charge);
+    assert_eq!(memory.used(Use::Unsent), 20);
 }
 
-#[tokio::test(start_paused = true)]
-async fn reader_that_keeps_others_waiting_is_disconnected() {
-    let memory = with_limit(64);
-    let [slow, other] = [(); 2].map(|()| Connection::new(None, &CancellationToken::new()));
-    let _within_share = memory.until_sent(vec![0; MIB].into(), &slow);
-    tokio::time::sleep(2 * PATIENCE).await;
-    assert!(!slow.token().is_cancelled(), "no other client needs the memory");
-
-    let (unsent, began) = (memory.until_sent(vec![0; memory.share()].into(), &other), Instant::now());
-    tokio::spawn(async move {
-        other.token().cancelled().await;
-        drop(unsent);
-    });
-    let mut place = None;
-    poll_fn(|cx| memory.poll_room_to_send(&mut place, false, cx)).await;
-    assert!(slow.token().is_cancelled() && (PATIENCE..2 * PATIENCE).contains(&began.elapsed()));
+#[test]
+fn small_server_has_room_for_many_transfers() {
+    for (znodes_mib, readers) in [(1, 1_000), (170, 100)] {
+        let memory = with_limit(256);
+        memory.set(Use::Znodes, znodes_mib * MIB);
+        memory.set(Use::Connections, readers * (PLAIN_BYTES + HTTP2_BYTES + TLS_BYTES));
+        memory.set(Use::Subscribers, readers * 16 * 1024);
+        let flow = Flow::with_size(memory.share(), DEAD_AFTER);
+        let claim = |_| flow.open(None, drop).claim_transfer(TRANSFER_BYTES + 1024);
+        let _claims: Vec<_> = (0..readers).map(claim).collect();
+        assert_eq!(flow.report().tenants[&None].waiters, 0, "of {readers}");
+    }
 }

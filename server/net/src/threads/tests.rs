@@ -37,5 +37,6 @@ async fn main_thread_serves_if_there_are_no_others() {
 
 #[test]
 fn default_leaves_a_core_for_the_main_thread() {
-    assert_eq!([1, 2, 3, 4, 16, 192].map(default_count), [0, 0, 2, 3, 15, 16]);
+    assert_eq!([1, 2, 3, 4, 16, 192].map(|cores| default_count(cores, 0)), [0, 0, 2, 3, 15, 16]);
+    assert_eq!([100, 128, 256, 4096].map(|mib| default_count(192, mib << 20)), [0, 2, 4, 16]);
 }

@@ -24,6 +24,7 @@ use super::io::Io;
 use super::rotating::Rotating;
 use super::{FileStatus, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13, refusal};
 use crate::connections::time_shared::TimeShared;
+use crate::flow::TRANSFER_BYTES;
 use crate::log_rate_limiter::LogRateLimiter;
 
 /// Maximum time from the connection to the end of its handshake.
@@ -156,7 +157,9 @@ impl Acceptor {
             let _ = time::timeout(ERROR_TIMEOUT, send_error(&mut stream)).await;
             return Err(HandshakeError::Plain);
         }
-        let stream = time::timeout_at(deadline, self.handshake(stream)).await.map_err(timed_out)??;
+        let mut stream = time::timeout_at(deadline, self.handshake(stream)).await.map_err(timed_out)??;
+        // By default, rustls keeps 64 KiB for a client that reads slowly.
+        stream.get_mut().1.set_buffer_limit(Some(TRANSFER_BYTES));
         Ok(Io::Right(Box::new(stream.into())))
     }
 

@@ -102,6 +102,7 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         memory_limit_bytes: status.memory_limit,
         process_memory_limit_bytes: PROCESS.limit() as u64,
         memory_uses: PROCESS.uses().map(|(name, bytes)| v1::MemoryUse { name: name.to_owned(), bytes }).collect(),
+        pool: Some(super::pool::figures(handles.flow.report())),
         data_bytes: status.data_bytes,
         storage: Some(v1::StorageSummary {
             logged_zxid: status.logged.0,
