@@ -10,7 +10,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Change, ChangeKind, Resume, Zxid};
+use quorate_tree::Tree;
+use quorate_types::{Change, ChangeKind, Path, Resume, SHARED_VALUE_BYTES, Zxid};
 
 mod acl_log;
 mod changes;
@@ -50,6 +51,8 @@ pub struct ChangeHistory {
     end: Zxid,
     /// Size of all segments but the last.
     complete_bytes: usize,
+    /// Their part of [`ChangeHistory::overwritten_bytes`].
+    complete_overwritten_bytes: usize,
     bytes_max: usize,
     /// Oldest first.
     protections: VecDeque<Protection>,
@@ -126,6 +129,7 @@ impl ChangeHistory {
             start,
             end: start,
             complete_bytes: 0,
+            complete_overwritten_bytes: 0,
             bytes_max,
             protections,
             acl_log: Vec::new(),
@@ -161,6 +165,17 @@ impl ChangeHistory {
         }
     }
 
+    /// Appends changes that `tree` already contains, and whose data are parts of a batch of the log.
+    pub(crate) fn push_logged(&mut self, zxid: Zxid, mut changes: Vec<Change>, tree: &Tree) {
+        for Change { path, data, .. } in &mut changes {
+            if let Some(data) = data.as_mut().filter(|data| data.len() >= SHARED_VALUE_BYTES) {
+                let stored = Path::new_long(path.as_str()).ok().and_then(|path| tree.data(&path)?);
+                *data = stored.filter(|stored| *stored == *data).unwrap_or_else(|| Bytes::copy_from_slice(data));
+            }
+        }
+        self.push(zxid, changes);
+    }
+
     /// Returns the segment for the next txn.
     fn open_segment(&mut self) -> &mut Segment {
         let bytes_max = SEGMENT_BYTES.min(self.bytes_max / SEGMENTS_MIN);
@@ -173,6 +188,7 @@ impl ChangeHistory {
             if let Some(last) = self.segments.back_mut() {
                 last.shrink();
                 self.complete_bytes += last.bytes();
+                self.complete_overwritten_bytes += last.overwritten_bytes;
             }
             self.segments.push_back(segment);
         }
@@ -184,6 +200,7 @@ impl ChangeHistory {
         self.start = oldest.last_zxid();
         if !self.segments.is_empty() {
             self.complete_bytes -= oldest.bytes();
+            self.complete_overwritten_bytes -= oldest.overwritten_bytes;
         }
     }
 
@@ -198,7 +215,7 @@ impl ChangeHistory {
         // A new sequence number invalidates cursors at the end, too.
         self.next += 1;
         self.segments.clear();
-        self.complete_bytes = 0;
+        (self.complete_bytes, self.complete_overwritten_bytes) = (0, 0);
         self.start = zxid;
         self.end = zxid;
     }
@@ -219,6 +236,11 @@ impl ChangeHistory {
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.complete_bytes + self.segments.back().map_or(0, Segment::bytes)
+    }
+
+    /// Bytes of the shared values that the changes in the window have replaced or deleted.
+    pub(crate) fn overwritten_bytes(&self) -> usize {
+        self.complete_overwritten_bytes + self.segments.back().map_or(0, |last| last.overwritten_bytes)
     }
 
     pub(crate) fn end_cursor(&self) -> HistoryCursor {

@@ -1,16 +1,14 @@
 //! `MemoryUsage`: the memory of the replicated state, and its limit. The operating system kills a server that runs out
 //! of memory, and kills it again each time it has replayed its log. So the leader rejects writes that make the state
 //! grow beyond the limit. Deletes, reads and sessions continue.
-//!
-//! A snapshot keeps the old versions of the znodes that change while it is written. They have to fit into the
-//! [`SpareMemory`], so the leader refuses changes for that time, and a learner acts as if its disk were slow.
 
 use alloc::format;
 
 use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{AclEntry, Code, Error, Restore, SessionId, Update, WriteOp};
+use quorate_types::{AclEntry, Code, Error, Restore, Update, WriteOp};
 
+use crate::history::ChangeHistory;
 use crate::tenants::is_accepted_when_full;
 
 /// Approximate memory of a znode besides its name and data.
@@ -19,25 +17,17 @@ const ZNODE_BYTES: usize = 150;
 /// Memory of an ACL with a few ordinary entries.
 const SHORT_ACL_BYTES: usize = 512;
 
-/// Values above this size are the first that may not change during a snapshot, so that locks keep working.
-const LARGE_DATA_BYTES: usize = 4 * 1024;
-
-/// Time after which a refused change is worth repeating. A snapshot writes some tens of megabytes in it.
-const SNAPSHOT_RETRY_AFTER_MS: u32 = 100;
-
 /// The memory that the process has left for the work of its replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpareMemory {
-    /// For the old versions of znodes, and as much for the unread parts of initial states and trees.
+    /// For the old versions of znodes.
     pub share_bytes: usize,
-    /// Whether outboxes may get more of initial states, trees and past changes now.
-    pub may_stream: bool,
     pub may_add_watches: bool,
 }
 
 impl Default for SpareMemory {
     fn default() -> SpareMemory {
-        SpareMemory { share_bytes: usize::MAX, may_stream: true, may_add_watches: true }
+        SpareMemory { share_bytes: usize::MAX, may_add_watches: true }
     }
 }
 
@@ -48,6 +38,13 @@ pub struct Footprint {
     pub history: usize,
     pub watches: usize,
     pub old_versions: usize,
+    /// The overwritten values that only readers keep alive, each once.
+    pub kept: usize,
+}
+
+/// See [`Footprint::kept`]. It is lower by the values that count twice elsewhere: for the history and for a view.
+pub(crate) fn kept_bytes(tree: &Tree, history: &ChangeHistory) -> usize {
+    tree.outliving_bytes().saturating_sub(history.overwritten_bytes())
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,29 +63,6 @@ impl MemoryUsage {
 
     pub(crate) fn measure(&mut self, tree: &Tree) {
         self.used_bytes = tree.memory_in_use() as u64;
-    }
-
-    /// Rejects operations that would make a snapshot keep more than the `pinned_bytes` that it has, if they are many.
-    pub(crate) fn check_snapshot(self, op: &Update, pinned_bytes: usize, tree: &Tree) -> Result<(), Error> {
-        let is_full = pinned_bytes > self.spare.share_bytes;
-        let pins = |write: &WriteOp| {
-            let has_old_version = !matches!(write, WriteOp::Create { .. } | WriteOp::Check { .. });
-            let stat = tree.stat(write.path().as_str()).filter(|_| has_old_version);
-            stat.is_some_and(|stat| {
-                stat.data_length as usize > LARGE_DATA_BYTES || is_full && stat.ephemeral_owner == SessionId::NONE
-            })
-        };
-        let is_refused = pinned_bytes > self.spare.share_bytes / 2
-            && match op {
-                Update::Write(write) => pins(write),
-                Update::Multi(writes) => writes.iter().any(pins),
-                other => matches!(other, Update::DeleteTree { .. }),
-            };
-        if !is_refused {
-            return Ok(());
-        }
-        let detail = "the leader has no memory for further changes until its snapshot is written; try again";
-        Err(Error::new(Code::Throttled, detail).with_retry_after_ms(SNAPSHOT_RETRY_AFTER_MS))
     }
 
     /// Once the state has `limit` bytes, rejects operations that make it grow. A limit of 0 is no limit.

@@ -16,6 +16,7 @@ use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, Serv
 use crate::integrity::reading::{Copied, Reading, Readings};
 use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
+use crate::snapshot_pressure::Pressure;
 
 /// From a learner to its leader.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,6 +46,8 @@ pub(crate) enum ToLeader {
     DiskFull(bool),
     /// Whether the learner's disk is full or nearly so. Only for leaders with [`quorate_types::Features::LOW_DISKS`].
     DiskLow(bool),
+    /// That of the follower's snapshot. Only for leaders with [`quorate_types::Features::SNAPSHOT_PRESSURE`].
+    Pressure(Pressure),
     /// See [`crate::Input::FasterLinks`]. Only for leaders with [`quorate_types::Features::LINK_COMPARISONS`].
     FasterLinks(Vec<ServerId>),
     /// The changed member list of the learner's configuration file. Only for leaders with
@@ -83,6 +86,8 @@ pub(crate) enum ToLearner {
     Poll(Zxid),
     /// The result of the last poll.
     Readings(Readings),
+    /// The highest one of all voters. Only for learners with [`quorate_types::Features::SNAPSHOT_PRESSURE`].
+    Pressure(Pressure),
     /// Another outbox now owns the session.
     Moved {
         session: SessionId,
@@ -110,6 +115,7 @@ const REQUEST_POLL: u8 = 16;
 const POLL: u8 = 17;
 const READING: u8 = 18;
 const READINGS: u8 = 19;
+const PRESSURE: u8 = 20;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
 pub(crate) fn encode_request<O: Encode + HeapBytes>(
@@ -169,6 +175,7 @@ impl ToLeader {
             ToLeader::DiskFull(is_full) => Bytes::copy_from_slice(&[DISK_FULL, u8::from(*is_full)]),
             ToLeader::DiskLow(is_low) => Bytes::copy_from_slice(&[DISK_LOW, u8::from(*is_low)]),
             ToLeader::FasterLinks(servers) => [FASTER_LINKS].into_iter().chain(servers.iter().map(|id| id.0)).collect(),
+            ToLeader::Pressure(pressure) => Bytes::copy_from_slice(&[PRESSURE, *pressure as u8]),
             ToLeader::RequestPoll => Bytes::from_static(&[REQUEST_POLL]),
             ToLeader::Reading { zxid, reading } => {
                 let mut out = alloc::vec![READING];
@@ -224,6 +231,7 @@ impl ToLeader {
             DISK_FULL => ToLeader::DiskFull(read_flag(&mut reader)?),
             DISK_LOW => ToLeader::DiskLow(read_flag(&mut reader)?),
             FASTER_LINKS => ToLeader::FasterLinks(reader.raw(reader.remaining())?.into_iter().map(ServerId).collect()),
+            PRESSURE => ToLeader::Pressure(read_pressure(&mut reader)?),
             REQUEST_POLL => ToLeader::RequestPoll,
             READING => ToLeader::Reading { zxid: reader.zxid()?, reading: read_reading(&mut reader)? },
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
@@ -261,6 +269,7 @@ impl ToLearner {
                 sessions.iter().for_each(|session| out.put_u64_le(session.0));
                 out.put_u64_le(through.0);
             }
+            ToLearner::Pressure(pressure) => out.extend([PRESSURE, *pressure as u8]),
             ToLearner::Poll(zxid) => {
                 out.put_u8(POLL);
                 out.put_u64_le(zxid.0);
@@ -302,6 +311,7 @@ impl ToLearner {
                 grant: read_grant(&mut reader)?,
             },
             EXPIRING => ToLearner::Expiring { sessions: read_sessions(&mut reader)?, through: reader.zxid()? },
+            PRESSURE => ToLearner::Pressure(read_pressure(&mut reader)?),
             POLL => ToLearner::Poll(reader.zxid()?),
             READINGS => {
                 let count = reader.count(READING_BYTES_MIN)?;
@@ -368,6 +378,10 @@ fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {
     Ok(ClientReport { session: SessionId(reader.u64()?), idle_ms: reader.u64()?, client: read_client(reader)? })
 }
 
+fn read_pressure(reader: &mut Reader) -> Result<Pressure, DecodeError> {
+    Ok(if read_flag(reader)? { Pressure::High } else { Pressure::Low })
+}
+
 fn read_flag(reader: &mut Reader) -> Result<bool, DecodeError> {
     match reader.u8()? {
         0 => Ok(false),
@@ -417,6 +431,7 @@ mod tests {
             ToLeader::Owns(vec![(SessionId(8), SessionOwner { outbox, grant: GRANT })]),
             ToLeader::DiskFull(true),
             ToLeader::DiskLow(true),
+            ToLeader::Pressure(Pressure::Low),
             ToLeader::MemberList(Members::founding([ServerId(1), ServerId(9)])),
             ToLeader::AddressChecked { number: 7, refusal: None },
             ToLeader::AddressChecked { number: 7, refusal: Some("address in use".to_owned()) },
@@ -433,6 +448,7 @@ mod tests {
         let session = SessionId(9);
         let to_learner = [
             ToLearner::Poll(Zxid(6)),
+            ToLearner::Pressure(Pressure::High),
             ToLearner::Readings((1..).map(ServerId).zip(readings).collect()),
             ToLearner::Granted { outbox, tag, session, grant: GRANT },
             ToLearner::Moved { session, outbox },

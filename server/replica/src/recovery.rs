@@ -115,7 +115,7 @@ impl Recovery {
                 self.watch_history.add_protections(frame.zxid(), &txn);
                 self.watch_history.add_unknown_acl_changes(frame.zxid(), &txn);
                 match txn.changes(frame.zxid()) {
-                    Some(changes) => self.watch_history.push(frame.zxid(), changes),
+                    Some(changes) => self.watch_history.push_logged(frame.zxid(), changes, &self.tree),
                     // The record does not list its changes, so no watch can resume from before it.
                     None => self.watch_history.push_gap(frame.zxid()),
                 }

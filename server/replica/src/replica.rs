@@ -31,7 +31,9 @@ use crate::memory::MemoryUsage;
 use crate::reads::counts::Counts;
 use crate::reads::long_lists::LongLists;
 use crate::restores::Restores;
+use crate::rooms::Rooms;
 use crate::sessions::Sessions;
+use crate::snapshot_pressure::SnapshotPressure;
 use crate::snapshots::Snapshots;
 use crate::staleness::Staleness;
 use crate::takeover::{self, TakeoverControl};
@@ -50,6 +52,7 @@ pub struct Replica {
     pub(crate) cx: Context,
     pub(crate) counts: Counts,
     pub(crate) long_lists: LongLists,
+    pub(crate) rooms: Rooms,
     pub(crate) learner_requests: LearnerRequests,
     pub(crate) staleness: Staleness,
     pub(crate) sessions: Sessions,
@@ -58,6 +61,7 @@ pub struct Replica {
     pub(crate) membership: Membership,
     config_znode: ConfigZnode,
     pub(crate) snapshots: Snapshots,
+    pub(crate) pressure: SnapshotPressure,
     pub(crate) restores: Restores,
     pub(crate) takeover: TakeoverControl,
     timeline: TimelineNaming,
@@ -93,6 +97,7 @@ impl Replica {
             cx: Context::new(config.clone(), Agreement::new(config.server, zab), tree),
             counts: Counts::default(),
             long_lists: LongLists::default(),
+            rooms: Rooms::default(),
             learner_requests: LearnerRequests::default(),
             staleness: Staleness::new(staleness_ms),
             sessions: Sessions::new(seed),
@@ -101,6 +106,7 @@ impl Replica {
             membership: Membership::default(),
             config_znode: ConfigZnode::default(),
             snapshots: Snapshots::new(newest_snapshot),
+            pressure: SnapshotPressure::default(),
             restores: Restores::default(),
             takeover: TakeoverControl::default(),
             timeline: TimelineNaming::default(),
@@ -172,10 +178,11 @@ impl Replica {
     pub fn flush(&mut self, now: Now) {
         let (mut has_watch_work, mut has_deletions) = (false, false);
         self.run(now, |replica| {
+            replica.measure_pressure();
             replica.interleave_tenants();
             replica.work_on_backlog();
             has_deletions = replica.delete_unused();
-            has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.cx.effects);
+            has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.rooms, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
             replica.keep_alives.flush(&mut replica.cx);
             let digest = Digest { zxid: replica.cx.tree.applied(), value: replica.cx.tree.digest() };
@@ -191,6 +198,7 @@ impl Replica {
         });
         self.cx.pipeline.budget = WorkBudget::default();
         (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
+        self.emit_claims();
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
         self.has_work =
             has_watch_work || has_deletions || has_garbage || self.has_backlog() || self.integrity.has_work();
@@ -266,6 +274,8 @@ impl Replica {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
             Control::SpareMemory(spare) => (self.memory.spare, self.watches.spare_memory) = (spare, spare),
+            Control::SpareRoom(bytes) => self.rooms.spare_bytes = bytes,
+            Control::Grant(room) => self.on_granted(room),
             Control::MarkProgress => self.watches.mark_all(),
             Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
             Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
@@ -296,10 +306,13 @@ impl Replica {
         if self.installation.is_none() {
             self.snapshots.tick(&self.disk_space, &mut self.cx);
         }
+        self.pressure.tick(&mut self.cx);
         self.time_out();
+        self.rooms.time_out(now_ms);
         self.membership.answer_timed_out(&mut self.cx);
         if self.cx.agreement.is_established_leader() && !self.cx.agreement.zab.is_transferring() {
-            // Agreement has no output for an aborted transfer of leadership, after which held writes can continue.
+            // Agreement has no output for an aborted transfer of leadership, after which held writes can continue. They
+            // also can after a full snapshot.
             self.resume_writes();
         }
         self.watches.tick(&self.cx.tree, self.cx.now, &mut self.cx.effects);
@@ -369,12 +382,24 @@ impl Replica {
         }
     }
 
-    /// Passes the last report of the disk on. A learner cannot refuse changes for which its snapshot has no memory. It
-    /// acknowledges nothing then, so that its leader sends no more.
+    fn measure_pressure(&mut self) {
+        self.pressure.measure(self.snapshots.pinned_bytes(&self.cx.tree), self.memory.spare.share_bytes, &mut self.cx);
+        if self.pressure.is_own() {
+            self.snapshots.hurry(&mut self.cx);
+        }
+    }
+
+    /// Whether a snapshot has used up its share of the memory, in spite of [`SnapshotPressure`].
+    pub(crate) fn has_full_snapshot(&self) -> bool {
+        self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.spare.share_bytes
+    }
+
+    /// Passes the last report of the disk on. A learner with a full snapshot acknowledges nothing, so that its leader
+    /// sends no more.
     fn report_sync(&mut self) {
         let must_wait = self.installation.is_none()
             && matches!(self.cx.agreement.zab.role(), Role::Following | Role::Observing)
-            && self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.spare.share_bytes;
+            && self.has_full_snapshot();
         if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
             self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
             self.snapshots.finish_if_logged(&mut self.cx);
@@ -398,6 +423,7 @@ impl Replica {
                 self.has_work = true;
             }
             ClientInput::Lagged { outbox, watch } => self.watches.on_lagged(outbox, watch),
+            ClientInput::Unheard { outbox } => self.sessions.excuse(self.cx.pipeline.session(outbox), &self.cx),
             ClientInput::Closed { outbox } => self.close_outbox(outbox),
         }
     }
@@ -408,6 +434,7 @@ impl Replica {
         if let Some(session) = self.cx.pipeline.close(outbox) {
             self.sessions.detach(session, outbox, &self.cx);
         }
+        self.rooms.on_closed(outbox);
         self.watches.on_closed(&mut self.cx.tree, outbox);
     }
 

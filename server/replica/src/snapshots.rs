@@ -1,7 +1,7 @@
 //! `Snapshots`: writes the exact state at one zxid to disk, in slices, while later writes continue.
 //!
 //! If a znode changes before its slice is written, its old version is kept in memory. So a snapshot takes as much
-//! memory as the znodes that change meanwhile: [`crate::memory`] limits that.
+//! memory as the znodes that change meanwhile: [`crate::snapshot_pressure`] limits that.
 //!
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
@@ -23,7 +23,7 @@ use crate::effect::{DiskOp, SnapshotOp};
 use crate::in_flight::InFlightWrites;
 use crate::input::{Checked, Damage, SpaceLevel};
 use crate::limits::{
-    RESERVE_BYTES_MIN, RESERVE_INTERVAL_MS, RESERVE_RETRY_MS, SHORT_SNAPSHOT_DIVISOR, SNAPSHOT_RETRY_MS,
+    RESERVE_BYTES_MIN, RESERVE_INTERVAL_MS, RESERVE_RETRY_MS, SHORT_SNAPSHOT_DIVISOR, SLICE_BYTES, SNAPSHOT_RETRY_MS,
     SNAPSHOT_SLICE_BYTES, SNAPSHOT_WAITERS_MAX, SNAPSHOT_ZNODE_BYTES,
 };
 
@@ -72,6 +72,7 @@ enum State {
         /// Zxid of the state.
         zxid: Zxid,
         znodes: u64,
+        is_hurried: bool,
     },
     /// The snapshot thread has the complete state. The next start may only find it once the log reaches to `zxid`.
     AwaitingLog {
@@ -196,13 +197,23 @@ impl Snapshots {
         cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
         let (zxid, znodes) = (cx.tree.applied(), cx.tree.znode_count() as u64);
         self.repair.on_snapshot_begun(damage);
-        self.state = State::Writing { encoder: Box::new(SnapshotEncoder::new(&mut cx.tree)), zxid, znodes };
+        let encoder = Box::new(SnapshotEncoder::new(&mut cx.tree));
+        self.state = State::Writing { encoder, zxid, znodes, is_hurried: false };
         self.write_next_chunk(cx);
     }
 
+    /// Lets the snapshot in progress go on without pauses, and in larger chunks.
+    pub(crate) fn hurry(&mut self, cx: &mut Context) {
+        if let State::Writing { is_hurried: is_hurried @ false, .. } = &mut self.state {
+            *is_hurried = true;
+            cx.effects.snapshot.push(SnapshotOp::Hurry);
+        }
+    }
+
     pub(crate) fn write_next_chunk(&mut self, cx: &mut Context) {
-        let State::Writing { encoder, .. } = &mut self.state else { return };
-        if let Some(chunk) = encoder.next_chunk(&cx.tree, SNAPSHOT_SLICE_BYTES) {
+        let State::Writing { encoder, is_hurried, .. } = &mut self.state else { return };
+        if let Some(chunk) = encoder.next_chunk(&cx.tree, if *is_hurried { SLICE_BYTES } else { SNAPSHOT_SLICE_BYTES })
+        {
             cx.effects.snapshot.push(SnapshotOp::Chunk(chunk));
             return;
         }
@@ -211,7 +222,7 @@ impl Snapshots {
             cx.effects.snapshot.push(SnapshotOp::Abandon);
             return self.on_failed(false, cx);
         };
-        if let State::Writing { encoder, zxid, znodes } = core::mem::replace(&mut self.state, State::Idle) {
+        if let State::Writing { encoder, zxid, znodes, .. } = core::mem::replace(&mut self.state, State::Idle) {
             encoder.close(&mut cx.tree);
             self.state = State::AwaitingLog { zxid, digest, znodes };
             self.finish_if_logged(cx);

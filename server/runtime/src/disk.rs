@@ -349,7 +349,7 @@ impl SnapshotThread {
             }
             _ => {}
         }
-        let pauses = input == DiskInput::SnapshotReady && !self.work.is_urgent();
+        let pauses = input == DiskInput::SnapshotReady && !self.work.must_hurry();
         // The driver encodes the next chunk during the pause.
         self.inbox.shared().report(input);
         if pauses {

@@ -118,7 +118,7 @@ impl Tree {
         let acl_id = self.acls.acquire(acl);
         let (data_slice, last_view) = (data.map(|data| &data[..]), self.views.last_view());
         let new = NewZnode { parent, name, data: data_slice, kind, acl: acl_id, zxid, time_ms, last_view };
-        let id = self.slab.insert(Znode::new(&new));
+        let id = self.slab.insert(Znode::new(&new, &self.values));
         self.index.insert(&self.slab, id);
         self.update_stat(parent, parent_path, |tree| {
             tree.link(parent, id);
@@ -140,7 +140,7 @@ impl Tree {
             index,
             path: String::from(path),
             stat: self.slab[id].stat(),
-            data: data.cloned(),
+            data: self.slab[id].shared_data().or_else(|| data.cloned()),
             previous_data: None,
             acl: acl.clone(),
             parent_acl: self.acl_of(parent).clone(),
@@ -197,7 +197,7 @@ impl Tree {
         self.update_digest(id, path, Digest::subtract);
         self.subtract_usage(id, path);
         let znode = &mut self.slab[id];
-        let previous_data = znode.replace_data(data.map(|data| &data[..]));
+        let previous_data = znode.replace_data(data.map(|data| &data[..]), &self.values);
         (znode.version, znode.mzxid, znode.mtime_ms) = (version, zxid, time_ms);
         let stat = znode.stat();
         self.add_usage(id, path);
@@ -213,7 +213,7 @@ impl Tree {
             index,
             path: String::from(path),
             stat,
-            data: data.cloned(),
+            data: self.slab[id].shared_data().or_else(|| data.cloned()),
             previous_data,
             acl: self.acl_of(id).clone(),
             // Not used: a data change does not change the parent's children.

@@ -24,7 +24,7 @@ impl Tree {
             self.save_version(id);
             self.update_digest(id, path, Digest::subtract);
         }
-        self.slab[id].replace_data(Some(&value));
+        self.slab[id].replace_data(Some(&value), &self.values);
         if is_in_digest {
             self.update_digest(id, path, Digest::add);
         }

@@ -86,6 +86,17 @@ impl<K: Eq + Hash, V> GradualMap<K, V> {
         self.table.remove(self.hasher.hash_one(key), |(other, _)| other.borrow() == key).map(|(_, value)| value)
     }
 
+    /// As [`GradualMap::remove`], for a map whose memory is estimated from its length.
+    pub fn remove_and_shrink<Q: Eq + Hash + ?Sized>(&mut self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+    {
+        let hash = self.hasher.hash_one(key);
+        let (_, value) = self.table.remove(hash, |(other, _)| other.borrow() == key)?;
+        self.table.shrink(hash, |(key, _)| self.hasher.hash_one(key));
+        Some(value)
+    }
+
     /// Removes and returns any `max` entries, or all if there are fewer.
     pub fn take(&mut self, max: usize) -> Vec<(K, V)> {
         self.table.extract(max, |_| true)

@@ -60,6 +60,14 @@ impl<T> GradualTable<T> {
         Some(entry)
     }
 
+    /// Shrinks the shard of this hash if it is mostly empty.
+    pub(crate) fn shrink(&mut self, hash: u64, hash_of: impl Fn(&T) -> u64) {
+        let table = self.table_mut(hash);
+        if table.len() < table.capacity() / 4 {
+            table.shrink_to(table.len() + table.len() / 2, hash_of);
+        }
+    }
+
     /// Removes and returns at most `max` of the entries for which `is_wanted` holds.
     pub(crate) fn extract(&mut self, max: usize, is_wanted: impl Fn(&T) -> bool) -> Vec<T> {
         let tables = self.shards.iter_mut().chain([&mut self.small]);

@@ -131,8 +131,8 @@ impl Import {
             return Err(ImportError::Owner(kind.owner()));
         }
         let (name, acl, last_view) = (path::name(path), tree.acls.acquire(acl), tree.views.last_view());
-        let mut znode =
-            Znode::new(&NewZnode { parent, name, data, kind, acl, zxid: czxid, time_ms: ctime_ms, last_view });
+        let new = NewZnode { parent, name, data, kind, acl, zxid: czxid, time_ms: ctime_ms, last_view };
+        let mut znode = Znode::new(&new, &tree.values);
         imported.set_stat(&mut znode);
         tree.insert_znode(path, znode);
         Ok(())

@@ -81,7 +81,7 @@ mod tests {
     fn insert(slab: &mut Slab, index: &mut Index, parent: ZnodeId, name: &str) -> ZnodeId {
         let (kind, acl) = (NodeKind::Persistent, AclId::OPEN);
         let new = NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
-        let id = slab.insert(Znode::new(&new));
+        let id = slab.insert(Znode::new(&new, &Default::default()));
         index.insert(slab, id);
         id
     }

@@ -25,6 +25,7 @@ mod gradual_map;
 mod gradual_table;
 mod index;
 mod name_keys;
+mod shared_values;
 mod slab;
 mod znode;
 

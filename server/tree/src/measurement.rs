@@ -60,7 +60,7 @@ struct Part {
 
 impl Level {
     fn new(id: ZnodeId, znode: &Znode, is_opaque: bool) -> Level {
-        let memory_bytes = (size_of::<Znode>() + ZNODE_EXTRA_BYTES + znode.body_len()) as u64;
+        let memory_bytes = (size_of::<Znode>() + ZNODE_EXTRA_BYTES + znode.body_bytes()) as u64;
         let size = Size { memory_bytes, data_bytes: znode.bytes().len() as u64, znodes: 1 };
         Level { id, next: ChildCursor::default(), size, bulk: Bulk::new(), is_opaque }
     }

@@ -163,7 +163,7 @@ impl Tree {
 
     /// The data that reads return: for the `zookeeper_stats` of a quota, the usage.
     fn shown_data(&self, id: ZnodeId) -> Option<Bytes> {
-        self.shown_usage(id).or_else(|| self.slab[id].data_copy())
+        self.shown_usage(id).or_else(|| self.slab[id].read_data())
     }
 
     /// The stat, with the length of the shown data.

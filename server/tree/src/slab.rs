@@ -163,7 +163,8 @@ mod tests {
 
     fn znode(name: &str) -> Znode {
         let (parent, acl, kind) = (ZnodeId::ROOT, AclId::OPEN, NodeKind::Persistent);
-        Znode::new(&NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 })
+        let new = NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
+        Znode::new(&new, &Default::default())
     }
 
     #[test]

@@ -23,6 +23,7 @@ use crate::quotas::{Quotas, Usage};
 use crate::reserved;
 use crate::restore::ActiveRestore;
 use crate::sessions::{Session, Sessions};
+use crate::shared_values::SharedValues;
 use crate::slab::Slab;
 use crate::stored_results::StoredResults;
 use crate::takeover::ZookeeperDigest;
@@ -52,6 +53,7 @@ const TIMESTAMP_FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 #[derive(Debug)]
 pub struct Tree {
     pub(crate) slab: Slab,
+    pub(crate) values: SharedValues,
     pub(crate) index: Index,
     pub(crate) acls: AclTable,
     pub(crate) sessions: Sessions,
@@ -113,7 +115,7 @@ impl Tree {
             let (name, kind) = (path::name(path), NodeKind::Persistent);
             let parent = parent.unwrap_or(ZnodeId::ROOT);
             let new = NewZnode { parent, name, data: Some(b""), kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
-            let mut znode = Znode::new(&new);
+            let mut znode = Znode::new(&new, &tree.values);
             if path == reserved::CONFIG {
                 znode.aversion = reserved::CONFIG_AVERSION;
             }
@@ -134,6 +136,7 @@ impl Tree {
     pub(crate) fn without_znodes(hash_seed: u64) -> Tree {
         Tree {
             slab: Slab::default(),
+            values: SharedValues::default(),
             index: Index::new(hash_seed),
             acls: AclTable::new(hash_seed),
             sessions: Sessions::default(),
@@ -199,6 +202,7 @@ impl Tree {
     /// [`Tree::sweep`] and later txns free them.
     pub(crate) fn free_gradually(&mut self, mut unused: Tree) {
         unused.end_restore();
+        self.inherit_values(&unused);
         self.replaced_znodes.add_unused(unused.replaced_znodes);
         self.replaced_znodes.add_unused(unused.slab);
         self.views.add_unused(unused.views);
@@ -253,7 +257,7 @@ impl Tree {
         self.subtract_usage(id, path);
         self.replace_acl(id, path, acl);
         let znode = &mut self.slab[id];
-        znode.replace_data(data);
+        znode.replace_data(data, &self.values);
         set_stat(znode);
         self.deadlines.update(id, &self.slab[id]);
         self.add_usage(id, path);
@@ -307,7 +311,7 @@ impl Tree {
         let znode = &self.slab[id];
         self.sizes.data_bytes += znode.bytes().len();
         self.sizes.with_long_data += usize::from(znode.bytes().len() > SHORT_DATA_BYTES);
-        self.sizes.body_bytes += znode.body_len();
+        self.sizes.body_bytes += znode.body_bytes();
         self.sizes.path_bytes += path.len();
         let usage = Usage::of(znode);
         self.quotas.add_usage(path, usage);
@@ -318,7 +322,7 @@ impl Tree {
         let znode = &self.slab[id];
         self.sizes.data_bytes -= znode.bytes().len();
         self.sizes.with_long_data -= usize::from(znode.bytes().len() > SHORT_DATA_BYTES);
-        self.sizes.body_bytes -= znode.body_len();
+        self.sizes.body_bytes -= znode.body_bytes();
         self.sizes.path_bytes -= path.len();
         let usage = Usage::default() - Usage::of(znode);
         self.quotas.add_usage(path, usage);
@@ -430,7 +434,7 @@ impl Tree {
     /// is null data.
     #[must_use]
     pub fn data(&self, path: &Path) -> Option<Option<Bytes>> {
-        self.lookup(path.as_str()).map(|id| self.slab[id].data_copy())
+        self.lookup(path.as_str()).map(|id| self.slab[id].read_data())
     }
 
     /// Advances the clock that measures the lifetimes of znodes.
@@ -515,6 +519,17 @@ impl Tree {
             results: self.results.allocated_bytes(),
             views: self.views.total_bytes() + self.replaced_znodes.allocated_bytes(),
         }
+    }
+
+    /// Bytes of the shared values that are still referred to, although neither a znode nor a view has them any longer.
+    #[must_use]
+    pub fn outliving_bytes(&self) -> usize {
+        self.values.outliving_bytes()
+    }
+
+    /// Lets [`Tree::outliving_bytes`] include the values of the state that this one replaces.
+    pub fn inherit_values(&mut self, replaced: &Tree) {
+        self.values.inherit(&replaced.values);
     }
 
     /// Memory of the state, including an active restore, and excluding memory that new znodes can use.

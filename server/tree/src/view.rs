@@ -1,7 +1,7 @@
 //! `Views`: the exact state at earlier zxids, while writes continue.
 //!
 //! Opening a view copies nothing. Afterwards the first change of each znode saves its old version in the layer of the
-//! newest open view. This copies the data, but not the list of children, which is in shared chunks. `Znode::last_view`
+//! newest open view. This copies small data. Large data and the list of children are shared. `Znode::last_view`
 //! records whether the version was saved. To read a znode, a view searches its own layer for a saved version, and then
 //! the later layers. If no layer has a saved version, the znode has not changed since the view was opened, and is read
 //! from the present state.
@@ -45,7 +45,7 @@ struct OldVersion {
 impl OldVersion {
     fn bytes(&self) -> usize {
         let children = self.znode.children().map_or(0, |children| children.allocated_bytes());
-        size_of::<OldVersion>() + self.znode.body_len() + children + self.acl_bytes as usize
+        size_of::<OldVersion>() + self.znode.body_bytes() + children + self.acl_bytes as usize
     }
 }
 

@@ -143,7 +143,7 @@ impl Tree {
         Some(WalkItem {
             path: walk.path.clone(),
             stat: znode.stat(),
-            data: znode.data_copy(),
+            data: znode.read_data(),
             acl: acl.clone(),
             kind: znode.kind(),
             creations: znode.creations(),

@@ -1,12 +1,14 @@
-//! `Znode`: a znode in memory. It has 80 bytes, and an allocation for its name and data.
+//! `Znode`: a znode in memory. It has 80 bytes, and an allocation for its name and data. A large value has
+//! its own allocation, which readers share.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
+use alloc::sync::Arc;
 use bytes::{Buf, Bytes};
-use quorate_types::{NodeKind, SessionId, Stat, Zxid};
+use quorate_types::{NodeKind, SHARED_VALUE_BYTES, SessionId, Stat, Zxid};
 
 use crate::acl_table::AclId;
 use crate::children::Children;
+use crate::shared_values::{SHARING_BYTES, SharedValues, StoredValue};
 
 /// Index in the slab. Ids are local to one server and reused, so they are never part of the replicated state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -36,8 +38,7 @@ pub(crate) struct Znode {
     pub(crate) mzxid: Zxid,
     pub(crate) ctime_ms: i64,
     pub(crate) mtime_ms: i64,
-    /// The bytes of the name and of the data, in one allocation of exact size.
-    body: Box<[u8]>,
+    body: Body,
     /// `None` for most znodes: they are persistent and never had children.
     rare: Option<Box<RareFields>>,
     /// The root is its own parent.
@@ -50,6 +51,20 @@ pub(crate) struct Znode {
     pub(crate) last_view: u32,
     name_len: u16,
     data_is_null: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Body {
+    /// The bytes of the name and of the data, in one allocation of exact size.
+    Packed(Box<[u8]>),
+    /// For data of at least [`SHARED_VALUE_BYTES`].
+    Shared(Arc<SharedBody>),
+}
+
+#[derive(Debug)]
+struct SharedBody {
+    name: Box<[u8]>,
+    value: StoredValue,
 }
 
 #[derive(Clone, Debug)]
@@ -89,13 +104,13 @@ pub(crate) fn next_version(version: i32) -> i32 {
 }
 
 impl Znode {
-    pub(crate) fn new(new: &NewZnode<'_>) -> Znode {
+    pub(crate) fn new(new: &NewZnode<'_>, values: &SharedValues) -> Znode {
         let mut znode = Znode {
             czxid: new.zxid,
             mzxid: new.zxid,
             ctime_ms: new.time_ms,
             mtime_ms: new.time_ms,
-            body: body(new.name.as_bytes(), new.data),
+            body: Body::new(new.name.as_bytes(), new.data, values),
             rare: None,
             parent: new.parent,
             acl: new.acl,
@@ -144,7 +159,10 @@ impl Znode {
     }
 
     pub(crate) fn name(&self) -> &[u8] {
-        &self.body[..usize::from(self.name_len)]
+        match &self.body {
+            Body::Packed(body) => &body[..usize::from(self.name_len)],
+            Body::Shared(body) => &body.name,
+        }
     }
 
     pub(crate) fn name_str(&self) -> &str {
@@ -153,7 +171,10 @@ impl Znode {
 
     /// The data; empty for null data.
     pub(crate) fn bytes(&self) -> &[u8] {
-        &self.body[usize::from(self.name_len)..]
+        match &self.body {
+            Body::Packed(body) => &body[usize::from(self.name_len)..],
+            Body::Shared(body) => &body.value.bytes,
+        }
     }
 
     pub(crate) fn data(&self) -> Option<&[u8]> {
@@ -164,26 +185,40 @@ impl Znode {
         self.data_is_null
     }
 
-    pub(crate) fn data_copy(&self) -> Option<Bytes> {
-        self.data().map(Bytes::copy_from_slice)
+    /// The data, if it is large enough to be shared.
+    pub(crate) fn shared_data(&self) -> Option<Bytes> {
+        match &self.body {
+            Body::Packed(_) => None,
+            Body::Shared(body) => Some(body.value.bytes.clone()),
+        }
+    }
+
+    /// The data for a reader: shared if it is large, and otherwise a copy.
+    pub(crate) fn read_data(&self) -> Option<Bytes> {
+        self.shared_data().or_else(|| self.data().map(Bytes::copy_from_slice))
     }
 
     /// Length of the name and the data.
     pub(crate) fn body_len(&self) -> usize {
-        self.body.len()
+        usize::from(self.name_len) + self.bytes().len()
+    }
+
+    /// Memory of the name and the data.
+    pub(crate) fn body_bytes(&self) -> usize {
+        self.body_len() + if matches!(self.body, Body::Shared(_)) { SHARING_BYTES } else { 0 }
     }
 
     /// Replaces the data, and returns the old data without copying it.
-    pub(crate) fn replace_data(&mut self, data: Option<&[u8]>) -> Option<Bytes> {
-        let new = body(self.name(), data);
+    pub(crate) fn replace_data(&mut self, data: Option<&[u8]>, values: &SharedValues) -> Option<Bytes> {
+        let new = Body::new(self.name(), data, values);
         let old = core::mem::replace(&mut self.body, new);
         let was_null = core::mem::replace(&mut self.data_is_null, data.is_none());
-        data_of_body(old, self.name_len, was_null)
+        (!was_null).then(|| old.into_data(self.name_len))
     }
 
     /// Returns the data without copying it.
     pub(crate) fn into_data(self) -> Option<Bytes> {
-        data_of_body(self.body, self.name_len, self.data_is_null)
+        (!self.data_is_null).then(|| self.body.into_data(self.name_len))
     }
 
     pub(crate) fn kind(&self) -> NodeKind {
@@ -233,21 +268,24 @@ pub(crate) fn kind_from_parts(tag: u8, value: u64) -> Option<NodeKind> {
     }
 }
 
-fn body(name: &[u8], data: Option<&[u8]>) -> Box<[u8]> {
-    let data = data.unwrap_or_default();
-    let mut body = Vec::with_capacity(name.len() + data.len());
-    body.extend_from_slice(name);
-    body.extend_from_slice(data);
-    body.into_boxed_slice()
-}
-
-fn data_of_body(body: Box<[u8]>, name_len: u16, is_null: bool) -> Option<Bytes> {
-    if is_null {
-        return None;
+impl Body {
+    fn new(name: &[u8], data: Option<&[u8]>, values: &SharedValues) -> Body {
+        match data.unwrap_or_default() {
+            data if data.len() < SHARED_VALUE_BYTES => Body::Packed([name, data].concat().into()),
+            data => Body::Shared(Arc::new(SharedBody { name: name.into(), value: values.store(data) })),
+        }
     }
-    let mut data = Bytes::from(body);
-    data.advance(usize::from(name_len));
-    Some(data)
+
+    fn into_data(self, name_len: u16) -> Bytes {
+        match self {
+            Body::Packed(body) => {
+                let mut data = Bytes::from(body);
+                data.advance(usize::from(name_len));
+                data
+            }
+            Body::Shared(body) => body.value.bytes.clone(),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -260,13 +298,26 @@ mod tests {
 
     #[test]
     fn null_data_differs_from_empty_data() {
-        let mut znode = Znode::new(&new_znode("key", Some(b"old"), NodeKind::Persistent));
+        let values = SharedValues::default();
+        let mut znode = Znode::new(&new_znode("key", Some(b"old"), NodeKind::Persistent), &values);
         assert_eq!((znode.name(), znode.data()), (&b"key"[..], Some(&b"old"[..])));
-        assert_eq!(znode.replace_data(None).as_deref(), Some(&b"old"[..]));
+        assert_eq!(znode.replace_data(None, &values).as_deref(), Some(&b"old"[..]));
         assert_eq!((znode.name_str(), znode.data(), znode.stat().data_length), ("key", None, 0));
-        assert_eq!(znode.replace_data(Some(b"")), None);
+        assert_eq!(znode.replace_data(Some(b""), &values), None);
         assert_eq!(znode.data(), Some(&b""[..]));
         assert_eq!(znode.into_data().as_deref(), Some(&b""[..]));
+    }
+
+    #[test]
+    fn large_data_is_shared_and_outlives_its_last_version() {
+        let (values, large) = (SharedValues::default(), [7; SHARED_VALUE_BYTES]);
+        let mut znode = Znode::new(&new_znode("key", Some(&large), NodeKind::Persistent), &values);
+        let old_version = znode.clone();
+        let read = znode.replace_data(Some(&large[1..]), &values).unwrap();
+        assert_eq!((znode.name_str(), znode.bytes(), znode.shared_data()), ("key", &large[1..], None));
+        assert_eq!((read.as_ptr(), values.outliving_bytes()), (old_version.bytes().as_ptr(), 0));
+        drop(old_version);
+        assert_eq!((&read[..], values.outliving_bytes()), (&large[..], large.len()));
     }
 
     #[test]
@@ -277,7 +328,7 @@ mod tests {
             NodeKind::Ephemeral(SessionId(u64::MAX)),
             NodeKind::Ttl { ttl_ms: 3 },
         ] {
-            let znode = Znode::new(&new_znode("n", None, kind));
+            let znode = Znode::new(&new_znode("n", None, kind), &SharedValues::default());
             let (tag, value) = znode.kind_parts();
             assert_eq!((znode.kind(), kind_from_parts(tag, value)), (kind, Some(kind)));
             assert_eq!(znode.stat().ephemeral_owner, kind.owner());

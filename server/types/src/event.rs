@@ -24,7 +24,8 @@ pub struct Change {
     pub path: String,
     /// Stat after the change; for a deletion, the stat before it.
     pub stat: Stat,
-    /// Data after the change. `None` for null data and for a deletion.
+    /// Data after the change. `None` for null data and for a deletion. Below [`crate::SHARED_VALUE_BYTES`], it may be a
+    /// part of a buffer with many records.
     pub data: Option<Bytes>,
     /// Data before the change. `None` for null data and for a creation, and if the data is unknown, as for changes read
     /// from the log after a restart.

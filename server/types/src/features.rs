@@ -80,6 +80,9 @@ impl Features {
     /// A server takes part in polls, in which all servers check their states at one zxid.
     pub const POLLS: Features = Features(1 << 21);
 
+    /// A server lets writes wait while the snapshot of another server lacks memory.
+    pub const SNAPSHOT_PRESSURE: Features = Features(1 << 22);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -101,6 +104,7 @@ impl Features {
             | Features::LINK_COMPARISONS.0
             | Features::FOUNDINGS.0
             | Features::POLLS.0
+            | Features::SNAPSHOT_PRESSURE.0
             | Features::LOG_LOANS.0,
     );
 

@@ -39,6 +39,7 @@ pub mod session_list;
 pub mod size;
 pub mod stat;
 pub mod takeover;
+mod tally;
 pub mod tenant;
 mod tenant_paths;
 pub mod time;
@@ -56,6 +57,7 @@ pub use explanation::{ExplanationQuery, Permit, Verdict};
 pub use features::Features;
 pub use frame::{Frame, FrameKind};
 pub use id::{ClusterId, FoundingId, OutboxId, ServerId, SessionId, SessionSecret, Tag, WatchId};
+pub use limits::SHARED_VALUE_BYTES;
 pub use log::{LogHints, LogPosition};
 pub use members::{Member, MemberRole, Members, MembersChange, NewMember};
 pub use memory::HeapBytes;
@@ -74,6 +76,7 @@ pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
 pub use size::{ChildSize, Size, SizeQuery, SubtreeSize};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};
+pub use tally::{Tallied, Tally};
 pub use tenant::{
     Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage,
 };

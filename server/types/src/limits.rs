@@ -16,6 +16,10 @@ pub const HIGHEST_MESSAGE_BYTES: usize = 16 * 1024 * 1024;
 
 pub const HIGHEST_DATA_BYTES: usize = HIGHEST_MESSAGE_BYTES - REPLY_BYTES;
 
+/// A value of at least this size is in memory once, and all replies and events refer to it. Smaller ones are copied,
+/// which keeps their znodes small.
+pub const SHARED_VALUE_BYTES: usize = 4 * 1024;
+
 /// Maximum bytes of a path that a client of the gRPC or HTTP API may name.
 pub const PATH_BYTES_MAX: usize = 4_096;
 

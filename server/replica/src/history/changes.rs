@@ -1,7 +1,7 @@
 //! `Changes`: the changes of one txn, just applied or read from the history.
 
 use bytes::Bytes;
-use quorate_types::{Acl, Change, ChangeKind, Event, Zxid};
+use quorate_types::{Acl, Change, ChangeKind, Event, SHARED_VALUE_BYTES, Zxid};
 
 use super::segment::{Packed, PackedChange};
 
@@ -90,9 +90,12 @@ impl<'a> ChangeRef<'a> {
                 index: change.index,
                 path: change.path.clone(),
                 stat: change.stat,
-                // The data is a part of a buffer with many records. Without a copy, an event that a slow client has not
-                // read would keep the whole buffer allocated.
-                data: change.data.as_deref().filter(|_| with_data).map(Bytes::copy_from_slice),
+                // Small data is a part of a buffer with many records. Without a copy, an event that a slow client has
+                // not read would keep the whole buffer allocated.
+                data: change.data.as_ref().filter(|_| with_data).map(|data| match data.len() < SHARED_VALUE_BYTES {
+                    true => Bytes::copy_from_slice(data),
+                    false => data.clone(),
+                }),
                 previous_data: change.previous_data.clone().filter(|_| with_previous_data),
             },
         }

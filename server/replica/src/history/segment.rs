@@ -13,18 +13,15 @@ use alloc::vec::Vec;
 use core::mem::size_of;
 
 use bytes::Bytes;
-use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, SessionId, Stat, Zxid};
+use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, SHARED_VALUE_BYTES, SessionId, Stat, Zxid};
 
 use super::quiet::ChangedSubtrees;
 
 /// Estimated overhead of an allocation, in bytes.
 const ALLOCATION_BYTES: usize = 16;
 
-/// Data of at least this size is a *blob*: it has its own allocation, which events share instead of copying the data.
-const BLOB_BYTES_MIN: usize = 4096;
-
-/// Size of the header through which a blob is shared, in bytes.
-const BLOB_HEADER_BYTES: usize = 32;
+/// Size of the header of a *blob*: a large value, which the history shares with the tree and with events.
+const BLOB_HEADER_BYTES: usize = 48;
 
 /// Number of recent ACLs that a new one is compared with. Most znodes have one of a few ACLs.
 const ACLS_COMPARED: usize = 8;
@@ -55,6 +52,8 @@ pub(super) struct Segment {
     blobs: Vec<Bytes>,
     /// Memory of the content of `acls` and `blobs`.
     external_bytes: usize,
+    /// Bytes of the blobs that are previous data.
+    pub(super) overwritten_bytes: usize,
     /// The mtime of the first change. Other mtimes are stored as differences from it.
     time_ms: i64,
 }
@@ -90,6 +89,7 @@ impl Segment {
             acls: Vec::new(),
             blobs: Vec::new(),
             external_bytes: 0,
+            overwritten_bytes: 0,
             time_ms: 0,
         }
     }
@@ -106,10 +106,10 @@ impl Segment {
         self.txns.push(TxnHeader { zxid, changes_end: self.changes.len() as u32 });
     }
 
-    /// Moves large previous data out of the change, and copies the rest.
+    /// Moves large data out of the change, and copies the rest.
     fn push_change(&mut self, change: &mut Change) {
         let Change { kind, zxid, index: _, path, stat, data, previous_data, acl, parent_acl } = change;
-        let is_blob = |data: &Option<Bytes>| data.as_ref().is_some_and(|data| data.len() >= BLOB_BYTES_MIN);
+        let is_blob = |data: &Option<Bytes>| data.as_ref().is_some_and(|data| data.len() >= SHARED_VALUE_BYTES);
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         self.bodies.push(
             flag(data.is_some(), flags::DATA)
@@ -126,15 +126,14 @@ impl Segment {
         let stat = Stat { data_length: stat.data_length.wrapping_sub(known_len), ..*stat };
         put_stat(&mut self.bodies, &stat, DeltaBase { zxid: *zxid, time_ms: self.time_ms });
         if is_blob(previous_data) {
+            self.overwritten_bytes += previous_data.as_ref().map_or(0, Bytes::len);
             self.put_blob(previous_data.take());
         } else if let Some(data) = previous_data {
             put_varint(&mut self.bodies, data.len() as u64);
             self.bodies.extend_from_slice(data);
         }
         if is_blob(data) {
-            // The data is a part of a buffer with many records: a received message, or a batch of the log. Without a
-            // copy, the whole buffer would stay allocated.
-            self.put_blob(data.as_deref().map(Bytes::copy_from_slice));
+            self.put_blob(data.take());
         } else if let Some(data) = data {
             self.bodies.extend_from_slice(data);
         }

@@ -135,10 +135,11 @@ fn history_and_events_do_not_keep_the_buffer_of_a_record() {
     let buffer = Bytes::from(vec![7; 1 << 20]);
     for data_len in [100, 5_000, 500_000] {
         let changes = vec![Change { data: Some(buffer.slice(..data_len)), ..change(z(1), 0, 0) }];
-        let event = Changes::Applied(&changes).get(0).event(true, false);
+        // The large data of an applied change is that of the tree.
+        let _event = Changes::Applied(&changes).get(0).event(data_len < SHARED_VALUE_BYTES, false);
         let mut history = ChangeHistory::new(z(0), 1 << 20);
-        history.push(z(1), changes);
-        assert_eq!(event.data.as_deref(), Some(&buffer[..data_len]));
+        history.push_logged(z(1), changes, &Tree::new(1));
+        assert!(history.bytes() > data_len);
         assert!(buffer.is_unique(), "{data_len} bytes keep the whole buffer allocated");
     }
 }

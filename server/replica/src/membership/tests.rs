@@ -10,6 +10,7 @@ mod protection;
 mod quotas;
 mod restores;
 mod sessions;
+mod snapshot_pressure;
 mod takeovers;
 mod tenants;
 mod write_limits;

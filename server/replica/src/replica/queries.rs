@@ -27,7 +27,8 @@ impl Replica {
     pub fn footprint(&self) -> crate::Footprint {
         let old_versions = self.cx.tree.memory().views;
         let (history, watches) = (self.watches.history().bytes(), self.watches.bytes());
-        crate::Footprint { znodes: self.cx.tree.memory_in_use() - old_versions, history, watches, old_versions }
+        let kept = crate::memory::kept_bytes(&self.cx.tree, self.watches.history());
+        crate::Footprint { znodes: self.cx.tree.memory_in_use() - old_versions, history, watches, old_versions, kept }
     }
 
     /// Whether this server keeps anything about a session that has ended.

@@ -9,13 +9,18 @@ use core::hash::{Hash, Hasher};
 
 use quorate_tree::{GradualMap, GradualSlab, Tenants, acl};
 use quorate_types::{
-    Acl, Caller, ChangeFilter, ChangeKind, FoundAccess, OutboxId, Perms, StreamWatch, WatchId, WatchScope, path,
+    Acl, Caller, ChangeFilter, ChangeKind, FoundAccess, OutboxId, Perms, StreamWatch, Tallied, Tally, WatchId,
+    WatchScope, path,
 };
 use smallvec::SmallVec;
 
 use super::visibility::Visibility;
 use crate::WatchIds;
 use crate::history::{ChangeRef, Changes};
+
+/// Estimated memory of a group besides the text of its path, and of an entry in the index by path.
+const GROUP_BYTES: usize = 520;
+const INDEXED_PATH_BYTES: usize = 190;
 
 /// The id of a group within its registry.
 pub(super) type GroupId = u32;
@@ -30,6 +35,8 @@ pub(super) struct GroupKey {
     pub(super) caller: Arc<Caller>,
     /// As of the start, if the watch reports changes of access.
     pub(super) access: Option<FoundAccess>,
+    /// That of the group. A watch that joins an existing group drops its own key.
+    _memory: Arc<Tallied>,
 }
 
 /// The options of a watch.
@@ -42,7 +49,13 @@ pub(super) struct Options {
 }
 
 impl GroupKey {
-    pub(super) fn new(outbox: OutboxId, watch: &StreamWatch, progress_ms: u32, caller: &Arc<Caller>) -> GroupKey {
+    pub(super) fn new(
+        outbox: OutboxId,
+        watch: &StreamWatch,
+        progress_ms: u32,
+        caller: &Arc<Caller>,
+        memory: &Tally,
+    ) -> GroupKey {
         let StreamWatch {
             id: _, path, scope, start: _, send_initial: _, with_data, with_previous_data, exclude, ..
         } = watch;
@@ -55,6 +68,7 @@ impl GroupKey {
             options,
             caller: Arc::clone(caller),
             access: None,
+            _memory: Arc::new(memory.count(GROUP_BYTES + path.as_str().len())),
         }
     }
 }
@@ -226,6 +240,12 @@ impl Registry {
         self.watches == 0
     }
 
+    /// Estimated memory of the index by path.
+    pub(super) fn index_bytes(&self) -> usize {
+        self.by_path.len() * INDEXED_PATH_BYTES
+    }
+
+    #[cfg(test)]
     pub(super) fn group_count(&self) -> usize {
         self.groups.len()
     }
@@ -319,7 +339,7 @@ impl Registry {
 
     fn remove_group(&mut self, id: GroupId) -> Group {
         let group = self.groups.remove(id);
-        self.by_key.remove(&group.key);
+        self.by_key.remove_and_shrink(&group.key);
         self.recursive -= usize::from(group.key.scope == WatchScope::Recursive);
         let watchers = self.by_path.get_mut(&group.key.path).expect("a group is in the list of its path");
         let list = watchers.list(group.key.scope);
@@ -327,7 +347,7 @@ impl Registry {
         if let Some(moved) = list.get(group.list_index as usize) {
             self.groups[*moved].list_index = group.list_index;
         } else if watchers.is_empty() {
-            self.by_path.remove(&group.key.path);
+            self.by_path.remove_and_shrink(&group.key.path);
         }
         group
     }

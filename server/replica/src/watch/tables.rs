@@ -11,6 +11,13 @@ use quorate_types::{OutboxId, TenantName, path};
 use super::tenant_counts::{TenantCounts, weight};
 use crate::Map;
 
+/// Estimated memory of a watched path besides its text, of the first node of a [`ModesByOutbox`], of a watch in it, and
+/// of a connection with watches.
+const PATH_BYTES: usize = 190;
+const LIST_BYTES: usize = 120;
+const WATCH_BYTES: usize = 48;
+const CONNECTION_BYTES: usize = 300;
+
 /// The modes of a connection's watches in one table at one path: a set of `STANDARD` and `PERSISTENT`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Modes(u8);
@@ -110,6 +117,8 @@ pub(super) struct Tables {
     recursive: usize,
     /// Number of watches: see [`Tables::count`].
     count: usize,
+    /// The length of all watched paths.
+    text_bytes: usize,
     /// Buffer for connections whose one-shot watches were just removed.
     removed_from: Vec<OutboxId>,
 }
@@ -125,6 +134,7 @@ impl Tables {
             hash_seed,
             recursive: 0,
             count: 0,
+            text_bytes: 0,
             removed_from: Vec::new(),
         }
     }
@@ -132,6 +142,13 @@ impl Tables {
     /// The number of watches. Each mode of a connection in a table at a path counts as one.
     pub(super) fn count(&self) -> usize {
         self.count
+    }
+
+    /// Estimated memory of the tables.
+    pub(super) fn bytes(&self) -> usize {
+        let lists_max = self.count.min(2 * self.by_path.len() + self.recursive.min(self.by_path.len()));
+        let paths = self.by_path.len() * PATH_BYTES + self.text_bytes + lists_max * LIST_BYTES;
+        paths + self.count * WATCH_BYTES + self.by_outbox.len() * CONNECTION_BYTES
     }
 
     pub(super) fn watched_path_count(&self) -> usize {
@@ -179,7 +196,10 @@ impl Tables {
     pub(super) fn add(&mut self, outbox: OutboxId, path: &str, table: Table, modes: Modes) {
         let shared = match self.by_path.get_key_value(path) {
             Some((shared, _)) => Arc::clone(shared),
-            None => Arc::from(path),
+            None => {
+                self.text_bytes += path.len();
+                Arc::from(path)
+            }
         };
         let watchers = self.by_path.get_or_default(Arc::clone(&shared));
         let current = watchers.table(table).entry(outbox).or_default();
@@ -233,7 +253,8 @@ impl Tables {
                 self.count -= data + child + recursive;
                 self.recursive -= recursive;
                 if watchers.is_empty() {
-                    self.by_path.remove(&path);
+                    self.by_path.remove_and_shrink(&path);
+                    self.text_bytes -= path.len();
                 }
             }
             if paths.is_empty() {
@@ -309,7 +330,7 @@ impl Tables {
             return;
         }
         if let Some(watched) = self.by_outbox.get_mut(&outbox) {
-            if watched.paths.remove(path).is_some() {
+            if watched.paths.remove_and_shrink(path).is_some() {
                 watched.weight -= weight(path);
                 self.paths_by_tenant.subtract(watched.tenant.as_ref(), weight(path));
             }
@@ -318,7 +339,8 @@ impl Tables {
             }
         }
         if self.by_path.get(path).is_some_and(PathTables::is_empty) {
-            self.by_path.remove(path);
+            self.by_path.remove_and_shrink(path);
+            self.text_bytes -= path.len();
         }
     }
 }

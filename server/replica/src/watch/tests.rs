@@ -2,6 +2,7 @@
 
 mod access;
 mod acl;
+mod memory;
 mod model;
 mod replaced;
 mod scale;

@@ -22,6 +22,8 @@ pub struct SnapshotWork<D: Disk> {
     writer: Option<SnapshotWriter<D>>,
     /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
     is_urgent: bool,
+    /// See [`SnapshotOp::Hurry`].
+    is_hurried: bool,
     /// Snapshot that was received from the leader, for [`SnapshotOp::Adopt`].
     received: Option<SnapshotInfo>,
     /// The progress of [`SnapshotOp::Load`].
@@ -43,16 +45,17 @@ impl<D: Disk> SnapshotWork<D> {
             cluster,
             writer: None,
             is_urgent: false,
+            is_hurried: false,
             received: None,
             loading: None,
             hash_seed,
         }
     }
 
-    /// Whether disk space is short, so that the current snapshot must be written without pauses.
+    /// Whether disk space or memory is short, so that the current snapshot must be written without pauses.
     #[must_use]
-    pub fn is_urgent(&self) -> bool {
-        self.is_urgent
+    pub fn must_hurry(&self) -> bool {
+        self.is_urgent || self.is_hurried
     }
 
     /// Reserves space for the next snapshot, see [`Snapshots::reserve`]. Returns the reserved bytes, which may be fewer
@@ -129,7 +132,7 @@ impl<D: Disk> SnapshotWork<D> {
     ) -> Result<Option<DiskInput>, SnapshotError> {
         match op {
             SnapshotOp::Begin { base: SnapshotBase { position, epochs, configs }, is_urgent } => {
-                (self.writer, self.is_urgent) = (None, is_urgent);
+                (self.writer, self.is_urgent, self.is_hurried) = (None, is_urgent, false);
                 let header = SnapshotHeader { cluster_id: self.cluster, position, epochs, config: configs };
                 self.writer = Some(self.snapshots.begin(&header)?);
                 Ok(None)
@@ -161,6 +164,10 @@ impl<D: Disk> SnapshotWork<D> {
                     self.reserve(file_bytes, keeps_log_space);
                 }
                 Ok(Some(DiskInput::SnapshotWritten { position, oldest_kept }))
+            }
+            SnapshotOp::Hurry => {
+                self.is_hurried = true;
+                Ok(None)
             }
             SnapshotOp::Abandon => {
                 tracing::error!("snapshot discarded: the state in memory does not have its digest. Check the memory");

@@ -216,7 +216,7 @@ impl Tree {
         }
         let (data, kind, time_ms) = (saved.data(), saved.kind(), saved.ctime_ms);
         let (acl, last_view) = (self.acls.acquire(acl), self.views.last_view());
-        let mut znode = Znode::new(&NewZnode { parent, name, data, kind, acl, zxid, time_ms, last_view });
+        let mut znode = Znode::new(&NewZnode { parent, name, data, kind, acl, zxid, time_ms, last_view }, &self.values);
         set_stat(&mut znode);
         self.insert_znode(path, znode);
     }

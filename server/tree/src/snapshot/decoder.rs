@@ -320,8 +320,8 @@ impl SnapshotDecoder {
         }
         let (zxid, time_ms) = (record.czxid, record.ctime_ms);
         self.tree.acls.add_reference(acl);
-        let mut znode =
-            Znode::new(&NewZnode { parent, name, data: record.data, kind, acl, zxid, time_ms, last_view: 0 });
+        let new = NewZnode { parent, name, data: record.data, kind, acl, zxid, time_ms, last_view: 0 };
+        let mut znode = Znode::new(&new, &self.tree.values);
         (znode.mzxid, znode.mtime_ms) = (record.mzxid, record.mtime_ms);
         (znode.version, znode.aversion) = (record.version, record.aversion);
         znode.set_creations_and_pzxid(record.creations, record.pzxid);

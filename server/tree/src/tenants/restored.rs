@@ -90,7 +90,7 @@ impl Tree {
         while let Some(path) = paths.pop() {
             let Some(id) = self.lookup(&path) else { continue };
             paths.extend(self.names_below(&path).iter().map(|name| path::join(&path, name)));
-            let (data, acl, kind) = (self.slab[id].data_copy(), self.acl_of(id).clone(), self.slab[id].kind());
+            let (data, acl, kind) = (self.slab[id].read_data(), self.acl_of(id).clone(), self.slab[id].kind());
             entries.push(Entry { path, data, acl, kind });
         }
         entries

@@ -24,6 +24,7 @@ fn check(tables: &Tables) {
         tables.watched().flat_map(|(outbox, paths)| paths.keys().map(move |path| (outbox, String::from(&**path))));
     assert_eq!(known.collect::<BTreeSet<_>>(), watched);
     assert_eq!((tables.count, tables.recursive), (count, recursive));
+    assert_eq!(tables.text_bytes, tables.by_path.keys().map(|path| path.len()).sum::<usize>());
     assert!(tables.watched().all(|(_, paths)| !paths.is_empty()));
     for tenant in ["a", "b"].map(tenant) {
         let is_of_tenant = |watched: &&WatchedPaths| watched.tenant.as_ref() == Some(&tenant);
