@@ -4,3 +4,4 @@ pub(crate) mod authorization;
 pub(crate) mod chosen_tenant;
 pub(crate) mod clients;
 pub(crate) mod permits;
+pub(crate) mod tenant;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_net::flow::Flow;
 use quorate_net::subscribers::Subscribers;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -40,13 +41,14 @@ pub struct Config {
     pub compression: bool,
     /// Maximum size of a request's body. The default holds the largest znode, 1,048,487 bytes, in base64 with a stat.
     pub body_bytes_max: usize,
-    /// Maximum total size of the bodies of all requests in progress. A request whose body would exceed it is rejected
-    /// with THROTTLED. Bodies that arrive in one piece, such as small bodies, do not count.
-    pub all_bodies_bytes_max: usize,
-    /// Maximum total size of large responses that clients have not read yet. A request whose response would exceed it
-    /// is rejected with THROTTLED, unless the request can change something or is for the metrics. Responses of up to
-    /// 64 KiB do not count.
-    pub responses_bytes_max: usize,
+    /// The pool for the bodies of requests and responses, which also closes clients that make no progress. The program
+    /// has to [run](Flow::run) it.
+    ///
+    /// All clients of a separate gateway share its connections to the servers. So its time for dead peers must be
+    /// shorter than that of the servers, or a server would close such a connection because of one client.
+    pub flow: Flow,
+    /// The gateway calls a server in its own process, and shares its values and its pool. Default: no.
+    pub is_in_server: bool,
     /// Maximum size of the request target. The default holds a percent-encoded path of 4,096 bytes.
     pub uri_bytes_max: usize,
     /// Maximum size of a request's header fields, names and values together.
@@ -56,8 +58,6 @@ pub struct Config {
     pub request_timeout: Duration,
     /// Requests that take at least this long are logged, except those that wait for changes.
     pub slow_request: Duration,
-    /// Time limit for the arrival of a request's body.
-    pub body_timeout: Duration,
     /// Maximum number of concurrent requests; more are rejected with THROTTLED. If the gateway passes tokens on, each
     /// caller can have at most half of the requests that other callers leave free.
     pub requests_max: usize,
@@ -68,8 +68,7 @@ pub struct Config {
     /// Maximum number of watches on one event stream. Each watch makes the event ids longer.
     pub stream_watches_max: usize,
     /// Maximum interval between messages on an event stream. If there are no events, the gateway sends a message
-    /// without content, because proxies close idle connections. A value above a third of `write_timeout` has the effect
-    /// of that third, because these messages also show whether the client reads.
+    /// without content, because proxies close idle connections.
     pub keep_alive: Duration,
     /// Session timeout for sessions that request none.
     pub session_timeout: Duration,
@@ -94,12 +93,6 @@ pub struct Config {
     /// connection first. Otherwise the proxy may send a request while the gateway closes the connection, and it cannot
     /// repeat every request.
     pub idle_timeout: Duration,
-    /// Time after which the connection of a client that does not read is closed. Event streams and large responses that
-    /// are not read are dropped after two thirds of this time.
-    ///
-    /// This time must not exceed the servers' own limit for clients that do not read. All clients of the gateway share
-    /// its connections to the servers, and a server would close such a connection because of one client.
-    pub write_timeout: Duration,
     /// Maximum number of concurrent requests on one HTTP/2 connection.
     pub http2_streams_max: u32,
     /// Time limit for requests in progress when the gateway stops.
@@ -131,13 +124,12 @@ impl Default for Config {
             has_console: true,
             compression: true,
             body_bytes_max: 1_500_000,
-            all_bodies_bytes_max: 128 * 1024 * 1024,
-            responses_bytes_max: 256 * 1024 * 1024,
+            flow: Flow::new(Config::DEAD_AFTER),
+            is_in_server: false,
             uri_bytes_max: 16 * 1024,
             header_bytes_max: 32 * 1024,
             request_timeout: Duration::from_secs(10),
             slow_request: Duration::from_secs(1),
-            body_timeout: Duration::from_secs(20),
             requests_max: 4_096,
             open_streams_max: 10_000,
             subscribers: Subscribers::default(),
@@ -152,7 +144,6 @@ impl Default for Config {
             handshake: None,
             header_timeout: Duration::from_secs(60),
             idle_timeout: Duration::from_secs(920),
-            write_timeout: Duration::from_secs(30),
             http2_streams_max: 256,
             drain_timeout: Duration::from_secs(10),
             grpc_port: None,
@@ -166,21 +157,14 @@ impl Default for Config {
 }
 
 impl Config {
+    /// The time for dead peers in the default of `flow`: two thirds of that of a server.
+    pub const DEAD_AFTER: Duration = Duration::from_secs(20);
+
     /// Returns the value of `body_bytes_max` for znodes with at most `data_bytes`: base64 makes data a third longer,
     /// and the stat needs some space.
     #[must_use]
     pub fn body_bytes_for(data_bytes: usize) -> usize {
         (data_bytes / 7 * 10).max(Config::default().body_bytes_max)
-    }
-
-    /// Time after which an event stream or a large response is dropped if the client does not read it.
-    pub(crate) fn idle_reader_timeout(&self) -> Duration {
-        self.write_timeout * 2 / 3
-    }
-
-    /// Maximum interval between messages on an event stream.
-    pub(crate) fn keep_alive_interval(&self) -> Duration {
-        self.keep_alive.min(self.write_timeout / 3)
     }
 }
 

@@ -14,7 +14,6 @@ pub(crate) mod watch_position;
 use std::borrow::Cow;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
 use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind};
 use quorate_json::{Encoding, Hex, StatDocument};
 use quorate_net::subscribers::{Subscribers, random_part};
@@ -26,7 +25,8 @@ use self::watch_position::WatchPosition;
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::problem::Problem;
-use crate::representation::{data_text, write_json};
+use crate::representation::data_text;
+use crate::response::{Message, Values};
 
 /// Size from which a chunk is sent even if more events are ready, so that one stream does not delay other connections.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -46,21 +46,21 @@ pub(crate) enum EventFormat {
 
 impl EventFormat {
     /// The beginning of the stream.
-    fn head(self, subscribers: &Subscribers) -> BytesMut {
+    fn head(self, subscribers: &Subscribers) -> Message {
         match self {
             EventFormat::EventStream => retry(subscribers),
-            EventFormat::Lines => BytesMut::new(),
+            EventFormat::Lines => Message::default(),
             EventFormat::Document => DOCUMENT_HEAD.into(),
         }
     }
 
     /// A message without content that keeps the connection open. Valid only between events.
-    pub(crate) fn keep_alive(self) -> Bytes {
-        Bytes::from_static(match self {
+    pub(crate) fn keep_alive(self) -> &'static [u8] {
+        match self {
             EventFormat::EventStream => b": keep-alive\n\n",
             EventFormat::Lines => b"{\"type\":\"keep-alive\"}\n",
             EventFormat::Document => b" ",
-        })
+        }
     }
 }
 
@@ -225,7 +225,7 @@ pub(crate) struct EventEncoder {
     id: String,
     /// The id of the [timeline](crate::condition::timeline) of all zxids, if known.
     timeline: Option<u64>,
-    buffer: BytesMut,
+    buffer: Message,
     metrics: Metrics,
 }
 
@@ -301,6 +301,7 @@ impl EventEncoder {
                     &mut self.item_count,
                     ("reset", None),
                     &ItemDocument::Mark(document),
+                    &Values::default(),
                 );
             }
         }
@@ -318,27 +319,24 @@ impl EventEncoder {
             EventFormat::Lines => {
                 let mark = MarkDocument::new("end", self.format);
                 let document = MarkDocument { code: problem.map(Problem::code), ..mark };
-                write_json(&mut self.buffer, &document);
-                self.buffer.put_u8(b'\n');
+                self.buffer.push_json(&document);
+                self.buffer.push(b"\n");
             }
             EventFormat::Document => {
                 self.write_id();
                 let next = (!self.id.is_empty()).then_some(self.id.as_str());
                 // The head and the events are already encoded, so only the part after them is appended.
-                let mut whole = BytesMut::new();
+                let mut whole = Message::default();
                 let stale = self.watches.iter().find_map(|watch| watch.doubt).map(Reason::as_str);
-                write_json(
-                    &mut whole,
-                    &EventsDocument { events: Vec::new(), next, code: problem.map(Problem::code), stale },
-                );
-                self.buffer.put_slice(&whole[DOCUMENT_HEAD.len()..]);
+                whole.push_json(&EventsDocument { events: Vec::new(), next, code: problem.map(Problem::code), stale });
+                self.buffer.push(&whole.tail()[DOCUMENT_HEAD.len()..]);
             }
         }
     }
 
     /// Returns the encoded bytes. The buffer is released, because most streams are idle most of the time.
-    pub(crate) fn take(&mut self) -> Option<Bytes> {
-        (!self.buffer.is_empty()).then(|| std::mem::take(&mut self.buffer).freeze())
+    pub(crate) fn take(&mut self) -> Option<Message> {
+        (!self.buffer.is_empty()).then(|| std::mem::take(&mut self.buffer))
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -358,18 +356,20 @@ impl EventEncoder {
             EventKind::Created | EventKind::Deleted | EventKind::Changed if is_child => "children",
             kind => kind.as_str(),
         };
+        let is_short = event.data.as_ref().is_none_or(|data| data.len() <= recent::TEXT_BYTES_MAX / 2);
         // With several watches the id differs between streams, and in a document the comma does.
-        let is_common = !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
+        let is_common = is_short && !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
         let form = recent::Form { format: self.format, timeline: self.timeline, is_child, with_data };
-        if is_common && recent::copy(event, form, &mut self.buffer) {
+        if is_common && recent::copy(event, form, self.buffer.tail()) {
             self.item_count += 1;
             return;
         }
-        let start = self.buffer.len();
+        let start = self.buffer.tail().len();
         self.write_id();
         // Deletions have no data, not even null.
         let has_data = with_data && event.kind != EventKind::Deleted;
-        let (text, encoding) = has_data.then(|| data_text(event.data.as_ref())).unzip();
+        let (values, data) = (Values::default(), event.data.as_ref());
+        let (text, encoding) = has_data.then(|| if is_common { data_text(data) } else { values.text(data) }).unzip();
         let id = (!initial && !self.id.is_empty()).then_some(self.id.as_str());
         let document = EventDocument {
             kind: event.kind.as_str(),
@@ -389,9 +389,10 @@ impl EventEncoder {
             &mut self.item_count,
             (event_name, id),
             &ItemDocument::Event(document),
+            &values,
         );
         if is_common {
-            recent::keep(event, form, &self.buffer[start..]);
+            recent::keep(event, form, &self.buffer.tail()[start..]);
         }
     }
 
@@ -420,6 +421,7 @@ impl EventEncoder {
             &mut self.item_count,
             ("bookmark", id),
             &ItemDocument::Mark(document),
+            &Values::default(),
         );
     }
 
@@ -438,24 +440,24 @@ impl EventEncoder {
 
 /// Tells a browser to wait a second before it reconnects, and a random time that grows with the crowd that would come
 /// back with it.
-pub(crate) fn retry(subscribers: &Subscribers) -> BytesMut {
+pub(crate) fn retry(subscribers: &Subscribers) -> Message {
     let others = subscribers.count().saturating_sub(1) as u64;
     let spread = Duration::from_millis((10 * others).min(1_000) + others / 10);
-    format!("retry: {}\n\n", 1_000 + random_part(spread).as_millis()).as_str().into()
+    format!("retry: {}\n\n", 1_000 + random_part(spread).as_millis()).as_bytes().into()
 }
 
 /// Encodes an empty event stream that states `problem` as the reason for its end.
-pub(crate) fn encode_empty_stream(problem: &Problem, subscribers: &Subscribers) -> Bytes {
+pub(crate) fn encode_empty_stream(problem: &Problem, subscribers: &Subscribers) -> Message {
     let mut stream = retry(subscribers);
     write_reason(&mut stream, problem);
-    stream.freeze()
+    stream
 }
 
 /// Writes the code of the problem that ended an event stream as a comment.
-fn write_reason(out: &mut BytesMut, problem: &Problem) {
-    out.put_slice(b": ");
-    out.put_slice(problem.code().as_bytes());
-    out.put_slice(b"\n\n");
+fn write_reason(out: &mut Message, problem: &Problem) {
+    out.push(b": ");
+    out.push(problem.code().as_bytes());
+    out.push(b"\n\n");
 }
 
 /// Returns the path of the watch at `index` if the stream has several watches.
@@ -466,33 +468,34 @@ fn watch_name(watches: &[TrackedWatch], index: usize) -> Option<&str> {
 /// Appends an event or a mark to `out`. `event` and `id` are fields of a server-sent event, which the other formats do
 /// not have. JSON contains no line breaks, so `document` is one line.
 fn write_item(
-    out: &mut BytesMut,
+    out: &mut Message,
     format: EventFormat,
     item_count: &mut u64,
     (event, id): (&str, Option<&str>),
     document: &ItemDocument<'_>,
+    values: &Values,
 ) {
     match format {
         EventFormat::EventStream => {
-            out.put_slice(b"event: ");
-            out.put_slice(event.as_bytes());
+            out.push(b"event: ");
+            out.push(event.as_bytes());
             if let Some(id) = id {
-                out.put_slice(b"\nid: ");
-                out.put_slice(id.as_bytes());
+                out.push(b"\nid: ");
+                out.push(id.as_bytes());
             }
-            out.put_slice(b"\ndata: ");
-            write_json(out, document);
-            out.put_slice(b"\n\n");
+            out.push(b"\ndata: ");
+            out.push_json_with(document, values);
+            out.push(b"\n\n");
         }
         EventFormat::Lines => {
-            write_json(out, document);
-            out.put_u8(b'\n');
+            out.push_json_with(document, values);
+            out.push(b"\n");
         }
         EventFormat::Document => {
             if *item_count > 0 {
-                out.put_u8(b',');
+                out.push(b",");
             }
-            write_json(out, document);
+            out.push_json_with(document, values);
         }
     }
     *item_count += 1;

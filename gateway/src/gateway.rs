@@ -3,17 +3,19 @@
 use std::borrow::Cow;
 use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use axum::extract::{ConnectInfo, FromRequestParts};
 use bytes::Bytes;
+use http::Version;
 use http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use http::request::Parts;
 use prometheus_client::registry::Registry;
 use quorate_client::Client;
+use quorate_net::connections::connection::Connection;
 use quorate_net::memory::{Charge, PROCESS, Use};
 use quorate_net::subscribers::Subscriber;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -22,13 +24,14 @@ use crate::caller::authorization::Authorization;
 use crate::caller::chosen_tenant;
 use crate::caller::clients::CallerClients;
 use crate::caller::permits::{CallerPermit, CallerPermits};
+use crate::caller::tenant::CallerTenant;
 use crate::config::Config;
+use crate::intake::Intake;
 use crate::metrics::exposition::Exposition;
 use crate::middleware::cors::Cors;
 use crate::openapi;
 use crate::openapi::docs;
 use crate::problem::{Limit, Problem, Rejection};
-use crate::serve::stream_registry::StreamRegistry;
 
 /// Estimated memory of a subscriber, and what its credentials and each of its paths add.
 const SUBSCRIBER_BYTES: usize = 11 * 1024;
@@ -36,7 +39,7 @@ const CALLER_BYTES: usize = 2 * 1024;
 const PATH_BYTES: usize = 512;
 /// Estimated memory of a request that waits for a lock.
 const WAIT_BYTES: usize = 16 * 1024;
-/// Estimated memory of a tree or a snapshot that is streamed: a decoded message, and the state of the compression.
+/// Estimated memory of a tree or a snapshot that is streamed: a decoded message, and its text.
 const TREE_BYTES: usize = 512 * 1024;
 
 /// Counts a stream or a wait, and its memory.
@@ -47,6 +50,9 @@ pub(crate) type StreamPermit = (OwnedSemaphorePermit, Charge);
 pub(crate) struct Gateway {
     /// Sends calls with the credentials and the chosen tenant of the request's caller, if the gateway passes them on.
     pub(crate) client: Client,
+    pub(crate) tenant: CallerTenant,
+    /// The address and the protocol of the request's connection, in the gateway from [`ForCaller`].
+    pub(crate) peer: Option<(SocketAddr, Version)>,
     state: Arc<GatewayState>,
 }
 
@@ -58,15 +64,10 @@ pub(crate) struct GatewayState {
     /// One permit for each concurrent request.
     pub(crate) request_permits: Arc<Semaphore>,
     caller_permits: CallerPermits,
-    /// One permit for each byte of a request's body until the response, unless the body arrived in one piece.
-    pub(crate) body_byte_permits: Arc<Semaphore>,
-    /// One permit for each byte of a large response until the client has read the whole response.
-    pub(crate) response_byte_permits: Arc<Semaphore>,
     /// One permit for each open tree stream or snapshot.
     stream_permits: Arc<Semaphore>,
     /// One permit for each request that waits for a lock.
     wait_permits: Arc<Semaphore>,
-    pub(crate) stream_registry: StreamRegistry,
     /// Source of `/metrics`.
     pub(crate) exposition: Exposition,
     pub(crate) cors: Cors,
@@ -79,16 +80,16 @@ pub(crate) struct GatewayState {
 
 impl Gateway {
     pub(crate) fn new(client: Client, config: Config) -> Gateway {
+        if !config.is_in_server {
+            client.set_intake(Arc::new(Intake::new(&config.flow)));
+        }
         let state = GatewayState {
             caller_clients: (config.passes_tokens || config.passes_passwords)
                 .then(|| CallerClients::new(client.clone())),
             request_permits: Arc::new(Semaphore::new(config.requests_max.min(Semaphore::MAX_PERMITS))),
             caller_permits: CallerPermits::default(),
-            body_byte_permits: Arc::new(Semaphore::new(config.all_bodies_bytes_max.min(Semaphore::MAX_PERMITS))),
-            response_byte_permits: Arc::new(Semaphore::new(config.responses_bytes_max.min(Semaphore::MAX_PERMITS))),
             stream_permits: Arc::new(Semaphore::new(config.open_streams_max.min(Semaphore::MAX_PERMITS))),
             wait_permits: Arc::new(Semaphore::new(config.open_streams_max.min(Semaphore::MAX_PERMITS))),
-            stream_registry: StreamRegistry::new(config.idle_reader_timeout()),
             exposition: config.exposition.clone().unwrap_or_else(|| {
                 let mut registry = Registry::with_prefix("quorate");
                 config.metrics.register(&mut registry);
@@ -100,7 +101,7 @@ impl Gateway {
             request_ids: RequestIds::new(),
             config,
         };
-        Gateway { client, state: Arc::new(state) }
+        Gateway { client, tenant: CallerTenant::default(), peer: None, state: Arc::new(state) }
     }
 
     /// Returns a gateway with the same limits and metrics, and with connections of its own.
@@ -112,18 +113,15 @@ impl Gateway {
             caller_clients: self.caller_clients.as_ref().map(|clients| clients.for_another_thread(client.clone())),
             request_permits: Arc::clone(&self.request_permits),
             caller_permits: self.caller_permits.clone(),
-            body_byte_permits: Arc::clone(&self.body_byte_permits),
-            response_byte_permits: Arc::clone(&self.response_byte_permits),
             stream_permits: Arc::clone(&self.stream_permits),
             wait_permits: Arc::clone(&self.wait_permits),
-            stream_registry: StreamRegistry::new(self.config.idle_reader_timeout()),
             exposition: self.exposition.clone(),
             cors: Cors::new(self.config.cors_origins.clone()),
             openapi: self.openapi.clone(),
             docs: OnceLock::new(),
             request_ids: RequestIds::new(),
         };
-        Gateway { client, state: Arc::new(state) }
+        Gateway { client, tenant: CallerTenant::default(), peer: None, state: Arc::new(state) }
     }
 
     /// Returns the gateway with a client for the caller of a request with these headers, and the caller's permit for
@@ -156,7 +154,8 @@ impl Gateway {
             let limit = Limit { name: "caller-requests", quota, unit: "concurrent-requests" };
             Problem::at_limit(limit, "a caller gets at most half of the free concurrent requests; retry later")
         })?;
-        let gateway = Gateway { client: clients.get(authorization, tenant), state: Arc::clone(&self.state) };
+        let (client, tenant) = clients.get(authorization, tenant);
+        let gateway = Gateway { client, tenant, peer: None, state: Arc::clone(&self.state) };
         Ok(Some((gateway, permit)))
     }
 
@@ -181,6 +180,12 @@ impl Gateway {
     /// Returns the client for a call whose zxids belong to `timeline`. `None` means the current timeline.
     pub(crate) fn client_for_timeline(&self, timeline: Option<u64>) -> Cow<'_, Client> {
         timeline.map_or(Cow::Borrowed(&self.client), |id| Cow::Owned(self.client.of_timeline(id)))
+    }
+
+    /// A server may let a large write wait for memory. It gets a call of its own, so that the locks and small writes of
+    /// other clients do not wait behind it on their Channel.
+    pub(crate) fn for_write(self, is_large: bool) -> Gateway {
+        if is_large { Gateway { client: self.client.unary(), ..self } } else { self }
     }
 
     /// Rejects a change if the gateway is read-only.
@@ -245,6 +250,7 @@ impl FromRequestParts<Gateway> for ForCaller {
         if let Some(ConnectInfo(address)) = parts.extensions.get::<ConnectInfo<IpAddr>>() {
             gateway.client = gateway.client.forwarded_for(*address);
         }
+        gateway.peer = parts.extensions.get().and_then(Connection::peer).map(|address| (address, parts.version));
         Ok(ForCaller(gateway))
     }
 }

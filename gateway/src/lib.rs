@@ -14,12 +14,14 @@ mod events;
 mod gateway;
 mod header;
 mod html;
+mod intake;
 mod metrics;
 mod middleware;
 mod openapi;
 mod problem;
 mod representation;
 mod request;
+mod response;
 mod routes;
 mod serve;
 

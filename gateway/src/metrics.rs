@@ -108,7 +108,7 @@ impl Resource {
 
 const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
-/// Upper bounds in seconds. The last one is the sum of the default `body_timeout` and `request_timeout`.
+/// Upper bounds in seconds. The last one allows for a slow upload before the default `request_timeout`.
 const DURATION_BUCKETS: [f64; 12] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1.0, 5.0, 30.0];
 
 /// The metrics of a gateway. Clones share their values.

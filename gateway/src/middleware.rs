@@ -2,24 +2,22 @@
 //!
 //! It checks each request (limits, `Host`, `Origin`), and gives the request an id, a concurrency permit and the client
 //! for its caller. It finishes each response: it renders error responses ([`Problem`]), reads the rest of a rejected
-//! request's body, compresses bodies, limits the memory of large bodies, and adds the request's id and the newest zxid.
+//! request's body, puts large and compressed bodies on the pool, and adds the request's id and the newest zxid.
 
 mod compression;
 pub(crate) mod cors;
 mod grpc_refusal;
-mod large_response;
 pub(crate) mod lent_permits;
 mod location;
 pub(crate) mod omitted_body;
 mod origin_check;
-mod sliced_body;
 mod unread_body;
 
 use std::convert::Infallible;
 use std::task::{self, Poll};
 use std::time::Instant;
 
-use axum::body::Body;
+use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
@@ -33,11 +31,10 @@ use http_body::Body as _;
 use quorate_client::{Header, Reason, Span, TraceContext};
 use quorate_json::Hex;
 use quorate_net::connections::connection::Connection;
-use quorate_net::memory::{NoMemory, PROCESS, SMALL_BYTES, Use};
+use quorate_net::flow::FLOOR_BYTES;
 use tokio::sync::OwnedSemaphorePermit;
 use tower::{Layer, Service};
 
-use self::large_response::LargeResponse;
 use self::lent_permits::LentPermits;
 use self::omitted_body::OmittedBody;
 use crate::caller::authorization::Authorization;
@@ -49,6 +46,7 @@ use crate::metrics::{ActiveGuard, Resource};
 use crate::problem::{self, Limit, Problem, ProblemFormat, Rejection};
 use crate::representation::accepts_page;
 use crate::request::trace;
+use crate::response::{Content, Message, ResponseBody};
 use crate::routes::operations;
 
 /// Longer request ids of callers are replaced.
@@ -112,10 +110,8 @@ where
             trace::replace(&mut parts.headers, &span.context);
         }
         let (body, unread) = unread_body::lend(&parts.headers, body);
-        let body_timeout = in_flight.gateway.config.body_timeout;
-        let is_http2 = parts.version == Version::HTTP_2;
         match in_flight.admit(&mut parts) {
-            Ok(Admission::Responded(response)) => Box::pin(std::future::ready(Ok(in_flight.finish(response)))),
+            Ok(Admission::Responded(response)) => Box::pin(async move { Ok(in_flight.finish(response).await) }),
             Ok(Admission::ToRoute(mut permits)) => {
                 let lent = permits.take_if(|_| matches!(in_flight.resource, Resource::Locks | Resource::Watch));
                 let lent = lent.map(|permits| LentPermits::new(permits, &mut parts));
@@ -123,7 +119,7 @@ where
                     // The original keeps a buffer of the connection, and this request may wait for long.
                     in_flight.uri = Uri::try_from(parts.uri.path()).unwrap_or_default();
                 }
-                // There is no time limit here: the body and the calls to the servers have their own.
+                // There is no time limit here: the pool watches the body, and calls to the servers have their own.
                 let response = self.routes.call(Request::from_parts(parts, body));
                 Box::pin(async move {
                     let mut response = response.await?;
@@ -136,18 +132,18 @@ where
                         in_flight.resource = Resource::LockWaits;
                     }
                     if response.status().is_client_error() || response.status().is_server_error() {
-                        unread.discard(body_timeout).await;
-                    } else if is_http2 {
-                        unread.discard_in_background(body_timeout);
+                        unread.discard().await;
+                    } else if in_flight.is_http2 {
+                        unread.discard_in_background();
                     }
-                    Ok(in_flight.finish(response))
+                    Ok(in_flight.finish(response).await)
                 })
             }
             Err(problem) => {
                 drop(body);
                 Box::pin(async move {
-                    unread.discard(body_timeout).await;
-                    Ok(in_flight.finish(problem.into_response()))
+                    unread.discard().await;
+                    Ok(in_flight.finish(problem.into_response()).await)
                 })
             }
         }
@@ -182,6 +178,7 @@ struct InFlightRequest {
     /// The header with the chosen tenant, if `gateway.client` sends it.
     tenant: Option<HeaderValue>,
     connection: Option<Connection>,
+    is_http2: bool,
     method: Method,
     uri: Uri,
     resource: Resource,
@@ -209,6 +206,7 @@ impl InFlightRequest {
         let span = trace.as_ref().and_then(Span::begin).map(Box::new);
         InFlightRequest {
             connection: request.extensions().get().cloned(),
+            is_http2: request.version() == Version::HTTP_2,
             method: request.method().clone(),
             uri: request.uri().clone(),
             resource: Resource::of(request.uri().path()),
@@ -305,18 +303,33 @@ impl InFlightRequest {
         is_tree && self.method.is_safe()
     }
 
-    /// Reserves memory for a large response until the client has read it. Above the limit, the response is rejected if
-    /// `can_reject` is set, and otherwise gets a permit for 0 bytes.
-    fn acquire_memory(&self, bytes: u64, can_reject: bool) -> Result<OwnedSemaphorePermit, Problem> {
-        let permits = &self.gateway.response_byte_permits;
-        let available = u32::try_from(bytes).ok().and_then(|bytes| permits.clone().try_acquire_many_owned(bytes).ok());
-        let permit = available.or_else(|| permits.clone().try_acquire_many_owned(0).ok().filter(|_| !can_reject));
-        permit.ok_or_else(|| {
-            let quota = self.gateway.config.responses_bytes_max;
-            let limit = Limit { name: "answers", quota, unit: "content-bytes" };
-            let detail = format!("all unread large responses would exceed the limit of {quota} bytes; retry later");
-            Problem::at_limit(limit, detail)
-        })
+    /// Gives a large, streamed or compressed response its [`ResponseBody`]. The response to a read waits for room.
+    async fn prepare_body(&self, response: &mut Response) -> Result<(), Problem> {
+        let is_compressed = self.gateway.config.compression && compression::negotiate(self.accepts_gzip, response);
+        let content = Content::detach_from(response);
+        if response.status() == StatusCode::NOT_MODIFIED {
+            omit_content(response);
+            return Ok(());
+        }
+        let mut content = match (content, response.body().size_hint().exact()) {
+            (Some(content), _) => content,
+            (None, Some(bytes)) if is_compressed || bytes > FLOOR_BYTES as u64 => {
+                let whole = Box::pin(to_bytes(std::mem::take(response.body_mut()), usize::MAX)).await;
+                Content::Whole(Message::own(whole.map_err(|error| Problem::new(Reason::Internal, error.to_string()))?))
+            }
+            (None, _) => return Ok(()),
+        };
+        let is_read = self.method == Method::GET || response.extensions().get::<PostedRead>().is_some();
+        if let (Content::Whole(message), false) = (&mut content, is_read) {
+            // A write repeats the data of its request, not that of the tree.
+            message.unshare();
+        }
+        let body = ResponseBody::new(&self.gateway, self.connection.clone(), self.is_http2, content, is_compressed);
+        // The response to a change is always sent, because the client has to know the result.
+        let may_wait = is_read && response.status().is_success() && !UNLIMITED_PATHS.contains(&self.uri.path());
+        Box::pin(body.take_room(may_wait)).await?;
+        *response.body_mut() = Body::new(body);
+        Ok(())
     }
 
     /// Returns the header of the newest reply that the gateway has received. `None` if the gateway passes tokens on,
@@ -325,28 +338,8 @@ impl InFlightRequest {
         self.gateway.client.last_header().filter(|_| !self.gateway.config.passes_tokens)
     }
 
-    /// Renders a problem, records and logs the request, reserves memory for a large body, and adds the headers that all
-    /// responses have.
-    fn finish(self, mut response: Response) -> Response {
-        let is_not_modified = response.status() == StatusCode::NOT_MODIFIED;
-        let bytes = response.body().size_hint().exact();
-        let large = bytes.filter(|bytes| !is_not_modified && *bytes > large_response::SMALL_BYTES_MAX);
-        // The response to a change is always sent, because the client has to know the result.
-        let is_read = self.method.is_safe() || response.extensions().get::<PostedRead>().is_some();
-        let can_reject = is_read && !UNLIMITED_PATHS.contains(&self.uri.path());
-        let lacks_memory = can_reject && bytes > Some(SMALL_BYTES as u64) && !PROCESS.has_room(Use::Unsent);
-        let acquire = || large.map(|bytes| self.acquire_memory(bytes, can_reject)).transpose();
-        let permit = if lacks_memory { Err(NoMemory.into()) } else { acquire() };
-        let permit = permit.unwrap_or_else(|problem| {
-            response = problem.into_response();
-            None
-        });
-        if response.status() == StatusCode::CREATED
-            && self.shows_proxy
-            && let Some(path) = response.headers_mut().get_mut(LOCATION)
-        {
-            *path = location::relative_to(self.uri.path(), path);
-        }
+    /// Adds the newest zxid to a response without one, and renders a problem.
+    fn render(&self, response: &mut Response) {
         if !response.headers().contains_key(header::ZXID)
             && let Some(newest) = self.newest_header()
         {
@@ -360,7 +353,7 @@ impl InFlightRequest {
                 self.gateway.forget_caller(self.authorization.as_ref(), self.tenant.as_ref());
             }
             if self.is_event_source && event_source::is_transient(&problem) {
-                event_source::replace_with_empty_stream(&problem, &self.gateway.config.subscribers, &mut response);
+                event_source::replace_with_empty_stream(&problem, &self.gateway.config.subscribers, response);
             } else {
                 let sent = self.authorization.as_ref().and_then(Authorization::parse);
                 let context = problem::RequestContext {
@@ -372,8 +365,23 @@ impl InFlightRequest {
                     uses_tokens: self.gateway.config.passes_tokens,
                     format: self.problem_format,
                 };
-                problem.render(&context, &mut response);
+                problem.render(&context, response);
             }
+        }
+    }
+
+    /// Completes the body, records and logs the request, and adds the headers that all responses have.
+    async fn finish(&mut self, mut response: Response) -> Response {
+        self.render(&mut response);
+        if let Err(problem) = self.prepare_body(&mut response).await {
+            response = problem.into_response();
+            self.render(&mut response);
+        }
+        if response.status() == StatusCode::CREATED
+            && self.shows_proxy
+            && let Some(path) = response.headers_mut().get_mut(LOCATION)
+        {
+            *path = location::relative_to(self.uri.path(), path);
         }
         let (resource, status, elapsed) = (self.resource, response.status(), self.started.elapsed());
         self.gateway.config.metrics.record_response(resource, status, elapsed);
@@ -403,22 +411,13 @@ impl InFlightRequest {
                 failed = status.is_server_error().then_some("server error"),
             );
         }
-        let response = response.map(|body| sliced_body::slice(body, self.connection));
-        let mut response =
-            if self.gateway.config.compression { compression::compress(self.accepts_gzip, response) } else { response };
-        if is_not_modified {
-            omit_content(&mut response);
-        }
-        if let Some(permit) = permit {
-            response = response.map(|body| Body::new(LargeResponse::new(&self.gateway.stream_registry, body, permit)));
-        }
         let headers = response.headers_mut();
         let depends_on_caller = self.gateway.config.passes_tokens || self.authorization.is_some();
         if depends_on_caller && self.uri.path().starts_with(API_PREFIX) {
             restrict_caching(headers);
         }
-        self.gateway.cors.add_headers(self.origin, headers);
-        headers.insert(header::REQUEST_ID, self.request_id);
+        self.gateway.cors.add_headers(self.origin.take(), headers);
+        headers.insert(header::REQUEST_ID, std::mem::replace(&mut self.request_id, HeaderValue::from_static("")));
         headers.insert(CONTENT_TYPE_OPTIONS, NOSNIFF);
         response
     }

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
 use quorate_client::Acl;
 use quorate_json::acl::{self, AclEntryDocument};
@@ -118,7 +118,7 @@ const ESCAPES_BYTES_MAX: usize = 64 * 1024;
 
 /// Returns the data for JSON and its encoding; `None` for null data.
 pub(crate) fn data_text(data: Option<&Bytes>) -> (Option<Cow<'_, str>>, Encoding) {
-    quorate_json::data_text(data, |text| escaped_bytes(text) <= text_bytes_max(text.len()))
+    quorate_json::data_text(data, |text| text_bytes(text).is_some())
 }
 
 /// Returns the size of `text` in JSON, without quotes.
@@ -131,13 +131,9 @@ fn escaped_bytes(text: &str) -> usize {
     text.len() + text.as_bytes().chunks(48).map(|chunk| usize::from(chunk.iter().map(added).sum::<u8>())).sum::<usize>()
 }
 
-/// Returns the maximum size in JSON of text with `data_bytes` bytes. Longer text is encoded as base64.
-fn text_bytes_max(data_bytes: usize) -> usize {
-    data_bytes.div_ceil(3) * 4 + ESCAPES_BYTES_MAX
-}
-
-pub(crate) fn write_json(out: &mut BytesMut, document: &impl Serialize) {
-    serde_json::to_writer(out.writer(), document).expect("the document can be serialized");
+/// Returns the size of `text` in JSON, without quotes. `None` if it is to be encoded as base64.
+pub(crate) fn text_bytes(text: &str) -> Option<usize> {
+    Some(escaped_bytes(text)).filter(|bytes| *bytes <= text.len().div_ceil(3) * 4 + ESCAPES_BYTES_MAX)
 }
 
 /// The result of a write. It has `data` and `encoding` only with `Prefer: return=representation`.

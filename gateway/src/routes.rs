@@ -36,6 +36,7 @@ use crate::condition::etag::Representation;
 use crate::gateway::Gateway;
 use crate::header::{HeaderBlock, NO_STORE, PREFERENCE_APPLIED};
 use crate::representation::{ENVELOPE_TYPE, JSON_TYPE};
+use crate::response::{Content, Message, Values};
 use quorate_client::{Stat, Timeline};
 
 /// Number of header fields for which a response reserves space. Few responses have more.
@@ -105,6 +106,24 @@ impl ResponseBuilder {
     pub(crate) fn body(mut self, content_type: HeaderValue, body: impl Into<Body>) -> ResponseBuilder {
         *self.response.body_mut() = body.into();
         self.field((CONTENT_TYPE, content_type))
+    }
+
+    /// Sets a body that may be large.
+    pub(crate) fn content(mut self, content_type: HeaderValue, content: Content) -> ResponseBuilder {
+        content.attach_to(&mut self.response);
+        self.field((CONTENT_TYPE, content_type))
+    }
+
+    /// Sets a document with the data of znodes as the body.
+    pub(crate) fn document(
+        self,
+        content_type: HeaderValue,
+        document: &impl Serialize,
+        values: &Values,
+    ) -> ResponseBuilder {
+        let mut message = Message::default();
+        message.push_json_with(document, values);
+        self.content(content_type, Content::Whole(message))
     }
 
     /// Sets a JSON document as the body.

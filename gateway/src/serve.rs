@@ -1,7 +1,6 @@
 //! Serves a router on a listener, and enforces the limits on the number of connections and on their idle times.
 
 pub(crate) mod handshake;
-pub(crate) mod stream_registry;
 pub(crate) mod threads;
 mod timeout_stream;
 
@@ -22,6 +21,7 @@ use quorate_net::connections::listener;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
+use quorate_net::flow::TRANSFER_BYTES;
 use quorate_net::memory::{PROCESS, Use};
 use quorate_net::tls::Io;
 use tokio::net::{TcpListener, TcpStream};
@@ -44,9 +44,9 @@ const BRIEF_MAX: Duration = Duration::from_secs(2);
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Time limit for the answer to an HTTP/2 ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
-/// Size of the flow-control window and of the send buffer of an HTTP/2 stream. It is small, because there are many
+/// Size of the flow-control window of an HTTP/2 stream. It is small, because there are many
 /// connections and most bodies are small.
-const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
 /// Size of the flow-control window of an HTTP/2 connection. h2 closes a connection whose unread small frames, at 256
 /// bytes each, take half of this window. So it allows a client to fill the window of a stream with frames of one byte.
 const CONNECTION_WINDOW_BYTES: u32 = 2 * 256 * STREAM_WINDOW_BYTES;
@@ -161,7 +161,7 @@ fn connection_builders(config: &Config) -> (http1::Builder, http2::Builder<Execu
         .max_header_list_size(u32::try_from(head_bytes_max).unwrap_or(u32::MAX))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_send_buf_size(STREAM_WINDOW_BYTES as usize);
+        .max_send_buf_size(TRANSFER_BYTES);
     (http1, http2)
 }
 
@@ -176,8 +176,8 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
             None => (Transport::Left(Probed::new(Io::Left(stream), prober)), None),
         };
         let header_timeout = if is_brief { BRIEF_MAX } else { config.header_timeout };
-        let (version, stream) =
-            ProtocolSniffer::sniff(TimeoutStream::new(stream, header_timeout, config.write_timeout)).await?;
+        let stream = TimeoutStream::new(stream, header_timeout, config.flow.clone(), connection.clone());
+        let (version, stream) = ProtocolSniffer::sniff(stream).await?;
         let connection = connection.clone();
         let service = MapRequest::new(routers.current(), move |mut request: http::Request<Incoming>| {
             let extensions = request.extensions_mut();

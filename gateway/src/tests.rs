@@ -6,6 +6,7 @@ mod cluster;
 mod connections;
 mod event_streams;
 mod fake_server;
+mod flow;
 mod limits;
 mod multi;
 mod operations;
@@ -22,6 +23,7 @@ use bytes::Bytes;
 use http::request::Builder;
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::BodyExt;
+use quorate_net::flow::Flow;
 use quorate_proto::v1;
 use serde_json::Value;
 use tower::ServiceExt;
@@ -69,6 +71,13 @@ impl TestResponse {
     }
 }
 
+/// A running pool that soon closes a client that moves nothing.
+fn impatient_flow() -> Flow {
+    let flow = Flow::new(std::time::Duration::from_millis(500));
+    tokio::spawn(flow.clone().run());
+    flow
+}
+
 fn gateway(fake: &FakeServer) -> Router {
     router(fake.client(), Config::default())
 }
@@ -76,7 +85,16 @@ fn gateway(fake: &FakeServer) -> Router {
 async fn send(gateway: &Router, request: Builder, body: impl Into<Body>) -> TestResponse {
     let response = gateway.clone().oneshot(request.body(body.into()).unwrap()).await.unwrap();
     let (parts, body) = response.into_parts();
-    TestResponse { status: parts.status, headers: parts.headers, body: body.collect().await.unwrap().to_bytes() }
+    TestResponse { status: parts.status, headers: parts.headers, body: read_body(body).await.unwrap() }
+}
+
+/// Drops each piece, as a connection does: a body waits for that.
+async fn read_body(mut body: Body) -> Result<Bytes, axum::Error> {
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        bytes.extend_from_slice(&frame?.into_data().unwrap());
+    }
+    Ok(bytes.into())
 }
 
 fn request(method: &str, uri: &str) -> Builder {

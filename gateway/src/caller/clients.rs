@@ -17,6 +17,7 @@ use tokio::time::{self, Instant};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::caller::authorization::Authorization;
+use crate::caller::tenant::CallerTenant;
 
 /// Maximum number of callers whose Channels stay open between requests. A caller counts once for each thread on which
 /// it has Channels.
@@ -41,6 +42,7 @@ pub(crate) struct CallerClients {
 
 struct CallerClient {
     client: Client,
+    tenant: CallerTenant,
     used_at: Instant,
     _permit: OwnedSemaphorePermit,
 }
@@ -59,12 +61,12 @@ impl CallerClients {
 
     /// Returns the client for these credentials and the chosen tenant, or for all callers without credentials. If there
     /// are too many clients already, the result is a client for only this request, which opens no Channels.
-    pub(crate) fn get(&self, authorization: Option<Authorization<'_>>, tenant: Option<&str>) -> Client {
+    pub(crate) fn get(&self, authorization: Option<Authorization<'_>>, tenant: Option<&str>) -> (Client, CallerTenant) {
         let key = key(authorization, tenant);
         let mut by_key = self.by_key.lock();
         if let Some(known) = by_key.get_mut(&*key) {
             known.used_at = Instant::now();
-            return known.client.clone();
+            return (known.client.clone(), known.tenant.clone());
         }
         let client = match authorization {
             Some(authorization) => authorization.client(&self.base),
@@ -74,6 +76,10 @@ impl CallerClients {
             Some(tenant) => client.with_tenant(tenant),
             None => client,
         };
+        let tenant = match authorization {
+            Some(Authorization::Token(_)) => CallerTenant::of(&client),
+            Some(Authorization::Password(_)) | None => CallerTenant::default(),
+        };
         // The servers refuse invented tokens, but accept invented passwords. Those must leave space for tokens.
         let reserved = match authorization {
             Some(Authorization::Password(_)) => CLIENTS_MAX / 2,
@@ -81,12 +87,14 @@ impl CallerClients {
         };
         let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
         let Some(permit) = permit.filter(|_| self.permits.available_permits() >= reserved) else {
-            return client.unary();
+            return (client.unary(), tenant);
         };
-        by_key.insert(key.into(), CallerClient { client: client.clone(), used_at: Instant::now(), _permit: permit });
+        let kept =
+            CallerClient { client: client.clone(), tenant: tenant.clone(), used_at: Instant::now(), _permit: permit };
+        by_key.insert(key.into(), kept);
         drop(by_key);
         self.sweeper.get_or_init(|| AbortOnDropHandle::new(tokio::spawn(sweep(Arc::clone(&self.by_key)))));
-        client
+        (client, tenant)
     }
 
     /// Drops the client for a caller that the servers have refused, so that refused callers do not use up the limit.

@@ -34,5 +34,5 @@ pub(crate) fn replace_with_empty_stream(problem: &Problem, subscribers: &Subscri
     *response.status_mut() = StatusCode::OK;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
     response.headers_mut().insert(CACHE_CONTROL, NO_STORE);
-    *response.body_mut() = Body::from(events::encode_empty_stream(problem, subscribers));
+    *response.body_mut() = Body::from(events::encode_empty_stream(problem, subscribers).into_bytes());
 }

@@ -1,27 +1,26 @@
-//! `EventStream`: the body of a response that streams the events of watches.
+//! `EventStream`: the source of a response that streams the events of watches.
 
-use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use http_body::{Body, Frame};
-use quorate_client::{Error, Reason, WatchEvent, Watches};
+use quorate_client::{Error, Watches};
 use quorate_net::subscribers::Subscriber;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use crate::events::EventEncoder;
 use crate::gateway::Gateway;
+use crate::metrics::ActiveGuard;
 use crate::problem::Problem;
-use crate::serve::stream_registry::RegisteredStream;
+use crate::response::{Message, Source, lagged};
 
 pub(crate) struct EventStream {
-    watches: Arc<RegisteredStream<WithTimeline>>,
+    watches: Watches,
+    subscriber: Subscriber,
+    _active: ActiveGuard,
     encoder: EventEncoder,
     /// `None` for a stream that continues until the client or the gateway ends it.
     long_poll: Option<LongPoll>,
@@ -31,20 +30,6 @@ pub(crate) struct EventStream {
     keep_alive_timer: Pin<Box<Sleep>>,
     shutdown: Pin<Box<WaitForCancellationFutureOwned>>,
     has_ended: bool,
-}
-
-/// The events of watches, each with the id of the [timeline](crate::condition::timeline) that its zxid belongs to.
-struct WithTimeline(Watches, Subscriber);
-
-impl Stream for WithTimeline {
-    /// The id of the timeline, the doubt and the index of the watch, and the event.
-    type Item = (Option<u64>, Option<Reason>, usize, Result<WatchEvent, Error>);
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let event = ready!(Pin::new(&mut self.0).poll_next(context));
-        let timeline = self.0.timeline().map(|timeline| timeline.id);
-        Poll::Ready(event.map(|(index, event)| (timeline, self.0.doubt(), index, event)))
-    }
 }
 
 /// When the response to a long poll is complete.
@@ -73,13 +58,11 @@ impl EventStream {
         subscriber: Subscriber,
     ) -> EventStream {
         let now = Instant::now();
-        let keep_alive = gateway.config.keep_alive_interval();
+        let keep_alive = gateway.config.keep_alive;
         EventStream {
-            watches: gateway.stream_registry.register(
-                WithTimeline(watches, subscriber),
-                Some(gateway.config.metrics.start_stream()),
-                (),
-            ),
+            watches,
+            subscriber,
+            _active: gateway.config.metrics.start_stream(),
             encoder,
             long_poll,
             keep_alive,
@@ -93,13 +76,13 @@ impl EventStream {
     /// Encodes the events that are ready, up to the size of a chunk.
     fn fill(&mut self, context: &mut Context<'_>) {
         while !self.has_ended && !self.encoder.is_full() {
-            match self.watches.poll_next(context) {
-                Poll::Ready(Some(Ok((timeline, doubt, index, Ok(event))))) => {
-                    self.encoder.set_timeline(timeline);
-                    self.encoder.set_doubt(index, doubt);
+            match self.watches.poll_next_unpin(context) {
+                Poll::Ready(Some((index, Ok(event)))) => {
+                    self.encoder.set_timeline(self.watches.timeline().map(|timeline| timeline.id));
+                    self.encoder.set_doubt(index, self.watches.doubt());
                     self.encoder.push(index, event);
                 }
-                Poll::Ready(Some(Ok((.., Err(error))) | Err(error))) => {
+                Poll::Ready(Some((_, Err(error)))) => {
                     // An error of one watch ends the stream. The client reconnects and gets the error as a response.
                     self.end(Some(&Problem::from(error)));
                 }
@@ -125,14 +108,15 @@ impl EventStream {
     }
 }
 
-impl Body for EventStream {
-    type Data = Bytes;
-    type Error = Infallible;
+impl Source for EventStream {
+    fn abandon(mut self: Box<Self>) -> Result<Message, Error> {
+        if !self.has_ended {
+            self.end(Some(&lagged().into()));
+        }
+        Ok(self.encoder.take().unwrap_or_default())
+    }
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         self.fill(context);
         if !self.has_ended && (self.poll_long_poll_end(context) || self.shutdown.as_mut().poll(context).is_ready()) {
             self.end(None);
@@ -140,14 +124,14 @@ impl Body for EventStream {
         if !self.has_ended
             && self.long_poll.is_none()
             && self.encoder.is_resumable()
-            && self.watches.with(|WithTimeline(_, subscriber)| subscriber.poll_leave(context)) == Some(true)
+            && self.subscriber.poll_leave(context)
         {
             self.encoder.push_last_bookmark();
             self.end(None);
         }
         if let Some(chunk) = self.encoder.take() {
             self.last_sent = Instant::now();
-            return Poll::Ready(Some(Ok(Frame::data(chunk))));
+            return Poll::Ready(Some(Ok(chunk)));
         }
         if self.has_ended {
             return Poll::Ready(None);
@@ -161,7 +145,7 @@ impl Body for EventStream {
                 self.last_sent = now;
                 let next = now + self.keep_alive;
                 self.keep_alive_timer.as_mut().reset(next);
-                return Poll::Ready(Some(Ok(Frame::data(self.encoder.format().keep_alive()))));
+                return Poll::Ready(Some(Ok(self.encoder.format().keep_alive().into())));
             }
             self.keep_alive_timer.as_mut().reset(due);
         }

@@ -5,14 +5,14 @@
 
 use std::cell::RefCell;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use quorate_client::Event;
 
 use super::EventFormat;
 
 /// Together, these limit the memory of a thread to 1 MiB.
 const SLOTS: usize = 32;
-const TEXT_BYTES_MAX: usize = 16 * 1024;
+pub(super) const TEXT_BYTES_MAX: usize = 16 * 1024;
 
 /// What decides the text, besides the event.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ thread_local! {
 }
 
 /// Appends the text of the event to `out`. Returns `false` if it is not known.
-pub(super) fn copy(event: &Event, form: Form, out: &mut BytesMut) -> bool {
+pub(super) fn copy(event: &Event, form: Form, out: &mut Vec<u8>) -> bool {
     RECENT.with_borrow(|recent| {
         let known = recent[slot(event, form)].as_ref().filter(|known| known.form == form && known.event == *event);
         known.map(|known| out.extend_from_slice(&known.text)).is_some()

@@ -1,5 +1,6 @@
 //! Encoded events, decoded as browsers decode them.
 
+use bytes::Bytes;
 use quorate_client::Stat;
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ fn watch(path: &str, kind: WatchKind) -> TrackedWatch {
 
 fn event_stream_encoder(watches: Vec<TrackedWatch>) -> EventEncoder {
     let mut encoder = EventEncoder::new(watches, EventFormat::EventStream, &Config::default());
-    assert_eq!(encoder.take().as_deref(), Some(&b"retry: 1000\n\n"[..]));
+    assert_eq!(encoder.take().map(Message::into_bytes).as_deref(), Some(&b"retry: 1000\n\n"[..]));
     encoder
 }
 
@@ -53,7 +54,10 @@ fn parse_events(piece: Option<Bytes>) -> Vec<(String, Option<String>, Value)> {
 }
 
 fn names_and_ids(encoder: &mut EventEncoder) -> Vec<(String, String)> {
-    parse_events(encoder.take()).into_iter().map(|(name, id, _)| (name, id.unwrap_or_default())).collect()
+    parse_events(encoder.take().map(Message::into_bytes))
+        .into_iter()
+        .map(|(name, id, _)| (name, id.unwrap_or_default()))
+        .collect()
 }
 
 /// Converts expected names and ids for a comparison with `names_and_ids`.
@@ -79,7 +83,7 @@ fn bookmark_precedes_changes() {
         ("bookmark", "0x20"),
     ];
     assert_eq!(names_and_ids(&mut encoder), pairs(&expected));
-    assert_eq!(encoder.take(), None);
+    assert_eq!(encoder.take().map(Message::into_bytes), None);
 }
 
 #[test]
@@ -90,7 +94,7 @@ fn initial_state_has_no_ids_until_complete() {
     encoder.push(0, WatchEvent::Events(vec![event(0x10, 0, EventKind::Created, "/a")]));
     encoder.push(0, WatchEvent::Synced { zxid: 0x10 });
     encoder.push(0, WatchEvent::Events(vec![event(0x11, 0, EventKind::Changed, "/a")]));
-    let events = parse_events(encoder.take());
+    let events = parse_events(encoder.take().map(Message::into_bytes));
     assert_eq!(events[0].2["initial"], json!(true));
     assert_eq!(events[2].2.get("initial"), None);
     let ids: Vec<_> = events.iter().map(|(name, id, _)| (name.as_str(), id.as_deref())).collect();
@@ -125,7 +129,7 @@ fn id_has_position_of_every_watch() {
     encoder.push(0, WatchEvent::Events(vec![event(0x11, 0, EventKind::Changed, "/a")]));
     encoder.push(1, WatchEvent::Created { zxid: 0x10 });
     encoder.push(1, WatchEvent::Events(vec![event(0x11, 3, EventKind::Changed, "/b")]));
-    let events = parse_events(encoder.take());
+    let events = parse_events(encoder.take().map(Message::into_bytes));
     let ids: Vec<_> = events.iter().map(|(name, id, _)| (name.as_str(), id.as_deref())).collect();
     let expected = [("changed", None), ("bookmark", Some("0x11.0,0x10")), ("changed", Some("0x11.0,0x11.3"))];
     assert_eq!(ids, expected);
@@ -146,7 +150,7 @@ fn child_events_are_named_children() {
         0,
         WatchEvent::Events(vec![event(2, 0, EventKind::Created, "/a/b"), event(2, 1, EventKind::Deleted, "/a")]),
     );
-    let events = parse_events(encoder.take());
+    let events = parse_events(encoder.take().map(Message::into_bytes));
     assert_eq!(
         (events[0].0.as_str(), &events[0].2["type"], &events[0].2["path"]),
         ("children", &json!("created"), &json!("/a/b"))
@@ -167,7 +171,7 @@ fn event_is_one_line_of_json() {
     let binary = Event { data: Some(Bytes::from_static(b"\xff\n")), ..event(3, 0, EventKind::Changed, unusual_path) };
     let null = event(4, 0, EventKind::Changed, unusual_path);
     encoder.push(0, WatchEvent::Events(vec![changed, binary, null, event(5, 0, EventKind::Deleted, unusual_path)]));
-    let events = parse_events(encoder.take());
+    let events = parse_events(encoder.take().map(Message::into_bytes));
     assert_eq!(events.len(), 4);
     assert_eq!(events[0].2["data"].as_str().unwrap().as_bytes(), data);
     assert_eq!((&events[0].2["encoding"], &events[0].2["path"]), (&json!("utf8"), &json!(unusual_path)));
@@ -183,7 +187,7 @@ fn data_is_absent_unless_requested() {
         ..watch("/a", WatchKind::Node)
     }]);
     encoder.push(0, WatchEvent::Events(vec![event(2, 0, EventKind::Changed, "/a")]));
-    let (_, _, document) = parse_events(encoder.take()).remove(0);
+    let (_, _, document) = parse_events(encoder.take().map(Message::into_bytes)).remove(0);
     let fields: Vec<_> = document.as_object().unwrap().keys().cloned().collect();
     assert_eq!(fields, ["index", "path", "stat", "type", "zxid"]);
 }
@@ -192,7 +196,7 @@ fn data_is_absent_unless_requested() {
 fn end_of_event_stream_is_a_comment() {
     let mut encoder = event_stream_encoder(vec![watch("/a", WatchKind::Node)]);
     encoder.end(Some(&Problem::bad_arguments("two\nlines")));
-    assert_eq!(encoder.take().as_deref(), Some(&b": BAD_ARGUMENTS\n\n"[..]));
+    assert_eq!(encoder.take().map(Message::into_bytes).as_deref(), Some(&b": BAD_ARGUMENTS\n\n"[..]));
 }
 
 /// An encoder for watches of `/a` and `/b`.
@@ -211,7 +215,7 @@ fn json_lines_have_type_and_id() {
     encoder.push(0, WatchEvent::Events(vec![event(0x12, 0, EventKind::Created, "/a")]));
     encoder.push(0, WatchEvent::Synced { zxid: 0x12 });
     encoder.end(Some(&Problem::bad_arguments("no more")));
-    let text = String::from_utf8(encoder.take().unwrap().to_vec()).unwrap();
+    let text = String::from_utf8(encoder.take().map(Message::into_bytes).unwrap().to_vec()).unwrap();
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let shown: Vec<Value> = lines.iter().map(|line| json!([line["type"], line["id"], line["watch"]])).collect();
     assert_eq!(
@@ -239,11 +243,11 @@ fn long_poll_document_has_events_and_next_position() {
     encoder.push(1, WatchEvent::Events(vec![event(0x11, 0, EventKind::Created, "/b")]));
     encoder.push(1, WatchEvent::Synced { zxid: 0x11 });
     assert!(encoder.is_resumable() && encoder.item_count() == 2);
-    let mut body = encoder.take().unwrap().to_vec();
-    body.extend_from_slice(&EventFormat::Document.keep_alive());
+    let mut body = encoder.take().map(Message::into_bytes).unwrap().to_vec();
+    body.extend_from_slice(EventFormat::Document.keep_alive());
     encoder.push(1, WatchEvent::Events(vec![event(0x12, 3, EventKind::Changed, "/b")]));
     encoder.end(None);
-    body.extend_from_slice(&encoder.take().unwrap());
+    body.extend_from_slice(&encoder.take().map(Message::into_bytes).unwrap());
     let document: Value = serde_json::from_slice(&body).unwrap();
     let paths: Vec<&Value> = document["events"].as_array().unwrap().iter().map(|event| &event["path"]).collect();
     assert_eq!(paths, ["/a", "/b", "/b"]);
@@ -255,6 +259,6 @@ fn incomplete_initial_state_has_no_next_position() {
     let mut encoder = encoder_with(EventFormat::Document, true);
     encoder.push(0, WatchEvent::Created { zxid: 0x10 });
     encoder.end(Some(&Problem::bad_arguments("")));
-    let document: Value = serde_json::from_slice(&encoder.take().unwrap()).unwrap();
+    let document: Value = serde_json::from_slice(&encoder.take().map(Message::into_bytes).unwrap()).unwrap();
     assert_eq!(document, json!({"events": [], "next": null, "code": "BAD_ARGUMENTS"}));
 }

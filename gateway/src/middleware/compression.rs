@@ -1,23 +1,13 @@
-//! Compression of responses that the gateway writes itself, for callers that accept it.
+//! Which responses are compressed: those that the gateway writes itself, for callers that accept it.
 //!
 //! Raw data of znodes may be compressed already, so it is compressed only if its media type is JSON. Event streams are
-//! marked `no-transform`: each open stream would need a compressor of 300 KiB.
+//! marked `no-transform`: each of them would compress the same event again.
 
-use std::io::Write;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
-
-use axum::body::Body;
 use axum::response::Response;
-use bytes::buf::Writer;
-use bytes::{BufMut, Bytes, BytesMut};
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use http::StatusCode;
 use http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, ETAG, HeaderMap, HeaderValue, VARY,
 };
-use http_body::{Body as _, Frame};
+use http_body::Body as _;
 
 use crate::condition::etag;
 
@@ -57,26 +47,23 @@ pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {
     accepts_any
 }
 
-/// Compresses the response if it is compressible and the caller `accepts_gzip`. Adds `Vary` to every compressible
-/// response, so that caches do not send a compressed response to callers that cannot decode it.
-pub(crate) fn compress(accepts_gzip: bool, mut response: Response) -> Response {
-    if !is_compressible(&response) {
-        return response;
+/// Decides whether the body is compressed, and sets the headers for that. Adds `Vary` to every compressible response, so
+/// that caches do not send a compressed response to callers that cannot decode it.
+pub(crate) fn negotiate(accepts_gzip: bool, response: &mut Response) -> bool {
+    if !is_compressible(response) {
+        return false;
     }
-    response.headers_mut().append(VARY, VARY_ACCEPT_ENCODING);
-    if !accepts_gzip {
-        return response;
+    let headers = response.headers_mut();
+    headers.append(VARY, VARY_ACCEPT_ENCODING);
+    if accepts_gzip {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        headers.remove(CONTENT_LENGTH);
+        // A compressed representation needs an entity tag of its own.
+        if let Some(tag) = headers.get(ETAG).and_then(etag::compressed_tag) {
+            headers.insert(ETAG, tag);
+        }
     }
-    let (mut parts, body) = response.into_parts();
-    parts.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    parts.headers.remove(CONTENT_LENGTH);
-    // A compressed representation needs an entity tag of its own.
-    if let Some(tag) = parts.headers.get(ETAG).and_then(etag::compressed_tag) {
-        parts.headers.insert(ETAG, tag);
-    }
-    // The body of this response is not sent.
-    let is_omitted = parts.status == StatusCode::NOT_MODIFIED;
-    Response::from_parts(parts, if is_omitted { body } else { Body::new(Gzip::new(body)) })
+    accepts_gzip
 }
 
 fn is_compressible(response: &Response) -> bool {
@@ -88,64 +75,6 @@ fn is_compressible(response: &Response) -> bool {
         && !is_small
         && !headers.contains_key(CONTENT_ENCODING)
         && !text(CACHE_CONTROL).contains("no-transform")
-}
-
-/// A body that is compressed while it is sent.
-struct Gzip {
-    body: Body,
-    /// `None` after the end of the body, or after an error.
-    encoder: Option<GzEncoder<Writer<BytesMut>>>,
-}
-
-impl Gzip {
-    fn new(body: Body) -> Gzip {
-        // The fastest level already achieves most of the reduction. Higher levels would delay other requests more.
-        Gzip { body, encoder: Some(GzEncoder::new(BytesMut::new().writer(), Compression::fast())) }
-    }
-
-    /// Compresses one chunk and flushes it, so that the reader can decode it without the next chunk.
-    fn compress_chunk(&mut self, data: &[u8]) -> std::io::Result<Bytes> {
-        let Some(mut encoder) = self.encoder.take() else { return Ok(Bytes::new()) };
-        encoder.write_all(data)?;
-        if self.body.is_end_stream() {
-            return Ok(encoder.finish()?.into_inner().freeze());
-        }
-        encoder.flush()?;
-        let written = encoder.get_mut().get_mut().split().freeze();
-        self.encoder = Some(encoder);
-        Ok(written)
-    }
-}
-
-impl http_body::Body for Gzip {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.encoder.is_none() {
-            return Poll::Ready(None);
-        }
-        let chunk = match ready!(Pin::new(&mut self.body).poll_frame(context)) {
-            Some(Ok(frame)) => match frame.into_data() {
-                Ok(data) => self.compress_chunk(&data),
-                // No body of the gateway has trailers.
-                Err(_) => return Poll::Ready(None),
-            },
-            // Without the end of the gzip stream, the client notices that the body is truncated.
-            Some(Err(error)) => {
-                self.encoder = None;
-                return Poll::Ready(Some(Err(error)));
-            }
-            None => match self.encoder.take() {
-                Some(encoder) => encoder.finish().map(|written| written.into_inner().freeze()),
-                None => return Poll::Ready(None),
-            },
-        };
-        Poll::Ready(Some(chunk.map(Frame::data).map_err(axum::Error::new)))
-    }
 }
 
 #[cfg(test)]

@@ -50,8 +50,8 @@ pub(crate) fn lend(headers: &HeaderMap, body: Body) -> (Body, UnreadBody) {
 }
 
 impl UnreadBody {
-    /// Reads the rest of the body, for at most `timeout`. If the client is slower, its connection is closed.
-    pub(crate) async fn discard(self, timeout: Duration) {
+    /// Reads the rest of the body, for at most [`DISCARD_TIMEOUT`]. If the client is slower, its connection is closed.
+    pub(crate) async fn discard(self) {
         let Some(unread) = self.0 else { return };
         let reading = async {
             // If a route forwards the body to a server, it drops the body only when the server has closed the stream.
@@ -65,15 +65,15 @@ impl UnreadBody {
                 remaining -= length;
             }
         };
-        let _ = time::timeout(timeout.min(DISCARD_TIMEOUT), reading).await;
+        let _ = time::timeout(DISCARD_TIMEOUT, reading).await;
     }
 
     /// Like [`UnreadBody::discard`], but returns at once.
-    pub(crate) fn discard_in_background(self, timeout: Duration) {
+    pub(crate) fn discard_in_background(self) {
         if self.0.is_none() {
             return;
         }
-        let mut discarding = Box::pin(self.discard(timeout));
+        let mut discarding = Box::pin(self.discard());
         // Usually, the route has read everything.
         if discarding.as_mut().now_or_never().is_none() {
             tokio::spawn(discarding);

@@ -1,37 +1,39 @@
-//! Reads the bodies of requests. The size of each body, the time for its arrival and the memory of all bodies together
-//! are limited.
+//! Reads the bodies of requests. A body above the floor waits for room in the pool, and may take any time while it makes
+//! progress.
+
+use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
+use http::Version;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
-use http_body::Body as _;
 use http_body_util::BodyExt;
 use quorate_client::Reason;
-use quorate_net::connections::memory_budget::EXEMPT_BYTES;
-use quorate_net::memory::{Charge, NoMemory, PROCESS, Use};
+use quorate_net::flow::Direction::Arriving;
+use quorate_net::flow::{Account, FLOOR_BYTES, Room};
 use serde::de::DeserializeOwned;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time;
+use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
 use crate::gateway::Gateway;
-use crate::problem::{Limit, Problem, Rejection};
+use crate::problem::{Problem, Rejection};
 use crate::representation::ENVELOPE;
+use crate::serve::STREAM_WINDOW_BYTES;
 
-/// Factor by which the buffer of a body grows. Each step leaves a gap in the memory, but a client must not get much more
-/// memory than it has sent.
-const GROWTH: usize = 4;
+/// A small body that arrives within this time needs no account, which would take the lock of the pool.
+const UNWATCHED_MAX: Duration = Duration::from_millis(250);
+
+/// Fewer bytes are no sign of life, so that a client cannot keep its request for days with a byte now and then.
+const STEP_BYTES_MIN: usize = 1024;
 
 pub(crate) struct ReceivedBody {
     pub(crate) bytes: Bytes,
     pub(crate) permit: BodyPermit,
 }
 
-/// The memory that one body uses, counted against the limit for all bodies.
-pub(crate) struct BodyPermit {
-    /// `None` for a body that arrived in one piece, which is no larger than a connection's read buffer.
-    _bytes: Option<(OwnedSemaphorePermit, Charge)>,
-}
+/// The room of a body, which a route keeps until it has the answer. `None` within the floor.
+pub(crate) type BodyPermit = Option<Room>;
 
 /// Reads the whole body. A body that arrives in one piece, such as a small body, is not copied.
 pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> Result<ReceivedBody, Problem> {
@@ -44,14 +46,16 @@ pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> 
     if declared.is_some_and(|length| length > config.body_bytes_max as u64) {
         return Err(too_large(config));
     }
-    let length_max = declared.map_or(config.body_bytes_max, |length| length as usize);
-    match time::timeout(config.body_timeout, collect(gateway, body, length_max)).await {
-        Ok(collected) => collected,
-        Err(_elapsed) => {
-            let detail = format!("the body did not arrive within {} s", config.body_timeout.as_secs());
-            Err(Problem::rejection(Rejection::RequestTimeout, detail))
-        }
-    }
+    let declared = declared.map(|length| length as usize);
+    let mut upload = Upload { config, body, declared, first: Bytes::new(), whole: Vec::new() };
+    let permit = match time::timeout(UNWATCHED_MAX, upload.read_up_to(FLOOR_BYTES, None)).await {
+        Ok(Ok(true)) => None,
+        Ok(Err(problem)) => return Err(problem),
+        // Boxed, so that it does not enlarge the future of every request.
+        Ok(Ok(false)) | Err(_) => Box::pin(upload.read_with_account(gateway)).await?,
+    };
+    upload.whole.shrink_to_fit();
+    Ok(ReceivedBody { bytes: if upload.whole.is_empty() { upload.first } else { upload.whole.into() }, permit })
 }
 
 /// Parses a JSON body. `content` names what the body describes, for error messages.
@@ -110,70 +114,76 @@ pub(crate) fn check_unencoded(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Problem::rejection(Rejection::UnsupportedMediaType, detail))
 }
 
-async fn collect(gateway: &Gateway, mut body: Body, length_max: usize) -> Result<ReceivedBody, Problem> {
-    // A single piece stays in `first`. When a second piece arrives, all data moves to `whole`.
-    let mut first = Bytes::new();
-    let mut whole = Vec::new();
-    let mut permit = None;
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
-        // Trailers are ignored.
-        let Ok(data) = frame.into_data() else { continue };
-        let length = first.len() + whole.len() + data.len();
-        if length > gateway.config.body_bytes_max {
-            return Err(too_large(&gateway.config));
-        }
-        let is_only_piece = first.is_empty() && whole.is_empty() && body.is_end_stream();
-        let capacity = if length <= whole.capacity() { whole.capacity() } else { next_capacity(length, length_max) };
-        if !is_only_piece && !data.is_empty() {
-            extend_permit(gateway, &mut permit, data.len(), capacity)?;
-        }
-        if first.is_empty() && whole.is_empty() {
-            first = data;
-        } else {
-            whole.reserve_exact(capacity - whole.len());
-            whole.extend_from_slice(&std::mem::take(&mut first));
-            whole.extend_from_slice(&data);
-        }
+/// A body while it arrives. A single piece stays in `first`. When a second piece arrives, all data moves to `whole`.
+struct Upload<'a> {
+    config: &'a Config,
+    body: Body,
+    declared: Option<usize>,
+    first: Bytes,
+    whole: Vec<u8>,
+}
+
+impl Upload<'_> {
+    fn len(&self) -> usize {
+        self.first.len() + self.whole.len()
     }
-    let bytes = if whole.is_empty() { first } else { whole.into() };
-    Ok(ReceivedBody { bytes, permit: BodyPermit { _bytes: permit } })
-}
 
-/// The size of the next buffer for a body of which `length` bytes have arrived.
-fn next_capacity(length: usize, length_max: usize) -> usize {
-    let ceiling = if length <= EXEMPT_BYTES { EXEMPT_BYTES.min(length_max) } else { length_max };
-    (length * GROWTH).min(ceiling).max(length)
-}
-
-/// Adds `bytes` to the permit of a body whose buffer has this `capacity`.
-fn extend_permit(
-    gateway: &Gateway,
-    permit: &mut Option<(OwnedSemaphorePermit, Charge)>,
-    bytes: usize,
-    capacity: usize,
-) -> Result<(), Problem> {
-    let permits = &gateway.body_byte_permits;
-    let more = u32::try_from(bytes).ok().and_then(|bytes| permits.clone().try_acquire_many_owned(bytes).ok());
-    // The request fails instead of waiting for memory, because a wait could be as long as the slowest upload.
-    let Some(more) = more else {
-        let quota = gateway.config.all_bodies_bytes_max;
-        let limit = Limit { name: "bodies", quota, unit: "content-bytes" };
-        let detail = format!("all request bodies in progress would exceed the limit of {quota} bytes; retry later");
-        return Err(Problem::at_limit(limit, detail));
-    };
-    match permit {
-        Some((permit, memory)) => {
-            // A body that has its memory may finish.
-            if capacity > memory.bytes().max(EXEMPT_BYTES) && !PROCESS.may_grow_request(memory.bytes()) {
-                return Err(NoMemory.into());
+    async fn read_with_account(&mut self, gateway: &Gateway) -> Result<BodyPermit, Problem> {
+        let (closed, (address, version)) = (CancellationToken::new(), gateway.peer.unzip());
+        let close = closed.clone();
+        let account = self.config.flow.open(address, move |_| close.cancel());
+        let reading = async {
+            if self.read_up_to(FLOOR_BYTES, Some(&account)).await? {
+                return Ok(None);
             }
-            permit.merge(more);
-            memory.set(capacity);
-        }
-        None => *permit = Some((more, PROCESS.charge(Use::Requests, bytes))),
+            let bytes = self.declared.unwrap_or(self.config.body_bytes_max);
+            let buffered_bytes =
+                if version == Some(Version::HTTP_2) { STREAM_WINDOW_BYTES as usize } else { FLOOR_BYTES };
+            gateway.tenant.enter(&account).await;
+            let mut room = account.claim(Arriving, bytes, bytes.min(self.len() + buffered_bytes)).await?;
+            self.read_up_to(self.config.body_bytes_max, Some(&account)).await?;
+            room.resize(self.len());
+            Ok(Some(room))
+        };
+        let stalled = || Problem::rejection(Rejection::RequestTimeout, "the body has stopped arriving; send it again");
+        closed.run_until_cancelled(reading).await.ok_or_else(stalled)?
     }
-    Ok(())
+
+    /// Returns `true` at the end of the body, and `false` as soon as it is known to exceed `bytes_max`.
+    async fn read_up_to(&mut self, bytes_max: usize, account: Option<&Account>) -> Result<bool, Problem> {
+        let mut owed = account.map(|account| account.owed(Arriving));
+        owed.iter_mut().for_each(|owed| owed.set(self.declared.unwrap_or(bytes_max).max(1)));
+        let mut reported_bytes = self.len();
+        while self.len().max(self.declared.unwrap_or(0)) <= bytes_max {
+            let Some(frame) = self.body.frame().await else { return Ok(true) };
+            let frame =
+                frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
+            // Trailers are ignored.
+            self.push(frame.into_data().unwrap_or_default())?;
+            if let Some(account) = account.filter(|_| self.len() >= reported_bytes + STEP_BYTES_MIN) {
+                account.moved(Arriving, self.len() - std::mem::replace(&mut reported_bytes, self.len()));
+            }
+        }
+        Ok(false)
+    }
+
+    fn push(&mut self, data: Bytes) -> Result<(), Problem> {
+        let length = self.len() + data.len();
+        if length > self.config.body_bytes_max {
+            return Err(too_large(self.config));
+        }
+        if length == data.len() {
+            self.first = data;
+            return Ok(());
+        }
+        if length > self.whole.capacity() {
+            let capacity = self.declared.unwrap_or(2 * length).clamp(length, self.config.body_bytes_max);
+            self.whole.reserve_exact(capacity - self.whole.len());
+        }
+        self.whole.extend_from_slice(&std::mem::take(&mut self.first));
+        self.whole.extend_from_slice(&data);
+        Ok(())
+    }
 }
 
 fn too_large(config: &Config) -> Problem {

@@ -14,9 +14,10 @@ use utoipa::{IntoParams, ToSchema};
 use super::ResponseBuilder;
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::data_text;
+use crate::representation::JSON_TYPE;
 use crate::request::options::{self, Consistency};
 use crate::request::{page_token, path, query};
+use crate::response::Values;
 
 const PREFIX: &str = "/v1/children/";
 
@@ -128,10 +129,10 @@ pub(crate) struct ChildDocument<'a> {
 }
 
 impl<'a> ChildDocument<'a> {
-    pub(super) fn new(child: &'a Child, details: ChildDetails) -> ChildDocument<'a> {
+    pub(super) fn new(child: &'a Child, details: ChildDetails, values: &Values) -> ChildDocument<'a> {
         // Only the stat shows whether the caller may read the child: the data of a readable child can be null.
         let has_data = details.data && child.stat.is_some();
-        let (text, encoding) = has_data.then(|| data_text(child.data.as_ref())).unzip();
+        let (text, encoding) = has_data.then(|| values.text(child.data.as_ref())).unzip();
         ChildDocument { name: &child.name, stat: child.stat.as_ref().map(StatDocument::from), data: text, encoding }
     }
 }
@@ -152,14 +153,18 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let (call, details) = parameters.build_call(&gateway.client, &path)?;
     let call = call.options(options);
     let found = call.send().await.map_err(|error| Problem::from(error).with_path(&path))?;
+    let values = Values::default();
     let document = ChildrenPage {
         path: &path,
         zxid: Hex(found.zxid),
         stat: StatDocument::from(&found.stat),
-        children: found.children.iter().map(|child| ChildDocument::new(child, details)).collect(),
+        children: found.children.iter().map(|child| ChildDocument::new(child, details, &values)).collect(),
         next_page_token: next_page_token(&path, &found),
     };
-    Ok(ResponseBuilder::new(&gateway, StatusCode::OK, found.zxid).no_store().json(&document).finish())
+    Ok(ResponseBuilder::new(&gateway, StatusCode::OK, found.zxid)
+        .no_store()
+        .document(JSON_TYPE, &document, &values)
+        .finish())
 }
 
 /// Returns the token for the page after `page`, if there is one.

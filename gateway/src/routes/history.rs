@@ -10,9 +10,10 @@ use utoipa::{IntoParams, ToSchema};
 use super::ResponseBuilder;
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::data_text;
+use crate::representation::JSON_TYPE;
 use crate::request::options::{self, Consistency};
 use crate::request::{page_token, path, query};
+use crate::response::Values;
 
 const PREFIX: &str = "/v1/history/";
 
@@ -74,11 +75,15 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         call = call.before(page_token::decode_id(&list, token)?);
     }
     let history = call.send().await.map_err(|error| Problem::from(error).with_path(&path))?;
+    let values = Values::default();
     let document = HistoryPage {
         path: &path,
         since_zxid: Hex(history.since),
-        changes: history.changes.iter().map(|change| ChangeDocument::new(change, data_text)).collect(),
+        changes: history.changes.iter().map(|change| ChangeDocument::new(change, |data| values.text(data))).collect(),
         next_page_token: history.next_before.map(|zxid| page_token::encode_id(&list, zxid)),
     };
-    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
+    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK)
+        .no_store()
+        .document(JSON_TYPE, &document, &values)
+        .finish())
 }

@@ -1,14 +1,10 @@
 //! Who holds a lock: `GET /v1/locks/{path}` for one state or a long poll, and `/v1/holders/{path}` for server-sent events.
 
-use std::convert::Infallible;
 use std::future::{poll_fn, ready};
-use std::sync::Arc;
 use std::task::Poll;
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::{BufMut as _, Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderValue};
@@ -24,11 +20,12 @@ use super::locks::{self, NoParameters};
 use super::watch::{ACCEL_BUFFERING, NO_TRANSFORM, WAIT_DEFAULT, parse_wait};
 use crate::events::{self, EventFormat};
 use crate::gateway::{ForCaller, Gateway};
+use crate::metrics::ActiveGuard;
 use crate::middleware::lent_permits::wait_as_stream;
 use crate::problem::Problem;
-use crate::representation::{EVENT_STREAM, write_json};
+use crate::representation::EVENT_STREAM;
 use crate::request::{options, path, query};
-use crate::serve::stream_registry::RegisteredStream;
+use crate::response::{Content, Message};
 
 /// Following a lock takes about as much memory as watching this many paths.
 const OBSERVER_PATHS: usize = 32;
@@ -102,38 +99,36 @@ pub(crate) async fn observe(ForCaller(gateway): ForCaller, request: Request) -> 
     let response = ResponseBuilder::new(&gateway, StatusCode::OK, first.zxid);
     let leaves = poll_fn(move |cx| if subscriber.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
     let states = stream::once(ready(Ok(first))).chain(states.take_until(leaves)).boxed();
-    let retry = events::retry(&gateway.config.subscribers).freeze();
-    let states = gateway.stream_registry.register(states, Some(gateway.config.metrics.start_stream()), ());
+    let retry = events::retry(&gateway.config.subscribers);
+    let active = gateway.config.metrics.start_stream();
     let shutdown = gateway.config.shutdown.clone().cancelled_owned();
-    let chunks = stream::unfold(Some((gateway, states)), next_chunk).take_until(shutdown);
+    let chunks = stream::unfold(Some((gateway, states, active)), next_chunk).take_until(shutdown);
     let chunks = stream::once(ready(retry)).chain(chunks);
     Ok(response
-        .body(HeaderValue::from_static(EVENT_STREAM), Body::from_stream(chunks.map(Ok::<_, Infallible>)))
+        .content(HeaderValue::from_static(EVENT_STREAM), Content::Events(Box::new(chunks.map(Ok).boxed())))
         .field((CACHE_CONTROL, NO_TRANSFORM))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))
         .finish())
 }
 
 /// `None` after an error.
-type Source = Option<(Gateway, Arc<RegisteredStream<States>>)>;
+type Source = Option<(Gateway, States, ActiveGuard)>;
 
-async fn next_chunk(source: Source) -> Option<(Bytes, Source)> {
-    let (gateway, states) = source.as_ref()?;
-    let Ok(state) = timeout(gateway.config.keep_alive_interval(), poll_fn(|cx| states.poll_next(cx))).await else {
-        return Some((EventFormat::EventStream.keep_alive(), source));
+async fn next_chunk(mut source: Source) -> Option<(Message, Source)> {
+    let (gateway, states, _) = source.as_mut()?;
+    let Ok(state) = timeout(gateway.config.keep_alive, states.next()).await else {
+        return Some((EventFormat::EventStream.keep_alive().into(), source));
     };
     match state? {
-        Ok(Ok(state)) => {
+        Ok(state) => {
             gateway.config.metrics.count_events(1);
-            let mut event = BytesMut::from("data: ");
-            write_json(&mut event, &document(&state));
-            event.put_slice(b"\n\n");
-            Some((event.freeze(), source))
+            let mut event = Message::from(&b"data: "[..]);
+            event.push_json(&document(&state));
+            event.push(b"\n\n");
+            Some((event, source))
         }
         // The client reconnects, and gets the error as a response.
-        Ok(Err(error)) | Err(error) => {
-            Some((events::encode_empty_stream(&error.into(), &gateway.config.subscribers), None))
-        }
+        Err(error) => Some((events::encode_empty_stream(&error.into(), &gateway.config.subscribers), None)),
     }
 }
 

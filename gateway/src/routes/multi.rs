@@ -22,8 +22,10 @@ use crate::condition;
 use crate::gateway::{ForCaller, Gateway};
 use crate::middleware::PostedRead;
 use crate::problem::{Problem, ProblemDocument};
+use crate::representation::JSON_TYPE;
 use crate::request::options::{self, Consistency, Preference};
 use crate::request::{body, query};
+use crate::response::Values;
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -131,10 +133,15 @@ async fn send_reads(
     requested: &[RequestedOperation],
 ) -> Result<Response, Problem> {
     let reply = call.send().await?;
-    let results =
-        reply.results.iter().zip(requested).map(|(result, requested)| ResultDocument::of_read(requested, result));
+    let values = Values::default();
+    let results = reply
+        .results
+        .iter()
+        .zip(requested)
+        .map(|(result, requested)| ResultDocument::of_read(requested, result, &values));
     let document = MultiDocument { zxid: Hex(reply.zxid), results: results.collect() };
-    let mut response = ResponseBuilder::new(gateway, StatusCode::OK, reply.zxid).json(&document).finish();
+    let mut response =
+        ResponseBuilder::new(gateway, StatusCode::OK, reply.zxid).document(JSON_TYPE, &document, &values).finish();
     response.extensions_mut().insert(PostedRead);
     Ok(response)
 }

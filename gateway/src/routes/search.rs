@@ -2,7 +2,6 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::BytesMut;
 use quorate_client::Match;
 use quorate_json::{Hex, MatchDocument};
 use serde::{Deserialize, Serialize};
@@ -11,9 +10,9 @@ use utoipa::{IntoParams, ToSchema};
 use super::znode_stream::{self, Encoder, EndDocument, Format};
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::write_json;
 use crate::request::options::{self, Consistency};
 use crate::request::{path, query};
+use crate::response::Message;
 
 const PREFIX: &str = "/v1/search/";
 
@@ -113,9 +112,9 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     Ok(Encoder::new(format, &empty, zxid, limit.into(), write_match).respond(&gateway, matches, permit))
 }
 
-fn write_match(out: &mut BytesMut, found: &Match, format: Format) {
+fn write_match(out: &mut Message, found: &Match, format: Format) {
     match format {
-        Format::Document => write_json(out, &MatchDocument::from(found)),
-        Format::Lines => write_json(out, &SearchLine::Znode(found.into())),
+        Format::Document => out.push_json(&MatchDocument::from(found)),
+        Format::Lines => out.push_json(&SearchLine::Znode(found.into())),
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{StreamExt as _, stream};
@@ -21,6 +20,7 @@ use crate::problem::{Problem, ProblemDocument, Rejection};
 use crate::representation::RAW_TYPE;
 use crate::request::options::{self, Consistency};
 use crate::request::query;
+use crate::response::{Content, Message};
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -70,17 +70,16 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let name = format!("attachment; filename=\"quorate-{}.snapshot\"", Hex(snapshot.zxid));
     let name = HeaderValue::try_from(name).expect("a number is visible ASCII");
     let (zxid, bytes) = (snapshot.zxid, snapshot.bytes);
-    // A server streams few snapshots at a time, so a client that does not read must not block the others.
-    let active = gateway.config.metrics.start_stream();
-    let mut snapshot = gateway.stream_registry.register_self_polling(snapshot, active, permit);
-    let pieces = stream::poll_fn(move |context| {
-        snapshot.poll_next(context).map(|item| item.map(|item| item.and_then(|piece| piece)))
+    let counted = (gateway.config.metrics.start_stream(), permit);
+    let pieces = snapshot.map(move |piece| {
+        let _until_the_end = &counted;
+        piece.map(Message::own)
     });
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
         .no_store()
         .field((CONTENT_DISPOSITION, name))
         .field((CONTENT_LENGTH, bytes.into()))
-        .body(RAW_TYPE, Body::from_stream(pieces))
+        .content(RAW_TYPE, Content::Download(Box::new(pieces)))
         .finish())
 }
 

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::BytesMut;
 use quorate_client::TreeNode;
 use quorate_json::acl::{self, AclEntryDocument};
 use quorate_json::{Encoding, Hex, Mode, StatDocument};
@@ -14,9 +13,9 @@ use utoipa::{IntoParams, ToSchema};
 use super::znode_stream::{self, Encoder, EndDocument, Format};
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::{data_text, write_json};
 use crate::request::options::{self, Consistency};
 use crate::request::{path, query};
+use crate::response::{Message, Values};
 
 const PREFIX: &str = "/v1/tree/";
 
@@ -117,8 +116,8 @@ pub(crate) enum LineDocument<'a> {
 }
 
 impl<'a> NodeDocument<'a> {
-    fn new(node: &'a TreeNode, selection: TreeSelection) -> NodeDocument<'a> {
-        let (text, encoding) = selection.with_data.then(|| data_text(node.data.as_ref())).unzip();
+    fn new(node: &'a TreeNode, selection: TreeSelection, values: &Values) -> NodeDocument<'a> {
+        let (text, encoding) = selection.with_data.then(|| values.text(node.data.as_ref())).unzip();
         let (mode, ttl_ms) = Mode::split(node.mode);
         NodeDocument {
             path: &node.path,
@@ -166,9 +165,13 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let call = if selection.with_data { call.with_data() } else { call };
     let call = if selection.with_acl { call.with_acl() } else { call };
     let tree = znode_stream::start(&gateway, &path, call.send()).await?;
-    let write = move |out: &mut BytesMut, node: &TreeNode, format| match format {
-        Format::Document => write_json(out, &NodeDocument::new(node, selection)),
-        Format::Lines => write_json(out, &LineDocument::Znode(NodeDocument::new(node, selection))),
+    let write = move |out: &mut Message, node: &TreeNode, format| {
+        let values = Values::default();
+        let document = NodeDocument::new(node, selection, &values);
+        match format {
+            Format::Document => out.push_json_with(&document, &values),
+            Format::Lines => out.push_json_with(&LineDocument::Znode(document), &values),
+        }
     };
     let (zxid, limit) = (tree.zxid(), parameters.limit.unwrap_or(u64::MAX));
     let empty = TreeDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false };

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::StreamExt as _;
@@ -26,6 +25,7 @@ use crate::middleware::lent_permits;
 use crate::problem::{Problem, ProblemDocument};
 use crate::representation::{EVENT_STREAM, NDJSON, named_quality};
 use crate::request::{options, path, query};
+use crate::response::Content;
 
 /// Compression by a proxy would delay events.
 pub(super) const NO_TRANSFORM: HeaderValue = HeaderValue::from_static("no-store, no-transform");
@@ -291,9 +291,9 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         problem = give_up_start(&gateway, may_need_turn) => return Err(problem),
     };
     let long_poll = wait.map(|timeout| LongPoll::new(timeout, start_point == StartPoint::Initial, keeping));
-    let body = EventStream::new(&gateway, watches, encoder, long_poll, subscriber);
+    let events = EventStream::new(&gateway, watches, encoder, long_poll, subscriber);
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
-        .body(HeaderValue::from_static(media_type(format)), Body::new(body))
+        .content(HeaderValue::from_static(media_type(format)), Content::Events(Box::new(events)))
         .field((CACHE_CONTROL, NO_TRANSFORM))
         .field((VARY, ACCEPT))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))

@@ -3,16 +3,12 @@
 //! The status is sent before the first znode, so a later failure can only show in the body. A complete body has an
 //! explicit end; after a failure the body ends without it and the connection is closed.
 
-use std::io;
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use axum::response::Response;
-use bytes::{BufMut, Bytes, BytesMut};
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt as _};
 use http::header::VARY;
 use http::{HeaderMap, StatusCode};
-use http_body::{Body, Frame};
 use quorate_client::{Error, Reason};
 use quorate_json::Hex;
 use serde::Serialize;
@@ -21,9 +17,10 @@ use utoipa::ToSchema;
 
 use super::{ACCEPT, ResponseBuilder};
 use crate::gateway::{Gateway, StreamPermit};
+use crate::metrics::ActiveGuard;
 use crate::problem::Problem;
-use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality, write_json};
-use crate::serve::stream_registry::SelfPollingStream;
+use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality};
+use crate::response::{Content, Message, Source, lagged};
 
 /// Size from which a chunk is sent even if more znodes are ready, so that one stream does not delay other connections.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -94,16 +91,17 @@ pub(super) struct Encoder<W> {
     znode_count: u64,
     /// There are more znodes than the limit.
     is_truncated: bool,
-    buffer: BytesMut,
+    buffer: Message,
 }
 
 impl<W> Encoder<W> {
     /// `empty` is the document without znodes. Its last fields are the list of znodes and `truncated`.
     pub(super) fn new(format: Format, empty: &impl Serialize, zxid: u64, limit: u64, write: W) -> Encoder<W> {
-        let mut buffer = BytesMut::new();
+        let mut buffer = Message::default();
         if format == Format::Document {
-            write_json(&mut buffer, empty);
-            buffer.truncate(buffer.len() - DOCUMENT_END.len());
+            buffer.push_json(empty);
+            let head_bytes = buffer.len() - DOCUMENT_END.len();
+            buffer.tail().truncate(head_bytes);
         }
         Encoder { format, zxid, limit, write, znode_count: 0, is_truncated: false, buffer }
     }
@@ -112,53 +110,53 @@ impl<W> Encoder<W> {
     pub(super) fn respond<S, T>(self, gateway: &Gateway, znodes: S, permit: StreamPermit) -> Response
     where
         S: Stream<Item = Result<T, Error>> + Send + Unpin + 'static,
-        W: Fn(&mut BytesMut, &T, Format) + Send + Unpin + 'static,
+        W: Fn(&mut Message, &T, Format) + Send + Unpin + 'static,
     {
         let (zxid, content_type) = (self.zxid, if self.format == Format::Lines { NDJSON_TYPE } else { JSON_TYPE });
-        let znodes =
-            gateway.stream_registry.register_self_polling(znodes, gateway.config.metrics.start_stream(), permit);
-        let body = axum::body::Body::new(ZnodeStream { znodes, encoder: self, has_ended: false });
-        let response = ResponseBuilder::new(gateway, StatusCode::OK, zxid).body(content_type, body);
+        let _counted = (gateway.config.metrics.start_stream(), permit);
+        let content = Content::Download(Box::new(ZnodeStream { znodes, encoder: self, has_ended: false, _counted }));
+        let response = ResponseBuilder::new(gateway, StatusCode::OK, zxid).content(content_type, content);
         response.no_store().field((VARY, ACCEPT)).finish()
     }
 
     /// Adds a znode. If the limit is reached, sets `is_truncated` instead.
     fn push<T>(&mut self, znode: &T)
     where
-        W: Fn(&mut BytesMut, &T, Format),
+        W: Fn(&mut Message, &T, Format),
     {
         if self.znode_count == self.limit {
             self.is_truncated = true;
             return;
         }
         if self.format == Format::Document && self.znode_count > 0 {
-            self.buffer.put_u8(b',');
+            self.buffer.push(b",");
         }
         (self.write)(&mut self.buffer, znode, self.format);
         if self.format == Format::Lines {
-            self.buffer.put_u8(b'\n');
+            self.buffer.push(b"\n");
         }
         self.znode_count += 1;
     }
 
     fn finish(&mut self) {
         match (self.format, self.is_truncated) {
-            (Format::Document, false) => self.buffer.put_slice(DOCUMENT_END),
-            (Format::Document, true) => self.buffer.put_slice(br#"],"truncated":true}"#),
+            (Format::Document, false) => self.buffer.push(DOCUMENT_END),
+            (Format::Document, true) => self.buffer.push(br#"],"truncated":true}"#),
             (Format::Lines, truncated) => {
                 let end = EndDocument { zxid: Hex(self.zxid), znodes: self.znode_count, truncated };
-                write_json(&mut self.buffer, &LastLine::End(end));
-                self.buffer.put_u8(b'\n');
+                self.buffer.push_json(&LastLine::End(end));
+                self.buffer.push(b"\n");
             }
         }
     }
 }
 
-/// The body of the response.
+/// The source of the response.
 struct ZnodeStream<S, W> {
-    znodes: SelfPollingStream<S>,
+    znodes: S,
     encoder: Encoder<W>,
     has_ended: bool,
+    _counted: (ActiveGuard, StreamPermit),
 }
 
 impl<S, W> ZnodeStream<S, W> {
@@ -168,38 +166,35 @@ impl<S, W> ZnodeStream<S, W> {
     }
 }
 
-impl<S, W, T> Body for ZnodeStream<S, W>
+impl<S, W, T> Source for ZnodeStream<S, W>
 where
-    S: Stream<Item = Result<T, Error>> + Unpin,
-    W: Fn(&mut BytesMut, &T, Format) + Unpin,
+    S: Stream<Item = Result<T, Error>> + Send + Unpin,
+    W: Fn(&mut Message, &T, Format) + Send,
 {
-    type Data = Bytes;
-    type Error = io::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
+    fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         while !self.has_ended && self.encoder.buffer.len() < CHUNK_BYTES {
-            match self.znodes.poll_next(context) {
-                Poll::Ready(Some(Ok(Ok(node)))) => {
+            match self.znodes.poll_next_unpin(context) {
+                Poll::Ready(Some(Ok(node))) => {
                     self.encoder.push(&node);
                     if self.encoder.is_truncated {
                         self.end();
                     }
                 }
                 Poll::Ready(None) => self.end(),
-                Poll::Ready(Some(Ok(Err(error)) | Err(error))) => {
+                Poll::Ready(Some(Err(error))) => {
                     tracing::debug!(%error, "tree stream failed");
                     self.has_ended = true;
-                    return Poll::Ready(Some(Err(io::Error::other(error))));
+                    return Poll::Ready(Some(Err(error)));
                 }
                 Poll::Pending if self.encoder.buffer.is_empty() => return Poll::Pending,
                 Poll::Pending => break,
             }
         }
         // An empty buffer is the end of the body.
-        let chunk = (!self.encoder.buffer.is_empty()).then(|| std::mem::take(&mut self.encoder.buffer).freeze());
-        Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk))))
+        Poll::Ready((!self.encoder.buffer.is_empty()).then(|| Ok(std::mem::take(&mut self.encoder.buffer))))
+    }
+
+    fn abandon(self: Box<Self>) -> Result<Message, Error> {
+        self.has_ended.then(Message::default).ok_or_else(lagged)
     }
 }

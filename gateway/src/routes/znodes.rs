@@ -10,6 +10,7 @@ use http::{StatusCode, Uri};
 use quorate_client::ops::SetData;
 use quorate_client::{Call, CallOptions, Client, CreateMode, Reason, Stat};
 use quorate_json::{Mode, StatDocument, ZnodeDocument};
+use quorate_net::flow::FLOOR_BYTES;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
@@ -20,9 +21,10 @@ use crate::gateway::{ForCaller, Gateway};
 use crate::header;
 use crate::middleware::omitted_body::OmittedBody;
 use crate::problem::{Problem, ProblemDocument};
-use crate::representation::{self, ENVELOPE_TYPE, RAW_TYPE, SentEnvelope, SentZnode, Written, data_text};
+use crate::representation::{self, ENVELOPE_TYPE, RAW_TYPE, SentEnvelope, SentZnode, Written};
 use crate::request::options::{self, Consistency, Preference};
 use crate::request::{body, path, query};
+use crate::response::{Content, Message, Values};
 
 /// Start of the URL paths of znodes. The path of the znode follows, without its leading slash.
 pub(crate) const PREFIX: &str = "/v1/znodes/";
@@ -243,7 +245,8 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let current = current_tag(&gateway, &parts.headers, &path).await?;
     let condition = Condition::parse(&parts.headers, parameters.version, current)?;
     let options = options::parse_write(&gateway.config, &parts.headers)?;
-    let SentBody { znode, _permit } = SentBody::read(&gateway, &parts.headers, body, &path).await?;
+    let SentBody { znode, permit } = SentBody::read(&gateway, &parts.headers, body, &path).await?;
+    let gateway = gateway.for_write(permit.is_some());
     if znode.acl.is_some() && !matches!(condition, Condition::None | Condition::Absent) {
         return Err(Problem::bad_arguments("acl is only for a new znode, but the condition requires an existing one"));
     }
@@ -264,7 +267,7 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
         let maybe_applied = is_in_doubt || error.maybe_applied();
         map_write_error(error, condition).with_path(&path).with_maybe_applied(maybe_applied)
     })?;
-    Ok(written.build_response(&gateway, &path, content))
+    Ok(written.build_response(&gateway, &path, content, permit.is_some()))
 }
 
 /// A write of a znode's data.
@@ -357,15 +360,16 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
         return Err(Problem::bad_arguments("unsupported condition: a create accepts only If-None-Match: *"));
     }
     let options = options::parse_write(&gateway.config, &parts.headers)?;
-    let SentBody { znode: SentZnode { data, acl }, _permit } =
+    let SentBody { znode: SentZnode { data, acl }, permit } =
         SentBody::read(&gateway, &parts.headers, body, &path).await?;
+    let gateway = gateway.for_write(permit.is_some());
     let content = ResponseContent::of(&parts.headers, &data);
     let call = gateway.client.create(&*path, data).mode(mode).options(options);
     let call = if let Some(acl) = acl { call.acl(acl) } else { call };
     let call = if parameters.parents { call.parents() } else { call };
     let created = call.send().await.map_err(|error| map_write_error(error, condition).with_path(&path))?;
     let written = WrittenZnode { created: true, stat: created.stat, zxid: created.zxid };
-    Ok(written.build_response(&gateway, &created.path, content))
+    Ok(written.build_response(&gateway, &created.path, content, permit.is_some()))
 }
 
 /// Delete a znode.
@@ -438,13 +442,15 @@ struct WrittenZnode {
 
 impl WrittenZnode {
     /// Builds the response that the caller prefers; by default it has the path and the stat.
-    fn build_response(self, gateway: &Gateway, path: &str, content: ResponseContent) -> Response {
+    fn build_response(self, gateway: &Gateway, path: &str, content: ResponseContent, is_large: bool) -> Response {
+        // The reply to a call of its own has the newest zxid of the server, not that of the write.
+        let zxid = if is_large { self.stat.mzxid } else { self.zxid };
         let status = match (self.created, content.preference) {
             (true, _) => StatusCode::CREATED,
             (false, Preference::Minimal) => StatusCode::NO_CONTENT,
             (false, Preference::None | Preference::Representation) => StatusCode::OK,
         };
-        let mut response = ResponseBuilder::new(gateway, status, self.zxid).stat(&self.stat, content.representation);
+        let mut response = ResponseBuilder::new(gateway, status, zxid).stat(&self.stat, content.representation);
         if self.created {
             response = response.field((LOCATION, location(path)));
         }
@@ -474,13 +480,16 @@ fn set_body(
     stat: &Stat,
 ) -> ResponseBuilder {
     match (representation, data) {
-        (Representation::Raw, Some(data)) => response.body(raw_type, data),
+        (Representation::Raw, Some(data)) if data.len() <= FLOOR_BYTES => response.body(raw_type, data),
+        (Representation::Raw, Some(data)) => response.content(raw_type, Content::Whole(Message::shared(data))),
         (Representation::Raw, None) => {
             response.body(raw_type, Body::empty()).field((header::DATA_NULL, HeaderValue::from_static("true")))
         }
         (Representation::Envelope, data) => {
-            let (text, encoding) = data_text(data.as_ref());
-            response.envelope(&ZnodeDocument { path, data: text, encoding, stat: StatDocument::from(stat) })
+            let values = Values::default();
+            let (text, encoding) = values.text(data.as_ref());
+            let document = ZnodeDocument { path, data: text, encoding, stat: StatDocument::from(stat) };
+            response.document(ENVELOPE_TYPE, &document, &values)
         }
     }
 }
@@ -509,7 +518,7 @@ pub(super) async fn current_tag(
 /// The content of a write, and the memory permit of its body.
 struct SentBody {
     znode: SentZnode,
-    _permit: body::BodyPermit,
+    permit: body::BodyPermit,
 }
 
 impl SentBody {
@@ -523,7 +532,7 @@ impl SentBody {
                 SentEnvelope::parse(&body.bytes, path)?
             }
         };
-        Ok(SentBody { znode, _permit: body.permit })
+        Ok(SentBody { znode, permit: body.permit })
     }
 }
 

@@ -1,17 +1,17 @@
-//! `TimeoutStream`: a connection with time limits for the client's first request header and for writes that the client
-//! does not read.
+//! `TimeoutStream`: a connection with a time limit for the client's first request header.
 //!
 //! Hyper's own time limit for request headers is too long for the first header, because it also limits how long a
 //! connection may be idle. And it starts only when the HTTP version is known.
 //!
-//! The write timeout detects an HTTP/1 client that does not read. An HTTP/2 client can block one stream while its
-//! connection makes progress: [`crate::serve::stream_registry`] detects that.
+//! The pool hears of blocked writes, so that it also closes a dead client whose responses are too small for an account.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use quorate_net::connections::connection::Connection;
+use quorate_net::flow::{Account, Direction, Flow, Owed};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
@@ -27,9 +27,10 @@ pub(crate) struct TimeoutStream {
     stream: Transport,
     /// Present until the first request header has arrived, or the client has turned out to use HTTP/2.
     opening: Option<Opening>,
-    write_timeout: Duration,
-    /// Runs while a write is blocked.
-    write_timer: Option<Pin<Box<Sleep>>>,
+    flow: Flow,
+    connection: Connection,
+    /// Opened by the first write that blocks.
+    account: Option<(Account, Owed)>,
 }
 
 /// The beginning of a connection.
@@ -72,11 +73,15 @@ impl FirstBytes {
 }
 
 impl TimeoutStream {
-    /// Reads fail if the first request header has not arrived after `header_timeout`. Writes fail after being blocked
-    /// for `write_timeout`.
-    pub(crate) fn new(stream: Transport, header_timeout: Duration, write_timeout: Duration) -> TimeoutStream {
+    /// Reads fail if the first request header has not arrived after `header_timeout`.
+    pub(crate) fn new(
+        stream: Transport,
+        header_timeout: Duration,
+        flow: Flow,
+        connection: Connection,
+    ) -> TimeoutStream {
         let opening = Opening { received: FirstBytes::Preface(PREFACE), timer: Box::pin(sleep(header_timeout)) };
-        TimeoutStream { stream, opening: Some(opening), write_timeout, write_timer: None }
+        TimeoutStream { stream, opening: Some(opening), flow, connection, account: None }
     }
 
     fn on_read(&mut self, bytes: &[u8]) {
@@ -87,14 +92,18 @@ impl TimeoutStream {
         }
     }
 
-    fn on_write<T>(&mut self, written: Poll<io::Result<T>>, context: &mut Context<'_>) -> Poll<io::Result<T>> {
-        if written.is_ready() {
-            self.write_timer = None;
-            return written;
+    fn on_write<T>(&mut self, written: Poll<T>) -> Poll<T> {
+        if written.is_pending() && self.account.is_none() {
+            let connection = self.connection.clone();
+            let account = self.flow.open(connection.peer(), move |_| connection.abort());
+            self.account = Some((account.clone(), account.owed(Direction::Leaving)));
         }
-        let timer = self.write_timer.get_or_insert_with(|| Box::pin(sleep(self.write_timeout)));
-        ready!(timer.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client does not read")))
+        if let Some((account, owed)) = &mut self.account {
+            // Bodies count their bytes. Here any write is enough progress.
+            account.moved(Direction::Leaving, written.is_ready().into());
+            owed.set(written.is_pending().into());
+        }
+        written
     }
 }
 
@@ -122,7 +131,7 @@ impl AsyncRead for TimeoutStream {
 impl AsyncWrite for TimeoutStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.on_write(written, context)
+        self.on_write(written)
     }
 
     fn poll_write_vectored(
@@ -137,7 +146,7 @@ impl AsyncWrite for TimeoutStream {
             return self.poll_write(context, &joined[..bytes]);
         }
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
-        self.on_write(written, context)
+        self.on_write(written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -147,13 +156,13 @@ impl AsyncWrite for TimeoutStream {
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // An encrypted stream accepts bytes before it writes them, so a flush can block too.
         let flushed = Pin::new(&mut self.stream).poll_flush(context);
-        self.on_write(flushed, context)
+        self.on_write(flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // An encrypted stream writes a last message, which can block too.
         let shut_down = Pin::new(&mut self.stream).poll_shutdown(context);
-        self.on_write(shut_down, context)
+        self.on_write(shut_down)
     }
 }
 
@@ -170,10 +179,12 @@ mod tests {
         // Like an encrypted stream, this one writes during the shutdown. The other end has no space for two bytes.
         let (near_end, _far_end) = duplex(1);
         let transport = Transport::Right(Box::new(BufWriter::new(near_end)));
-        let mut stream = TimeoutStream::new(transport, time_limit, time_limit);
+        let (flow, connection) = (Flow::new(time_limit), Connection::new(None, &Default::default()));
+        tokio::spawn(flow.clone().run());
+        let mut stream = TimeoutStream::new(transport, time_limit, flow, connection.clone());
         stream.write_all(b"ab").await.expect("the bytes are buffered");
-        let shut_down = timeout(2 * time_limit, stream.shutdown()).await.expect("the shutdown ends");
-        assert_eq!(shut_down.expect_err("the other end does not read").kind(), io::ErrorKind::TimedOut);
+        let shut_down = timeout(2 * time_limit, connection.token().run_until_cancelled(stream.shutdown())).await;
+        assert!(shut_down.expect("the connection is aborted").is_none());
     }
 
     #[test]

@@ -199,9 +199,7 @@ async fn one_tenant_is_restored() {
 
 #[tokio::test]
 async fn incomplete_restore_is_not_applied() {
-    // Before an error response, the gateway waits for the rest of the body, at most for `body_timeout`.
-    let config = Config { body_timeout: std::time::Duration::from_millis(20), ..Config::default() };
-    let gateway = router(znode_server().client(), config);
+    let gateway = gateway(&znode_server());
     // The fake server rejects a backup that begins with `l` as if the restore had timed out.
     let late = || futures_util::stream::iter([Ok::<_, std::io::Error>("late")]);
     let endless = futures_util::StreamExt::chain(late(), futures_util::stream::pending());
@@ -214,8 +212,7 @@ async fn incomplete_restore_is_not_applied() {
 
 #[tokio::test]
 async fn unread_snapshot_is_dropped() {
-    let config =
-        Config { write_timeout: std::time::Duration::from_millis(300), open_streams_max: 1, ..Config::default() };
+    let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
     let gateway = router(znode_server().client(), config);
     let uri = "/v1/cluster/snapshot";
     let response = gateway.clone().oneshot(request("GET", uri).body(Body::empty()).unwrap()).await.unwrap();

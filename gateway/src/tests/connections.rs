@@ -141,7 +141,7 @@ async fn oversized_chunked_body_gets_413() {
 async fn rejected_large_body_gets_response() {
     // More than the socket buffers hold.
     const BYTES: usize = 12_000_000;
-    let config = Config { body_bytes_max: 2 * BYTES, all_bodies_bytes_max: 1_000_000, ..Config::default() };
+    let config = Config::default();
     let gateway = TestGateway::start(&znode_server(), config).await;
     for (request, header, status) in [
         ("PUT /v1/znodes/a/../b", "", 400),
@@ -149,7 +149,7 @@ async fn rejected_large_body_gets_response() {
         ("PUT /livez", "", 405),
         ("PUT /v1/znodes/a", "Content-Encoding: gzip\r\n", 415),
         ("PUT /v1/znodes/a", "Origin: https://evil.example\r\n", 403),
-        ("PUT /v1/znodes/a", "", 429),
+        ("PUT /v1/znodes/a", "", 413),
     ] {
         let mut connection = gateway.connect().await;
         let header = format!("{header}Host: localhost\r\nContent-Length: {BYTES}\r\n\r\n");
@@ -250,10 +250,34 @@ async fn http_2_connection_survives_late_ends_of_requests() {
 }
 
 #[tokio::test]
+async fn connection_with_unread_small_responses_is_closed() {
+    let config = Config { flow: impatient_flow(), connections_max: 1, ..Config::default() };
+    let gateway = TestGateway::start(&znode_server_with("hello".repeat(2_000).into()), config).await;
+    let mut unread = gateway.connect().await;
+    let _ = unread.stream.write_all(GET.repeat(2_000).as_bytes()).await;
+    gateway.connect_when_free().await;
+}
+
+#[tokio::test]
+async fn stalled_http_2_stream_is_reset_alone() {
+    let config = Config { flow: impatient_flow(), ..Config::default() };
+    let gateway = TestGateway::start(&znode_server_with(vec![b'x'; 500_000].into()), config).await;
+    let mut connection = gateway.connect().await;
+    // The preface, and a SETTINGS frame with a window of 256 bytes for each stream.
+    connection.write(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x06\x04\0\0\0\0\0\0\x04\0\0\x01\0").await;
+    let reset_of_first_stream = "\0\0\x04\x03\0\0\0\0\x01";
+    for (stream, path, expected) in [(1, "/v1/znodes/a", reset_of_first_stream), (3, "/livez", "ok\n")] {
+        let headers = [&[0x82, 0x86, 4, path.len() as u8], path.as_bytes(), b"\x01\x09localhost"].concat();
+        connection.write([&[0, 0, headers.len() as u8, 1, 5, 0, 0, 0, stream], &headers[..]].concat()).await;
+        tokio::time::timeout(TIME_LIMIT, connection.read_to(expected)).await.expect(path);
+    }
+}
+
+#[tokio::test]
 async fn unread_connection_is_closed() {
     // More than the buffers of both ends hold.
     let requests = "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(2_000);
-    let config = Config { write_timeout: Duration::from_millis(50), connections_max: 1, ..Config::default() };
+    let config = Config { flow: impatient_flow(), connections_max: 1, ..Config::default() };
     let gateway = TestGateway::start(&znode_server(), config).await;
     let mut unread = gateway.connect().await;
     // The gateway may close the connection earlier.
@@ -265,7 +289,7 @@ async fn unread_connection_is_closed() {
 async fn connection_blocked_in_flush_is_closed() {
     // Like an encrypted stream, this one accepts bytes before it writes them.
     let buffered = Handshake::new(async |stream| Ok(BufStream::with_capacity(1024, 1024 * 1024, stream)));
-    let limits = Config { write_timeout: Duration::from_millis(50), connections_max: 1, ..Config::default() };
+    let limits = Config { flow: impatient_flow(), connections_max: 1, ..Config::default() };
     let gateway = TestGateway::start(&znode_server(), Config { handshake: Some(buffered), ..limits }).await;
     let mut unread = gateway.connect().await;
     let requests = "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(2_000);

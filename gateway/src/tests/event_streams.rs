@@ -275,7 +275,7 @@ async fn open_streams(gateway: &Router) -> String {
 #[tokio::test]
 async fn unread_streams_end_without_affecting_others() {
     let fake = server();
-    let config = Config { write_timeout: Duration::from_millis(300), ..Config::default() };
+    let config = Config { flow: impatient_flow(), keep_alive: Duration::from_millis(100), ..Config::default() };
     let gateway = router(fake.client(), config);
     let mut active = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     let mut never_read = Reader::open(&gateway, request("GET", "/v1/watch?path=/b")).await;
@@ -287,13 +287,12 @@ async fn unread_streams_end_without_affecting_others() {
         while (open_streams(&gateway).await != "1" || fake.open_watch_streams() != 1) && active.read().await {}
     };
     tokio::time::timeout(Duration::from_secs(10), released).await.expect("the watches are canceled");
-    // The interval of keep-alives is a third of `write_timeout`, so eight of them take longer than that timeout.
+    active.text.clear();
     while active.text.matches(": keep-alive\n\n").count() < 8 {
         assert!(active.read().await, "{}", active.text);
     }
     for idle in [&mut never_read, &mut read_once] {
-        while idle.read().await {}
-        assert!(idle.text.ends_with(": LAGGED\n\n"), "{}", idle.text);
+        assert!(idle.body.frame().await.unwrap().is_err());
     }
 }
 

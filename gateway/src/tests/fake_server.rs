@@ -119,6 +119,12 @@ impl FakeServer {
         server
     }
 
+    fn reply_to(&self, operation: Operation) -> Reply {
+        let reply = (self.0.replies)(&operation);
+        self.0.operations.lock().unwrap().push(operation);
+        reply
+    }
+
     /// Returns the operations since the last call.
     pub(super) fn take_operations(&self) -> Vec<Operation> {
         std::mem::take(&mut self.0.operations.lock().unwrap())
@@ -265,13 +271,11 @@ impl SessionService for FakeServer {
         &self,
         request: Request<Streaming<v1::ChannelRequest>>,
     ) -> Result<Response<Self::ChannelStream>, Status> {
-        let script = self.0.clone();
+        let fake = self.clone();
         let replies = request.into_inner().map(move |request| {
             let items = request?.operations.into_iter().filter_map(|operation| {
                 let id = operation.id;
-                let operation = operation.operation?;
-                let result = Some((script.replies)(&operation));
-                script.operations.lock().unwrap().push(operation);
+                let result = Some(fake.reply_to(operation.operation?));
                 let reply = v1::ChannelReply { id, zxid: ZXID, result };
                 Some(v1::ChannelItem { item: Some(v1::channel_item::Item::Reply(reply)) })
             });

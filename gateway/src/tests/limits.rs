@@ -45,34 +45,10 @@ async fn pieces_of_body_are_joined() {
 
 #[tokio::test]
 async fn stalled_body_times_out() {
-    let gateway = gateway_with(Config { body_timeout: Duration::from_millis(20), ..Config::default() });
+    let gateway = gateway_with(Config { flow: impatient_flow(), ..Config::default() });
     let stalled = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>().boxed());
     let response = send(&gateway, request("PUT", "/v1/znodes/a"), Body::new(stalled)).await;
     assert_eq!(response.status_and_code(), (408, "REQUEST_TIMEOUT".to_owned()));
-}
-
-#[tokio::test]
-async fn partial_bodies_share_a_limit() {
-    let gateway = gateway_with(Config { all_bodies_bytes_max: 8, ..Config::default() });
-    let put = || request("PUT", "/v1/znodes/a");
-    let throttled = (429, "THROTTLED".to_owned());
-    let (sender, body) = tokio::sync::mpsc::channel::<Result<Frame<Bytes>, Infallible>>(1);
-    let body = Body::new(StreamBody::new(tokio_stream::wrappers::ReceiverStream::new(body)));
-    let slow = tokio::spawn({
-        let gateway = gateway.clone();
-        async move { send(&gateway, put(), body).await }
-    });
-    sender.send(Ok(Frame::data(Bytes::from_static(b"01234")))).await.unwrap();
-    // The channel has capacity again when the gateway has read the first piece.
-    sender.reserve().await.unwrap();
-    assert_eq!(send(&gateway, put(), Body::new(body_in(&["01", "23"]))).await.status_and_code(), throttled);
-    assert_eq!(send(&gateway, put(), Body::new(body_in(&["0", "12"]))).await.status.as_u16(), 200);
-    // A body in one piece does not count.
-    assert_eq!(send(&gateway, put(), "0123456789").await.status.as_u16(), 200);
-    sender.send(Ok(Frame::data(Bytes::from_static(b"5678")))).await.unwrap();
-    assert_eq!(slow.await.unwrap().status_and_code(), throttled);
-    // A rejected body releases its memory.
-    assert_eq!(send(&gateway, put(), Body::new(body_in(&["0123", "4567"]))).await.status.as_u16(), 200);
 }
 
 #[tokio::test]
@@ -91,7 +67,7 @@ async fn url_and_header_sizes_are_limited() {
 
 #[tokio::test]
 async fn concurrent_requests_are_limited() {
-    let config = Config { requests_max: 1, body_timeout: Duration::from_secs(60), ..Config::default() };
+    let config = Config { requests_max: 1, ..Config::default() };
     let gateway = gateway_with(config);
     let (sender, body) = tokio::sync::mpsc::channel::<Result<Frame<Bytes>, Infallible>>(1);
     let body = Body::new(StreamBody::new(tokio_stream::wrappers::ReceiverStream::new(body)));
@@ -119,9 +95,7 @@ async fn caller_gets_half_of_the_free_requests() {
     let request_of = |credentials: &str, method| request(method, "/v1/znodes/a").header("authorization", credentials);
     // All callers with passwords count as one.
     for credentials in [["Bearer alice"; 3], ["Basic YTo=", "Basic Yjo=", "Basic Yzo="]] {
-        let (passes_passwords, body_timeout) = (true, Duration::from_secs(60));
-        let config =
-            Config { requests_max: 4, passes_tokens: true, passes_passwords, body_timeout, ..Config::default() };
+        let config = Config { requests_max: 4, passes_tokens: true, passes_passwords: true, ..Config::default() };
         let gateway = router(znode_server().requiring_tokens().client(), config);
         for stalled in &credentials[..2] {
             let (gateway, put) = (gateway.clone(), request_of(stalled, "PUT"));
@@ -162,73 +136,4 @@ async fn throttled_request_has_the_delay_of_the_server() {
     let refused = get(&gateway, "/v1/znodes/a").await;
     assert_eq!((refused.status_and_code(), refused.header("retry-after")), ((429, "THROTTLED".to_owned()), "2"));
     assert_eq!(refused.json()["retry_after_ms"], 1_200);
-}
-
-#[tokio::test]
-async fn multi_holds_body_permit_until_response() {
-    // The gateway retries a throttled request until the time limit.
-    let fake = FakeServer::rejecting(v1::ErrorReason::Throttled);
-    let gateway = router(fake.client(), Config { all_bodies_bytes_max: 80, ..Config::default() });
-    let multi = request("POST", "/v1/multi").header("content-type", "application/json");
-    let body = Body::new(body_in(&[r#"{"operations":["#, r#"{"op":"set","path":"/a","data":""}"#, "]}"]));
-    let waiting = tokio::spawn({
-        let gateway = gateway.clone();
-        async move { send(&gateway, multi, body).await }
-    });
-    let sent = async {
-        while fake.take_operations().is_empty() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(10), sent).await.expect("the multi reaches the server");
-    let refused = send(&gateway, request("PUT", "/v1/znodes/a"), Body::new(body_in(&["0123456789"; 5]))).await;
-    assert_eq!(refused.header("ratelimit-policy"), "\"bodies\";q=80;qu=\"content-bytes\"");
-    waiting.abort();
-}
-
-#[tokio::test]
-async fn unread_large_response_is_dropped() {
-    const BYTES: usize = 100_000;
-    let limits =
-        Config { write_timeout: Duration::from_millis(300), responses_bytes_max: 150_000, ..Config::default() };
-    let gateway = router(znode_server_with(vec![7; BYTES].into()).client(), limits);
-    let response = gateway.clone().oneshot(request("GET", "/v1/znodes/a").body(Body::empty()).unwrap()).await.unwrap();
-    let mut body = response.into_body();
-    assert_eq!(http_body::Body::size_hint(&body).exact(), Some(BYTES as u64));
-    let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
-    let refused = get(&gateway, "/v1/znodes/a").await;
-    assert_eq!(refused.status_and_code(), (429, "THROTTLED".to_owned()));
-    assert_eq!(refused.header("ratelimit"), "\"answers\";r=0");
-    // The response to a change is sent even above the limit.
-    let put = request("PUT", "/v1/znodes/a").header("prefer", "return=representation");
-    let written = send(&gateway, put, vec![7; BYTES]).await;
-    assert_eq!((written.status.as_u16(), written.body.len()), (200, BYTES));
-    let released = async {
-        while get(&gateway, "/v1/znodes/a").await.status != StatusCode::OK {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(10), released).await.expect("the memory is released");
-    assert!(first.len() < BYTES && body.collect().await.is_err(), "the truncated body ended without an error");
-}
-
-#[tokio::test]
-async fn response_to_multi_read_counts_towards_the_limit() {
-    let fake = FakeServer::with_replies(|_| {
-        let found = v1::GetResponse { data: Some(vec![b'x'; 100_000].into()), stat: Some(STAT), header: None };
-        let results = vec![v1::MultiResult { result: Some(v1::multi_result::Result::Get(found)) }];
-        Reply::MultiRead(v1::MultiReadResponse { results, header: None })
-    });
-    let gateway = router(fake.client(), Config { responses_bytes_max: 100_000, ..Config::default() });
-    let multi = request("POST", "/v1/multi").header("content-type", "application/json");
-    let refused = send(&gateway, multi, r#"{"operations":[{"op":"get","path":"/a"}]}"#).await;
-    assert_eq!((refused.status.as_u16(), refused.header("ratelimit")), (429, "\"answers\";r=0"));
-}
-
-#[tokio::test]
-async fn metrics_are_sent_above_the_response_limit() {
-    let exposition = crate::Exposition::new(|| std::future::ready(Ok("x".repeat(100_000))));
-    let config = Config { exposition: Some(exposition), responses_bytes_max: 0, ..Config::default() };
-    let metrics = get(&gateway_with(config), "/metrics").await;
-    assert_eq!((metrics.status.as_u16(), metrics.body.len()), (200, 100_000));
 }

@@ -98,7 +98,7 @@ async fn interrupted_tree_stream_breaks_body() {
 
 #[tokio::test]
 async fn unread_tree_stream_is_dropped() {
-    let config = Config { write_timeout: Duration::from_millis(300), open_streams_max: 1, ..Config::default() };
+    let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
     let gateway = router(znode_server().client(), config);
     let endless = || request("GET", "/v1/tree/endless").body(Body::empty()).unwrap();
     let response = gateway.clone().oneshot(endless()).await.unwrap();

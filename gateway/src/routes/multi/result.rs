@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::batch::RequestedOperation;
 use crate::problem::{FailureDocument, Problem};
-use crate::representation::data_text;
+use crate::response::Values;
 use crate::routes::children::{self, ChildDocument};
 
 /// The result of one operation. Its fields depend on the operation.
@@ -87,11 +87,12 @@ impl<'a> ResultDocument<'a> {
     pub(super) fn of_read(
         requested: &'a RequestedOperation,
         result: &'a Result<ReadResult, Error>,
+        values: &Values,
     ) -> ResultDocument<'a> {
         let document = ResultDocument { op: requested.op, path: &requested.path, ..ResultDocument::default() };
         match result {
             Ok(ReadResult::Znode(znode)) => {
-                let (text, encoding) = data_text(znode.data.as_ref());
+                let (text, encoding) = values.text(znode.data.as_ref());
                 ResultDocument { data: Some(text), encoding: Some(encoding), stat: stat_field(&znode.stat), ..document }
             }
             Ok(ReadResult::Existence(existence)) => {
@@ -101,7 +102,8 @@ impl<'a> ResultDocument<'a> {
                 ResultDocument { acl: Some(acl::to_documents(&found.acl)), stat: stat_field(&found.stat), ..document }
             }
             Ok(ReadResult::Children(found)) => {
-                let documents = found.children.iter().map(|child| ChildDocument::new(child, requested.child_details));
+                let documents =
+                    found.children.iter().map(|child| ChildDocument::new(child, requested.child_details, values));
                 ResultDocument {
                     children: Some(documents.collect()),
                     next_page_token: Some(children::next_page_token(&requested.path, found)),

@@ -1,11 +1,11 @@
-//! The tree streams of the fake server. The gateway sends all other requests about znodes on the stream
-//! `SessionService.Channel`.
+//! The tree streams and large writes of the fake server. The gateway sends all other requests about znodes on the
+//! stream `SessionService.Channel`.
 
 use quorate_proto::v1;
 use tonic::{Code, Request, Response, Status};
 use v1::znode_service_server::ZnodeService;
 
-use super::{FakeServer, ResponseStream, ZXID, error_status, header};
+use super::{FakeServer, Operation, Reply, ResponseStream, ZXID, error_status, header};
 
 /// A stat in which only the length of the data is set.
 fn stat(data: &[u8]) -> Option<v1::Stat> {
@@ -94,8 +94,11 @@ impl ZnodeService for FakeServer {
         by_channel()
     }
 
-    async fn set_data(&self, _: Request<v1::SetDataRequest>) -> Result<Response<v1::SetDataResponse>, Status> {
-        by_channel()
+    async fn set_data(&self, request: Request<v1::SetDataRequest>) -> Result<Response<v1::SetDataResponse>, Status> {
+        let Reply::SetData(reply) = self.reply_to(Operation::SetData(request.into_inner())) else {
+            return by_channel();
+        };
+        Ok(Response::new(v1::SetDataResponse { header: header(), ..reply }))
     }
 
     async fn delete(&self, _: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteResponse>, Status> {

@@ -1,0 +1,144 @@
+//! Large bodies and the pool. The clock is paused, so a wait ends only when nothing else can happen.
+
+use std::convert::Infallible;
+use std::io::Read as _;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use quorate_net::flow::Direction;
+use tokio::time::{sleep, timeout};
+use v1::watch_item::Item;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::*;
+
+const BYTES: usize = 500_000;
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Data that cannot be compressed.
+fn data() -> Bytes {
+    (0..BYTES / 8).flat_map(|index| xxh3_64(&index.to_le_bytes()).to_le_bytes()).collect()
+}
+
+/// Other clients leave room for one large message in each direction, and the reserve.
+fn tight() -> Config {
+    const SIZE_BYTES: usize = 16 * 1024 * 1024;
+    let flow = Flow::with_size(SIZE_BYTES, Config::DEAD_AFTER);
+    let taken = Direction::BOTH.map(|direction| flow.open(None, |_| {}).charge(direction, SIZE_BYTES / 8 * 7 - 1));
+    tokio::spawn(flow.clone().run().map(|()| drop(taken)));
+    Config { flow, ..Config::default() }
+}
+
+fn znode(method: &str) -> Builder {
+    request(method, "/v1/znodes/a")
+}
+
+async fn open(gateway: &Router, request: Builder) -> Body {
+    gateway.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap().into_body()
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_fast_reads_take_turns() {
+    let data = data();
+    let gateway = router(znode_server_with(data.clone()).client(), tight());
+    // One after the other, because the fake server would put all replies into one message.
+    let read = async |index| {
+        sleep(Duration::from_millis(index)).await;
+        let body = open(&gateway, znode("GET")).await;
+        sleep(Duration::from_millis(10)).await;
+        assert!(read_body(body).await.unwrap() == data);
+    };
+    join_all((0..500).map(read)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_large_reads_wait_for_a_stalled_reader() {
+    let exposition = Some(crate::Exposition::new(|| std::future::ready(Ok("x".repeat(BYTES)))));
+    let gateway = router(znode_server_with(data()).client(), Config { exposition, ..tight() });
+    let stalled = open(&gateway, znode("GET")).await;
+    assert_eq!(http_body::Body::size_hint(&stalled).exact(), Some(BYTES as u64));
+    let written = send(&gateway, znode("PUT").header("prefer", "return=representation"), data()).await;
+    assert_eq!((written.body.len(), get(&gateway, "/metrics").await.body.len()), (BYTES, BYTES));
+    let mut read = pin!(get(&gateway, "/v1/znodes/a"));
+    assert!(timeout(SECOND, &mut read).await.is_err());
+    assert!(read.await.body == data() && read_body(stalled).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn multi_read_is_refused_if_it_gets_no_room_in_time() {
+    let fake = FakeServer::with_replies(|_| {
+        let found = v1::GetResponse { data: Some(data()), stat: Some(STAT), header: None };
+        let results = vec![v1::MultiResult { result: Some(v1::multi_result::Result::Get(found)) }];
+        Reply::MultiRead(v1::MultiReadResponse { results, header: None })
+    });
+    let config = tight();
+    let _room = config.flow.open(None, |_| {}).charge(Direction::Leaving, BYTES);
+    let multi = r#"{"operations":[{"op":"get","path":"/a"}]}"#;
+    let refused = send(&router(fake.client(), config), request("POST", "/v1/multi"), multi).await;
+    assert_eq!(refused.status_and_code(), (429, "THROTTLED".to_owned()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn tenant_does_not_wait_for_the_readers_of_another() {
+    let fake = znode_server_with(data()).requiring_tokens();
+    let gateway = router(fake.client(), Config { passes_tokens: true, ..tight() });
+    let read = |tenant| znode("GET").header("authorization", "Bearer alice").header("quorate-tenant", tenant);
+    let _stalled = open(&gateway, read("shop")).await;
+    assert!(timeout(SECOND, send(&gateway, read("shop"), "")).await.is_err());
+    assert!(timeout(SECOND, send(&gateway, read("bank"), "")).await.unwrap().body == data());
+}
+
+#[tokio::test(start_paused = true)]
+async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
+    let fake = znode_server();
+    let gateway = router(fake.client(), tight());
+    let put = |body| send(&gateway, znode("PUT").header("content-length", BYTES), body);
+    let mut stalled = pin!(put(Body::from_stream(stream::pending::<Result<Bytes, Infallible>>())));
+    assert!(timeout(SECOND, &mut stalled).await.is_err());
+    assert_eq!(send(&gateway, znode("PUT"), "small").await.status, 200);
+    let pieces: Vec<_> = data().chunks(10_000).map(Bytes::copy_from_slice).collect();
+    let thin = stream::iter(pieces).then(async |piece| {
+        sleep(SECOND).await;
+        Ok::<_, Infallible>(piece)
+    });
+    let (stalled, thin) = tokio::join!(timeout(Config::DEAD_AFTER / 2, stalled), put(Body::from_stream(thin)));
+    assert_eq!((stalled.unwrap().status.as_u16(), thin.status.as_u16()), (408, 200));
+    assert_eq!(thin.header("quorate-zxid"), "0x5eed:0x100000007");
+    assert!(matches!(fake.take_operations().pop(), Some(Operation::SetData(set)) if set.data == Some(data())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn thin_reader_gets_its_event_although_a_separate_gateway_drops_the_source() {
+    let fake = FakeServer::with_watch_items(|_| {
+        let (r#type, path) = (v1::EventType::Changed.into(), "/a".to_owned());
+        let event = v1::Event { zxid: 2, r#type, path, stat: Some(STAT), data: Some(data()), ..Default::default() };
+        let created = v1::WatchCreated { zxid: 1, ..Default::default() };
+        vec![Item::Created(created), Item::Events(v1::WatchEvents { events: vec![event] })]
+    });
+    let gateway = router(fake.client(), tight());
+    let (mut body, mut text) = (open(&gateway, request("GET", "/v1/watch?path=/a&data=true")).await, Vec::new());
+    while let Some(frame) = body.frame().await {
+        text.extend_from_slice(&frame.unwrap().into_data().unwrap());
+        assert!(text.len() < BYTES || fake.open_watch_streams() == 0);
+        sleep(SECOND).await;
+    }
+    assert!(text.len() > BYTES / 3 * 4 && text.ends_with(b"\"base64\"}\n\n: LAGGED\n\n"));
+}
+
+#[tokio::test]
+async fn bodies_that_share_a_compressor_stay_apart() {
+    let gateway = gateway(&znode_server_with(data()));
+    let envelope = || znode("GET").header("accept", crate::representation::ENVELOPE);
+    let whole = send(&gateway, envelope(), "").await;
+    assert_eq!(whole.header("content-length"), whole.body.len().to_string());
+    let mut interrupted = open(&gateway, envelope().header("accept-encoding", "gzip")).await;
+    let first = interrupted.frame().await.unwrap().unwrap().into_data().unwrap().to_vec();
+    let other = send(&gateway, envelope().header("accept-encoding", "gzip"), "").await.body.to_vec();
+    for compressed in [other, [&first[..], &read_body(interrupted).await.unwrap()].concat()] {
+        let mut text = Vec::new();
+        flate2::read::GzDecoder::new(&compressed[..]).read_to_end(&mut text).unwrap();
+        assert!(text == whole.body);
+    }
+}
