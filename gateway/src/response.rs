@@ -1,6 +1,6 @@
 //! The way of a large or streamed response to its client.
 //!
-//! A route makes [`Message`]s, which only refer to large values. The middleware puts them into a [`ResponseBody`], which
+//! A route makes [`Message`]s, which only refer to large values. The middleware puts them in a [`ResponseBody`], which
 //! takes room in the pool, and encodes and compresses one piece at a time. So a slow client holds one piece.
 
 mod gzip;

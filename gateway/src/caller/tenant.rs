@@ -1,6 +1,6 @@
 //! `CallerTenant`: the tenant for which the room of a caller counts.
 //!
-//! Only the servers can verify a token, or the choice in `Quorate-Tenant`. So the gateway asks them, when a caller first
+//! Only the servers can verify a token, or the choice in `Quorate-Tenant`. So the gateway asks them when a caller first
 //! needs room. A caller that they do not confirm has no tenant.
 
 use std::sync::Arc;

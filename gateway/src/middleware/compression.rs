@@ -47,7 +47,7 @@ pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {
     accepts_any
 }
 
-/// Decides whether the body is compressed, and sets the headers for that. Adds `Vary` to every compressible response, so
+/// Decides whether the body is compressed, and sets its headers. Adds `Vary` to every compressible response, so
 /// that caches do not send a compressed response to callers that cannot decode it.
 pub(crate) fn negotiate(accepts_gzip: bool, response: &mut Response) -> bool {
     if !is_compressible(response) {

@@ -1,5 +1,5 @@
-//! Reads the bodies of requests. A body above the floor waits for room in the pool, and may take any time while it makes
-//! progress.
+//! Reads the bodies of requests. A body above the floor waits for room in the pool, and may take any time while it
+//! makes progress.
 
 use std::time::Duration;
 

@@ -204,8 +204,8 @@ impl Sending {
 }
 
 /// While a thin client takes a large message, a server sees a stream that is not read. In the end it would close the
-/// connection that all clients of a separate gateway share. So the source counts as a peer that does not read, until the
-/// result is dropped. If the pool closes it, the client still gets the rest of its message.
+/// connection that all clients of a separate gateway share. So the source counts as a peer that does not read, until
+/// the result is dropped. If the pool closes it, the client still gets the rest of its message.
 fn leave_source_unread(flow: &Flow, body: Weak<Shared>) -> Owed {
     let account = flow.open(None, move |_| {
         if let Some(body) = body.upgrade()
