@@ -5,13 +5,14 @@
 
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Range;
 use quorate_types::{
     ChangeKind, Epoch, Error, Event, Frame, LogHints, LogPosition, OutboxId, Response, ServerId, SessionId, Tag,
     TreeNode, WatchId, Zxid,
 };
 use quorate_zab::{Halt, Message, PeerOutput, SnapshotBase};
 
-use crate::{UnknownTxn, WatchIds};
+use crate::{OutboxRoom, UnknownTxn, WatchIds};
 
 /// The effects of one or more steps. The driver carries them out, then clears the lists and reuses them.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,6 +22,10 @@ pub struct Effects {
     pub hints: LogHints,
     pub snapshot: Vec<SnapshotOp>,
     pub outbox: Vec<(OutboxId, Delivery)>,
+    /// The indexes of the deliveries for [`crate::Outbox::push_paced`].
+    pub paced: Range<usize>,
+    /// Each frees the earlier grant of its outbox and demand. [`crate::Control::Grant`] answers those above 0 bytes.
+    pub claims: Vec<OutboxRoom>,
     /// For the connections to other servers.
     pub peers: Vec<PeerOutput>,
     /// Each check is answered by [`crate::Input::AddressChecked`].
@@ -60,6 +65,8 @@ impl Effects {
         self.disk.clear();
         self.snapshot.clear();
         self.outbox.clear();
+        self.paced = 0..0;
+        self.claims.clear();
         self.peers.clear();
         self.addresses.clear();
     }
@@ -143,6 +150,8 @@ pub enum SnapshotOp {
         is_urgent: bool,
     },
     Chunk(Bytes),
+    /// Write the rest of the snapshot at full speed, because writes wait for it. Has no answer.
+    Hurry,
     /// Sync, read back and verify the snapshot, then give it its final name.
     Finish {
         /// Digest of the state in the snapshot.

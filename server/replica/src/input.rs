@@ -54,6 +54,10 @@ pub enum Control {
     /// the writes of the others wait less.
     Shared(bool),
     SpareMemory(crate::SpareMemory),
+    /// The bytes of replies and slices that all outboxes together may get from now on without claims.
+    SpareRoom(usize),
+    /// At least the bytes of one of the [claims](crate::Effects::claims).
+    Grant(crate::OutboxRoom),
     /// Gives each watch a progress marker at the next flush, because this server is about to stop.
     MarkProgress,
     /// Postpones the reads of these outboxes. Their clients first have to read earlier replies. Otherwise the outboxes
@@ -189,6 +193,8 @@ pub enum ClientInput {
     Ready { outbox: OutboxId },
     /// The outbox has canceled a lagging watch.
     Lagged { outbox: OutboxId, watch: WatchId },
+    /// This server does not read the client's requests at the moment, so its session must not expire for lack of them.
+    Unheard { outbox: OutboxId },
     /// The client's connection is closed. Nothing more is delivered to this outbox.
     Closed { outbox: OutboxId },
 }

@@ -21,6 +21,7 @@
 //! | `keep_alives` | makes sure that the leader has heard of a keep-alive before it is answered |
 //! | `membership/` | reconfiguration and transfer of leadership; `config_znode`: the configuration for clients |
 //! | `snapshots`, `in_flight`, `disk_space`, `memory` | the state on disk, and limits of disk space and memory |
+//! | `snapshot_pressure` | writes that wait while a snapshot lacks memory |
 //! | `integrity/` | checks of the state in memory, and polls that decide which server is wrong |
 //! | `restores` | the replacement of the state by a backup |
 //! | `takeover` | the phases of taking over a ZooKeeper ensemble, and what clients may do in each |
@@ -30,6 +31,7 @@
 //! | [`history`], `watch/` | the window of past changes, and the watches |
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
 //! | [`outbox`] | the bounded queue between a replica and one client |
+//! | `rooms` | the memory for replies and slices, for which an outbox may have to wait |
 //! | [`recovery`] | builds a replica from a snapshot and a log |
 //! | `status`, `inspection`, `errors` | figures and lists for operators, and errors that several components return |
 //! | [`config`], [`limits`], `work_budget` | settings, limits, and the maximum work of one turn |
@@ -78,7 +80,9 @@ pub mod recovery;
 pub mod replica;
 mod requests;
 mod restores;
+mod rooms;
 mod sessions;
+mod snapshot_pressure;
 mod snapshots;
 mod staleness;
 mod status;
@@ -98,6 +102,7 @@ pub use memory::{Footprint, SpareMemory};
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
 pub use replica::{Replica, Workload};
+pub use rooms::{Demand, OutboxRoom};
 pub use watch::ids::WatchIds;
 pub use watch::sample::SampledWatch;
 pub use writes::UnknownTxn;

@@ -116,6 +116,12 @@ pub const PINNED_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Bytes of one slice of a streamed tree or a resuming watch: some milliseconds of work.
 pub const SLICE_BYTES: usize = 256 * 1024;
 
+/// Bytes of a slice while memory is short: more than a value of 8 kB, and less than every client may have without room.
+pub const STEP_BYTES: usize = 12 * 1024;
+
+/// Requests behind a read that waits for room, above which no more of its outbox are begun.
+pub const BEHIND_WAITING_READ_MAX: usize = 16;
+
 /// Bytes of one slice of a snapshot: half a millisecond of work. It is small because every write waits for these
 /// slices, and clients rarely wait for a snapshot.
 pub const SNAPSHOT_SLICE_BYTES: usize = 64 * 1024;

@@ -18,11 +18,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use quorate_types::{Code, Error, WatchId, Zxid};
+use quorate_types::{Code, Error, SHARED_VALUE_BYTES, WatchId, Zxid};
 
-use self::sizes::{DELIVERY_BYTES, item_bytes};
-pub use self::sizes::{delivery_bytes, response_bytes};
-pub(crate) use self::sizes::{event_bytes, node_bytes};
+use self::sizes::item_bytes;
+pub(crate) use self::sizes::{DELIVERY_BYTES, event_bytes, node_bytes};
+pub use self::sizes::{delivery_bytes, own_delivery_bytes, own_response_bytes, response_bytes};
 use crate::{Delivery, WatchIds, WatchItem};
 
 /// Number of deliveries for which an empty queue keeps its memory.
@@ -35,7 +35,7 @@ pub struct OutboxLimits {
     /// beside a large one.
     pub bytes_max: usize,
     /// Limit of each watch. While the queued items of a watch are within this limit, it accepts another item of any
-    /// size.
+    /// size. That item counts as at most three quarters of the limit, so that one large value is no lag by itself.
     pub watch_bytes_max: usize,
     /// The replica gets [`crate::ClientInput::Ready`] once at least this much was read and at most this much is left.
     /// Must be less than a slice ([`crate::limits::SLICE_BYTES`]): each slice of a streamed tree or watch is sent after
@@ -44,8 +44,7 @@ pub struct OutboxLimits {
 }
 
 impl Default for OutboxLimits {
-    /// A watch can have about 2,500 unread small events, or several slices of its initial state
-    /// ([`crate::limits::SLICE_BYTES`]). An outbox can have sixteen such watches.
+    /// A watch can have about 2,500 unread small events. An outbox can have sixteen such watches.
     fn default() -> OutboxLimits {
         OutboxLimits { bytes_max: 16 * 1024 * 1024, watch_bytes_max: 1024 * 1024, low_water_bytes: 128 * 1024 }
     }
@@ -73,6 +72,8 @@ struct Entry {
     bytes: usize,
     /// See [`Outbox::own_bytes`].
     own_bytes: usize,
+    /// What counts towards the limit of each of its watches.
+    lag_bytes: usize,
 }
 
 /// The queued items of a watch.
@@ -101,7 +102,7 @@ pub struct Outbox {
     /// Size of all queued deliveries.
     bytes: usize,
     own_bytes: usize,
-    /// Size of all queued watch items: an upper bound for each watch.
+    /// The sum of all [`Entry::lag_bytes`]: an upper bound for each watch.
     watch_bytes: usize,
     /// The zxid at which each watch was created. Events up to that zxid belong to the initial state.
     start_zxids: BTreeMap<WatchId, Zxid>,
@@ -141,11 +142,21 @@ impl Outbox {
     /// Queues a delivery, or drops it if a [`Delivery::Close`] precedes it. Call [`Outbox::take_lagged`] and
     /// [`Outbox::is_lost`] afterwards.
     pub fn push(&mut self, delivery: Delivery) {
+        self.push_with(delivery, self.limits.watch_bytes_max / 4 * 3);
+    }
+
+    /// As [`Outbox::push`], for a slice. The replica sends those only as fast as the client reads, so they are no lag.
+    pub fn push_paced(&mut self, delivery: Delivery) {
+        // One byte keeps the item among the [`QueuedItems`] of its watches.
+        self.push_with(delivery, 1);
+    }
+
+    fn push_with(&mut self, delivery: Delivery, lag_bytes_max: usize) {
         if self.is_closing {
             return;
         }
         if let Delivery::Watch { watches, item } = delivery {
-            self.push_watch(watches, item);
+            self.push_watch(watches, item, lag_bytes_max);
         } else {
             self.is_closing = matches!(delivery, Delivery::Close(_));
             self.append(delivery);
@@ -158,7 +169,7 @@ impl Outbox {
     /// Moves deliveries to `into` until about `bytes_max` bytes are moved, at least one if there is one.
     pub fn pop(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Popped {
         let mut moved = 0;
-        while let Some(Entry { delivery, bytes, own_bytes }) = self.queue.front_mut() {
+        while let Some(Entry { delivery, bytes, own_bytes, lag_bytes }) = self.queue.front_mut() {
             let bytes = *bytes;
             let mut has_recipients = true;
             if let Delivery::Watch { watches, item } = delivery {
@@ -167,8 +178,8 @@ impl Outbox {
                 if has_recipients && moved > 0 && moved + bytes > bytes_max {
                     break;
                 }
-                subtract_bytes(self.queued_by_watch.as_mut(), self.front, watches, item, bytes);
-                self.watch_bytes -= bytes;
+                subtract_bytes(self.queued_by_watch.as_mut(), self.front, watches, item, *lag_bytes);
+                self.watch_bytes -= *lag_bytes;
             } else if moved > 0 && moved + bytes > bytes_max {
                 break;
             }
@@ -235,30 +246,35 @@ impl Outbox {
         self.bytes
     }
 
-    /// As [`Outbox::bytes`], with only this outbox's part of the events that it shares with others.
+    /// As [`Outbox::bytes`], without shared values, and with only this outbox's part of shared events.
     #[must_use]
     pub fn own_bytes(&self) -> usize {
         self.own_bytes
     }
 
+    /// The bytes by which watches lag, which excludes [slices](Outbox::push_paced).
+    #[must_use]
+    pub fn lag_bytes(&self) -> usize {
+        self.watch_bytes
+    }
+
     fn append(&mut self, delivery: Delivery) {
         let bytes = self.limits.counted_bytes(delivery_bytes(&delivery));
-        self.enqueue(delivery, bytes);
+        self.enqueue(delivery, bytes, 0);
     }
 
-    fn enqueue(&mut self, delivery: Delivery, bytes: usize) {
-        let own_bytes = match &delivery {
-            Delivery::Watch { item: WatchItem::Events(events), .. } => {
-                (bytes / Arc::strong_count(events)).max(DELIVERY_BYTES)
-            }
-            _ => bytes,
-        };
+    fn enqueue(&mut self, delivery: Delivery, bytes: usize, lag_bytes: usize) {
+        let mut own_bytes = if bytes < SHARED_VALUE_BYTES { bytes } else { own_delivery_bytes(&delivery) };
+        if let Delivery::Watch { item: WatchItem::Events(events), .. } = &delivery {
+            own_bytes = (own_bytes / Arc::strong_count(events)).max(DELIVERY_BYTES);
+        }
         self.bytes += bytes;
         self.own_bytes += own_bytes;
-        self.queue.push_back(Entry { delivery, bytes, own_bytes });
+        self.watch_bytes += lag_bytes;
+        self.queue.push_back(Entry { delivery, bytes, own_bytes, lag_bytes });
     }
 
-    fn push_watch(&mut self, mut watches: WatchIds, item: WatchItem) {
+    fn push_watch(&mut self, mut watches: WatchIds, item: WatchItem, lag_bytes_max: usize) {
         match &item {
             WatchItem::Created(zxid, _) => {
                 for watch in watches.iter() {
@@ -287,7 +303,7 @@ impl Outbox {
             }
         }
         let bytes = self.limits.counted_bytes(item_bytes(watches.len(), &item));
-        let max = self.limits.watch_bytes_max;
+        let (lag_bytes, max) = (bytes.min(lag_bytes_max), self.limits.watch_bytes_max);
         if self.watch_bytes > max {
             self.start_counting();
         }
@@ -304,12 +320,11 @@ impl Outbox {
                 }
             }
             watches.retain(|watch| !lagging.contains_key(&watch));
-            add_bytes(queued_by_watch, self.front + self.queue.len() as u64, &watches, &item, bytes);
+            add_bytes(queued_by_watch, self.front + self.queue.len() as u64, &watches, &item, lag_bytes);
             self.cancel(lagging);
         }
         if !watches.is_empty() {
-            self.watch_bytes += bytes;
-            self.enqueue(Delivery::Watch { watches, item }, bytes);
+            self.enqueue(Delivery::Watch { watches, item }, bytes, lag_bytes);
         }
     }
 
@@ -321,7 +336,7 @@ impl Outbox {
         let mut queued_by_watch = BTreeMap::new();
         for (sequence, entry) in (self.front..).zip(&self.queue) {
             if let Delivery::Watch { watches, item } = &entry.delivery {
-                add_bytes(&mut queued_by_watch, sequence, watches, item, entry.bytes);
+                add_bytes(&mut queued_by_watch, sequence, watches, item, entry.lag_bytes);
             }
         }
         self.queued_by_watch = Some(queued_by_watch);
@@ -355,8 +370,7 @@ impl Outbox {
             let item = WatchItem::Canceled { error: Some(error), resume, compacted: None };
             let delivery = Delivery::Watch { watches: watch.into(), item };
             let bytes = delivery_bytes(&delivery);
-            self.watch_bytes += bytes;
-            self.enqueue(delivery, bytes);
+            self.enqueue(delivery, bytes, bytes);
             let cancellation = self.canceled.entry(watch).or_default();
             cancellation.dropped.retain(|range| range.end > front);
             cancellation.dropped.push(first..end);
@@ -419,7 +433,7 @@ impl Outbox {
             if let Delivery::Watch { watches, item } = &mut entry.delivery {
                 drop_canceled(canceled, sequence, watches, item);
                 keep = !watches.is_empty();
-                watch_bytes += if keep { entry.bytes } else { 0 };
+                watch_bytes += if keep { entry.lag_bytes } else { 0 };
             }
             bytes += if keep { entry.bytes } else { 0 };
             sequence += 1;

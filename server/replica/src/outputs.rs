@@ -233,7 +233,9 @@ impl Replica {
         }
         self.snapshots.fail_waiters(&error, &mut self.cx);
         let ages = self.cx.tree.ages().clone();
-        self.cx.tree = replacement(&mut self.cx.tree);
+        let mut tree = replacement(&mut self.cx.tree);
+        tree.inherit_values(&self.cx.tree);
+        self.cx.tree = tree;
         self.cx.tree.resume_ages(ages);
         self.cx.pending.clear();
         self.snapshots.on_state_replaced();
@@ -371,6 +373,7 @@ impl Replica {
             ToLearner::Poll(_) if self.installation.is_some() => {}
             ToLearner::Poll(zxid) => self.integrity.on_polled(zxid, &mut self.cx),
             ToLearner::Readings(readings) => self.integrity.judge(&readings, &mut self.cx),
+            ToLearner::Pressure(pressure) => self.pressure.on_reported(pressure, &self.cx),
             ToLearner::CheckAddress { number, address } => {
                 let server = self.cx.config.server;
                 self.cx.effects.addresses.push(AddressCheck { number, server, address });
@@ -406,6 +409,7 @@ impl Replica {
             ToLeader::RequestPoll => self.integrity.begin_poll(server, &mut self.cx),
             ToLeader::Reading { zxid, reading } => self.integrity.on_reading(server, zxid, reading, &self.cx),
             ToLeader::FasterLinks(faster) => self.cx.agreement.zab.on_faster_links(server, &faster),
+            ToLeader::Pressure(pressure) => self.pressure.on_reported(pressure, &self.cx),
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),
             ToLeader::DiskLow(is_low) => self.disk_space.set_learner_low(server, is_low),
         }

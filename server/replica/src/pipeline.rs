@@ -217,7 +217,7 @@ impl Pipeline {
         Some((outbox, write))
     }
 
-    /// Adds a request that may not begin yet to a lane that is not idle, or has deferred others.
+    /// Adds a request that may not begin yet. An idle lane goes on only after [`Pipeline::continue_later`].
     pub(crate) fn defer(&mut self, outbox: OutboxId, tag: Tag, request: Request) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
         self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
@@ -319,11 +319,20 @@ impl Pipeline {
         self.ready.iter().copied().chain(self.continuing.iter().map(|(outbox, _)| *outbox))
     }
 
+    /// Requests that wait for their clients count towards a limit that all clients share. Above half of it, no others
+    /// may do so: otherwise clients that never read could use up the limit.
+    fn may_wait_for_clients(&self) -> bool {
+        self.waiting_bytes() < crate::limits::WAITING_BYTES_MAX / 2
+    }
+
+    /// Whether the first request of an outbox can wait for room. No later write may have begun.
+    pub(crate) fn may_postpone(&self, outbox: OutboxId) -> bool {
+        self.is_ordered(outbox) && self.may_wait_for_clients() && self.has_begun_only_first(outbox)
+    }
+
     /// Suspends the local requests of these outboxes.
     pub(crate) fn suspend(&mut self, outboxes: BTreeSet<OutboxId>) {
-        // Suspended requests count towards a limit that all clients share. Above half of it, no others are suspended:
-        // otherwise clients that never read could use up the limit.
-        if self.waiting_bytes() >= crate::limits::WAITING_BYTES_MAX / 2 {
+        if !self.may_wait_for_clients() {
             return;
         }
         self.ready.retain(|outbox| !outboxes.contains(outbox));
@@ -418,7 +427,11 @@ impl Pipeline {
 
 impl Lane {
     pub(crate) fn has_capacity(&self) -> bool {
-        self.slots.len() + self.deferred.len() < crate::limits::WAITING_PER_OUTBOX_MAX
+        self.requests() < crate::limits::WAITING_PER_OUTBOX_MAX
+    }
+
+    pub(crate) fn requests(&self) -> usize {
+        self.slots.len() + self.deferred.len()
     }
 
     pub(crate) fn first_deferred(&self) -> Option<&Request> {

@@ -20,6 +20,7 @@ use crate::messages::encode_request;
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::{SessionUse, secret_for_operator};
+use crate::snapshot_pressure::Pressure;
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::work_budget::updates_of;
@@ -202,7 +203,10 @@ impl Replica {
             };
         }
         let must_wait = match &request.op {
-            Proposal::Update(update) => self.cx.pending.must_wait(update),
+            Proposal::Update(update) => {
+                self.cx.pending.must_wait(update)
+                    || self.has_full_snapshot() && Pressure::stopping(update, &self.cx.tree).is_some()
+            }
             Proposal::Reconfigure(_) => self.cx.pending.is_blocked(),
         };
         if self.cx.unanswered.has(Awaits::Leader) || must_wait {
@@ -235,7 +239,6 @@ impl Replica {
         {
             takeover::check_write(update, &request.caller, &self.cx)?;
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
-            self.memory.check_snapshot(update, self.snapshots.pinned_bytes(&self.cx.tree), &self.cx.tree)?;
             timeline::check_backup(update, &self.cx.tree)?;
             tenants::check_members(update, &self.cx)?;
             protection::check_members(update, &self.cx)?;

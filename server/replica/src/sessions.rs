@@ -52,6 +52,8 @@ pub(crate) struct Sessions {
     directory: Directory,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
+    /// When a session was first [excused](Sessions::excuse) since its last request.
+    excused_since_ms: BTreeMap<SessionId, u64>,
     /// Sessions with a request that came after the proposal of their expiry, each with a zxid that includes the proposal.
     expiring: BTreeMap<SessionId, Zxid>,
     /// On a leader: the owners at all servers.
@@ -71,6 +73,7 @@ impl Sessions {
             table: SessionTable::new(hash_seed),
             directory: Directory::new(hash_seed),
             touched: BTreeSet::new(),
+            excused_since_ms: BTreeMap::new(),
             expiring: BTreeMap::new(),
             owners: GradualMap::new(hash_seed),
             binding: BTreeSet::new(),
@@ -246,8 +249,22 @@ impl Sessions {
         self.table.is_half_over(id)
     }
 
+    /// Extends a session whose requests this server does not read. That ends after one timeout, so that a dead client
+    /// still loses its locks.
+    pub(crate) fn excuse(&mut self, id: SessionId, cx: &Context) {
+        let Some(session) = cx.tree.session(id) else { return };
+        if !self.excused_since_ms.contains_key(&id) {
+            self.excused_since_ms.retain(|other, _| cx.tree.session(*other).is_some());
+        }
+        if cx.now_ms() < *self.excused_since_ms.entry(id).or_insert(cx.now_ms()) + u64::from(session.timeout_ms) {
+            self.touched.extend(cx.agreement.is_following().then_some(id));
+            self.touch_all([id]);
+        }
+    }
+
     /// Extends the session's deadline, on a learner also at the leader. Returns `false` if the session is ending.
     fn touch<O>(&mut self, id: SessionId, request: &Request<O>, cx: &Context) -> bool {
+        self.excused_since_ms.remove(&id);
         if let Some(origin) = &request.origin {
             self.directory.on_request(id, origin, &request.caller, cx);
         }

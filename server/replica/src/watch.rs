@@ -41,7 +41,7 @@ use alloc::vec::Vec;
 use quorate_tree::Tree;
 use quorate_types::contender::Contender;
 use quorate_types::{
-    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, WatchId, WatchOp,
+    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, WatchId, WatchOp,
     WatchSummary, Zxid,
 };
 
@@ -104,12 +104,13 @@ pub(crate) struct WatchConfig {
 }
 
 /// Maximum number of paths with ZooKeeper watches of one outbox. ZooKeeper has no such limit, and a client that caches
-/// a large tree has two watches for each znode. So this limit is generous: the watches take about 20 MB.
+/// a large tree has two watches for each znode. So this limit is generous: the watches take about 100 MB.
 const ZOOKEEPER_WATCHES_PER_OUTBOX_MAX: usize = 200_000;
 
-/// Estimated memory of a watch, and what a streaming watch adds unless its outbox has an equal one.
-const WATCH_BYTES: usize = 150;
-const GROUP_BYTES: usize = 450;
+/// Estimated memory of a streaming watch besides its group, and what it adds until it is live. The `Streams` of its
+/// outbox are part of the API's estimate for a stream.
+const WATCH_BYTES: usize = 80;
+const BEHIND_BYTES: usize = 350;
 
 impl Default for WatchConfig {
     fn default() -> WatchConfig {
@@ -142,9 +143,9 @@ pub(crate) struct Watches {
     runnable: VecDeque<OutboxId>,
     /// Outboxes whose first job has a view that stays open between slices.
     viewing: BTreeSet<OutboxId>,
-    /// Number of those whose clients read slowly, at the last tick.
-    slow_viewers: usize,
-    /// Outboxes whose first job waits until fewer than `views_max` views are open.
+    /// Those of them that have a turn, which clients that read slowly have given up.
+    turns: BTreeSet<OutboxId>,
+    /// Outboxes whose first job waits until fewer than `views_max` have a turn.
     waiting_for_view: VecDeque<OutboxId>,
     /// Outboxes that were queued because a view is free, and have not run since.
     woken: BTreeSet<OutboxId>,
@@ -154,6 +155,8 @@ pub(crate) struct Watches {
     streaming: usize,
     /// Number of streaming watches of each tenant.
     streaming_by_tenant: TenantCounts,
+    /// Counts each group, wherever it is.
+    group_memory: Tally,
     fanout: EventFanout,
 }
 
@@ -170,12 +173,13 @@ impl Watches {
             closed: BTreeMap::new(),
             runnable: VecDeque::new(),
             viewing: BTreeSet::new(),
-            slow_viewers: 0,
+            turns: BTreeSet::new(),
             waiting_for_view: VecDeque::new(),
             woken: BTreeSet::new(),
             abandoned: Vec::new(),
             streaming: 0,
             streaming_by_tenant: TenantCounts::default(),
+            group_memory: Tally::default(),
             fanout: EventFanout::new(seed),
         }
     }
@@ -289,6 +293,18 @@ impl Watches {
         }
     }
 
+    /// Resumes the streams of an outbox that has got room for them.
+    pub(crate) fn on_granted(&mut self, outbox: OutboxId) {
+        if self.streams.contains_key(&outbox) {
+            self.queue(outbox);
+        }
+    }
+
+    /// Whether the streams of an outbox only wait for one of the next slices.
+    pub(crate) fn is_queued(&self, outbox: OutboxId) -> bool {
+        self.streams.get(&outbox).is_some_and(|streams| streams.is_queued)
+    }
+
     /// Removes a watch that its outbox has canceled, because the client reads too slowly.
     pub(crate) fn on_lagged(&mut self, outbox: OutboxId, watch: WatchId) {
         self.remove(outbox, watch);
@@ -305,7 +321,7 @@ impl Watches {
     pub(crate) fn tick(&mut self, tree: &Tree, now: Now, out: &mut Effects) {
         self.live.set_time(now.monotonic_ms);
         self.mark_progress(tree, out);
-        self.find_slow_viewers(now.monotonic_ms, out);
+        self.update_turns(now.monotonic_ms);
         self.fanout.tick();
     }
 
@@ -333,7 +349,9 @@ impl Watches {
 
     /// Estimated memory of all watches.
     pub(crate) fn bytes(&self) -> usize {
-        self.count() * WATCH_BYTES + self.live.registry().group_count() * GROUP_BYTES
+        let live = self.live.registry();
+        let watches = self.streaming * WATCH_BYTES + self.streaming.saturating_sub(live.len()) * BEHIND_BYTES;
+        watches + self.group_memory.bytes() + live.index_bytes() + self.zookeeper.tables().bytes()
     }
 
     /// Counts the ZooKeeper watches, and the connections and paths that have any.

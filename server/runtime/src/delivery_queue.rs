@@ -2,15 +2,17 @@
 //!
 //! The driver pushes and the task of an API pops, both under a short lock. The reader is woken once for all deliveries
 //! since the queue was empty.
+//!
+//! A *bound* queue has an account in the pool, whose rule decides when a client that does not read has to go.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
-use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_net::connections::connection::Connection;
-use quorate_net::memory::{Charge, PATIENCE, PROCESS, Place, SMALL_BYTES, Use};
+use quorate_net::flow::Direction::Leaving;
+use quorate_net::flow::{Account, Cause, FLOOR_BYTES, Flow, Owed, Room};
 use quorate_replica::outbox::{OutboxLimits, Popped};
 use quorate_replica::{Delivery, Outbox};
 use quorate_types::{Code, Error, OutboxId, TenantName, WatchId};
@@ -30,8 +32,9 @@ pub struct DeliveryQueue {
     pub(crate) origin: OnceLock<Arc<quorate_types::Origin>>,
     /// Of the client's thread. Without it, the driver wakes the client's tasks itself.
     handover: Option<Arc<Handover>>,
-    /// The outbox has the replies of a session or of other calls, which must not wait behind subscribers.
-    is_urgent: bool,
+    binding: OnceLock<Binding>,
+    /// See [`crate::inbox::DeliveryReceiver::set_unheard`].
+    is_unheard: AtomicBool,
     state: Mutex<State>,
     /// Requests are rejected, and the reader ends after the queued deliveries.
     closed: AtomicBool,
@@ -43,25 +46,46 @@ struct State {
     reader: Option<Waker>,
     /// Task that waits to send requests.
     writer: Option<Waker>,
-    /// Time of the last read, or of the first delivery after the queue was empty.
-    unread_since_ms: u64,
     /// Requests that wait until the client has read more.
     unread: Option<Batch>,
     /// The client may not send requests, because the driver has not finished the earlier ones.
     is_held: bool,
-    /// Closed if the client reads too slowly.
+    /// The unread deliveries as the pool sees them, once the queue is bound.
+    counted: Option<(Owed, Room)>,
+    /// The reader is the gateway in this process. It takes nothing while it sends a large value, and has an account of
+    /// its own that shows the progress of its client. So it only owes events that pile up.
+    is_relayed: bool,
+    /// The own bytes of the last batch, which the reader sends until it comes back.
+    taken_bytes: usize,
+    finished_batches: u32,
+    /// The driver has to be woken when the reader has finished a batch.
+    is_observed: bool,
+    /// The pool has closed the account, and the driver has not heard of it.
+    is_dismissed: bool,
+}
+
+/// Ties a queue to the pool.
+pub(crate) struct Binding {
+    pub(crate) account: Account,
+    /// Lets the scheduler look at this queue.
+    pub(crate) driver: Waker,
+    /// `None` for a stream of the gateway in this process.
     connection: Option<Connection>,
-    /// Set while the reader waits for memory, and not for its client.
-    place: Option<Place>,
-    /// The memory of the outbox, and that of the requests that the driver has not finished.
-    queued: Charge,
-    requests: Charge,
 }
 
 impl State {
-    /// Rounds down, so that ordinary replies do not touch the counter that all threads share.
+    fn own_bytes(&self) -> usize {
+        self.outbox.own_bytes() + self.taken_bytes
+    }
+
     fn count_memory(&mut self) {
-        self.queued.set(self.outbox.own_bytes() / SMALL_BYTES * SMALL_BYTES);
+        let own_bytes = self.own_bytes();
+        if let Some((owed, room)) = &mut self.counted {
+            let is_owed = !self.is_relayed || self.outbox.lag_bytes() > FLOOR_BYTES;
+            owed.set(if is_owed { self.outbox.bytes() } else { 0 });
+            // Above the floor, each change takes the lock of the pool.
+            room.resize(if own_bytes > FLOOR_BYTES { own_bytes.next_multiple_of(FLOOR_BYTES) } else { own_bytes });
+        }
     }
 
     fn is_writable(&self) -> bool {
@@ -82,27 +106,29 @@ impl DeliveryQueue {
             outbox: Outbox::new(limits),
             reader: None,
             writer: None,
-            unread_since_ms: 0,
             unread: None,
             is_held: false,
-            connection: None,
-            place: None,
-            queued: PROCESS.charge(Use::Queued, 0),
-            requests: PROCESS.charge(Use::Requests, 0),
+            counted: None,
+            is_relayed: false,
+            taken_bytes: 0,
+            finished_batches: 0,
+            is_observed: false,
+            is_dismissed: false,
         };
         DeliveryQueue {
             id,
             tenant: OnceLock::new(),
             origin: OnceLock::new(),
             handover: None,
-            is_urgent: false,
+            binding: OnceLock::new(),
+            is_unheard: AtomicBool::new(false),
             state: Mutex::new(state),
             closed: AtomicBool::new(false),
         }
     }
 
-    pub(crate) fn with_handover(self, handover: Arc<Handover>, is_urgent: bool) -> DeliveryQueue {
-        DeliveryQueue { handover: Some(handover), is_urgent, ..self }
+    pub(crate) fn with_handover(self, handover: Arc<Handover>) -> DeliveryQueue {
+        DeliveryQueue { handover: Some(handover), ..self }
     }
 
     /// Wakes a task of the client for the driver.
@@ -124,6 +150,7 @@ impl DeliveryQueue {
 
     /// Puts the client into a tenant, in which it stays.
     pub fn enter_tenant(&self, tenant: TenantName) {
+        self.binding().inspect(|binding| binding.account.enter_tenant(&tenant));
         // Fails if the client is in a tenant already. It cannot enter another one.
         let _ = self.tenant.set(tenant);
     }
@@ -132,24 +159,88 @@ impl DeliveryQueue {
         self.closed.load(Ordering::Acquire)
     }
 
-    /// Sets the client's connection, which is closed if the client reads too slowly.
-    pub(crate) fn bind(&self, connection: Connection) {
-        self.state.lock().connection = Some(connection);
+    /// Opens the account of the queue. If the pool closes it, the outbox is lost, and `connection` is aborted. When
+    /// `driver` is woken, the queue has to be among the next [`crate::inbox::Drained::woken`].
+    pub fn bind(self: &Arc<Self>, flow: &Flow, connection: Option<Connection>, driver: Waker) -> &Account {
+        let binding = self.binding.get_or_init(|| {
+            let (queue, closed) = (Arc::downgrade(self), connection.clone());
+            let account = flow.open(connection.as_ref().and_then(Connection::peer), move |cause| {
+                queue.upgrade().inspect(|queue| queue.dismiss(cause));
+                closed.iter().for_each(Connection::abort);
+            });
+            self.tenant().inspect(|tenant| account.enter_tenant(tenant));
+            let mut state = self.state.lock();
+            state.is_relayed = connection.is_none();
+            state.counted = Some((account.owed(Leaving), account.charge(Leaving, 0)));
+            Binding { account, driver, connection }
+        });
+        &binding.account
     }
 
-    pub(crate) fn until_sent(&self, bytes: Bytes) -> Bytes {
-        match &self.state.lock().connection {
-            Some(connection) => PROCESS.until_sent(bytes, connection),
-            None => bytes,
+    pub(crate) fn binding(&self) -> Option<&Binding> {
+        self.binding.get()
+    }
+
+    fn wake_driver(&self) {
+        self.binding().inspect(|binding| binding.driver.wake_by_ref());
+    }
+
+    /// Frees the memory of a client that the pool has closed.
+    fn dismiss(&self, cause: Cause) {
+        let detail = match cause {
+            Cause::Dead => "the client has not read its data for read_timeout_ms; connect again",
+            Cause::Stalled | Cause::Overrun => {
+                "the server has no memory for what the client has not read yet; connect again"
+            }
+        };
+        let mut state = self.state.lock();
+        if state.outbox.is_lost() {
+            return;
         }
+        state.outbox.disconnect(Error::new(Code::Lagged, detail));
+        // The gateway has the same timeout, and closes the streams of its dead clients itself.
+        state.is_dismissed = !(state.is_relayed && cause == Cause::Dead);
+        state.taken_bytes = 0;
+        state.count_memory();
+        drop(state);
+        self.wake_driver();
+        self.close();
+    }
+
+    /// Returns `true` once if the driver has to close and count an outbox that the pool has given up.
+    pub(crate) fn take_dismissal(&self) -> bool {
+        std::mem::take(&mut self.state.lock().is_dismissed)
+    }
+
+    /// Returns the own bytes of the queue, and the number of batches that the reader has finished. The driver is woken
+    /// after the next one.
+    pub(crate) fn observe_reader(&self) -> (usize, u32) {
+        let mut state = self.state.lock();
+        state.is_observed = true;
+        (state.own_bytes(), state.finished_batches)
+    }
+
+    pub(crate) fn set_unheard(&self, is_unheard: bool) {
+        self.is_unheard.store(is_unheard, Ordering::Relaxed);
+        if is_unheard {
+            self.wake_driver();
+        }
+    }
+
+    pub(crate) fn is_unheard(&self) -> bool {
+        self.is_unheard.load(Ordering::Relaxed)
     }
 
     /// Adds all deliveries, and wakes the reader. Appends to `lagged` the watches that the outbox cancels. Returns
     /// whether the outbox has just exceeded its limit, so that the client is disconnected.
-    pub fn push(
+    pub fn push(&self, deliveries: impl Iterator<Item = Delivery>, lagged: &mut Vec<(OutboxId, WatchId)>) -> bool {
+        self.push_marked(deliveries.map(|delivery| (delivery, false)), lagged)
+    }
+
+    /// As [`DeliveryQueue::push`], for deliveries that say whether they are [paced](Outbox::push_paced).
+    pub(crate) fn push_marked(
         &self,
-        deliveries: impl Iterator<Item = Delivery>,
-        now_ms: u64,
+        deliveries: impl Iterator<Item = (Delivery, bool)>,
         lagged: &mut Vec<(OutboxId, WatchId)>,
     ) -> bool {
         let mut state = self.state.lock();
@@ -160,21 +251,10 @@ impl DeliveryQueue {
             deliveries.for_each(drop);
             return false;
         }
-        if state.outbox.is_empty() {
-            state.unread_since_ms = now_ms;
-        }
         let mut has_only_events = true;
-        for delivery in deliveries {
+        for (delivery, is_paced) in deliveries {
             has_only_events &= matches!(delivery, Delivery::Watch { .. } | Delivery::Notify { .. });
-            state.outbox.push(delivery);
-        }
-        // What can wait has stopped at one share. Events cannot wait, but they leave a share to replies.
-        let half_shares = if has_only_events { 3 } else { 5 };
-        if state.outbox.own_bytes() >= state.queued.bytes() + SMALL_BYTES
-            && state.connection.is_some()
-            && (PROCESS.used(Use::Queued) - state.queued.bytes()) / half_shares > PROCESS.share() / 2
-        {
-            state.outbox.disconnect(no_memory());
+            if is_paced { state.outbox.push_paced(delivery) } else { state.outbox.push(delivery) }
         }
         if has_only_events
             && let Some(handover) = &self.handover
@@ -191,29 +271,9 @@ impl DeliveryQueue {
         self.state.lock().outbox.finish_cancellation(watch)
     }
 
-    /// Disconnects the client if it has read nothing for `blocked_ms_max` although deliveries wait. Returns whether the
-    /// client was disconnected. Also releases the memory of an empty queue.
-    pub(crate) fn disconnect_if_blocked(
-        &self,
-        now_ms: u64,
-        blocked_ms_max: u64,
-        error: impl FnOnce() -> Error,
-    ) -> bool {
-        let mut state = self.state.lock();
-        state.outbox.release_memory();
-        if state.outbox.is_empty() || state.outbox.is_lost() {
-            return false;
-        }
-        let blocked_ms = now_ms.saturating_sub(state.unread_since_ms);
-        let is_in_the_way = state.queued.bytes() > 0 && state.place.is_none() && !PROCESS.has_room(Use::Queued);
-        if blocked_ms > blocked_ms_max {
-            state.outbox.disconnect(error());
-        } else if is_in_the_way && blocked_ms > PATIENCE.as_millis() as u64 {
-            state.outbox.disconnect(no_memory());
-        } else {
-            return false;
-        }
-        self.finish_push(state)
+    /// See [`Outbox::release_memory`].
+    pub(crate) fn release_memory(&self) {
+        self.state.lock().outbox.release_memory();
     }
 
     /// Wakes the reader. Closes the connection if the outbox is lost, that is, if the client has read too slowly.
@@ -221,7 +281,6 @@ impl DeliveryQueue {
     fn finish_push(&self, mut state: MutexGuard<'_, State>) -> bool {
         state.count_memory();
         let reader = if state.outbox.is_empty() { None } else { state.reader.take() };
-        let connection = if state.outbox.is_lost() { state.connection.take() } else { None };
         let is_lost = state.outbox.is_lost();
         drop(state);
         if is_lost {
@@ -230,7 +289,7 @@ impl DeliveryQueue {
         if let Some(reader) = reader {
             self.wake(reader);
         }
-        if let Some(connection) = connection {
+        if is_lost && let Some(Binding { connection: Some(connection), .. }) = self.binding() {
             let peer = connection.peer().map(tracing::field::display);
             tracing::info!(peer, "connection closed: the client reads too slowly");
             connection.abort();
@@ -255,18 +314,14 @@ impl DeliveryQueue {
     }
 
     /// Stops the client from sending requests until the driver has finished the earlier ones.
-    pub fn hold(&self, batch: &Batch) {
-        let bytes: usize = batch.iter().map(|(_, request)| request.memory_bytes()).sum();
-        let mut state = self.state.lock();
-        state.is_held = true;
-        state.requests.set(bytes / SMALL_BYTES * SMALL_BYTES);
+    pub fn hold(&self) {
+        self.state.lock().is_held = true;
     }
 
     /// Allows the client to send requests again.
     pub fn release(&self) {
         let mut state = self.state.lock();
         state.is_held = false;
-        state.requests.set(0);
         let writer = if state.is_writable() { state.writer.take() } else { None };
         drop(state);
         if let Some(writer) = writer {
@@ -274,16 +329,17 @@ impl DeliveryQueue {
         }
     }
 
-    /// Takes deliveries in order, up to about `bytes_max` bytes.
-    pub fn poll_take(
-        &self,
-        cx: &mut Context<'_>,
-        into: &mut Vec<Delivery>,
-        bytes_max: usize,
-        now_ms: u64,
-    ) -> Poll<Taken> {
+    /// Takes deliveries in order, up to about `bytes_max` bytes. They keep their room until the next call.
+    pub fn poll_take(&self, cx: &mut Context<'_>, into: &mut Vec<Delivery>, bytes_max: usize) -> Poll<Taken> {
         let mut state = self.state.lock();
+        if std::mem::take(&mut state.taken_bytes) > 0 {
+            state.finished_batches = state.finished_batches.wrapping_add(1);
+            if std::mem::take(&mut state.is_observed) {
+                self.wake_driver();
+            }
+        }
         if state.outbox.is_empty() {
+            state.count_memory();
             if self.is_closed() {
                 return Poll::Ready(Taken { popped: Popped { ready: false, closed: true }, continued: None });
             }
@@ -293,12 +349,11 @@ impl DeliveryQueue {
             }
             return Poll::Pending;
         }
-        if state.outbox.bytes() > SMALL_BYTES && state.connection.is_some() {
-            std::task::ready!(PROCESS.poll_room_to_send(&mut state.place, self.is_urgent, cx));
-        }
+        let (bytes, own_bytes) = (state.outbox.bytes(), state.outbox.own_bytes());
         let popped = state.outbox.pop(into, bytes_max);
+        state.taken_bytes = own_bytes - state.outbox.own_bytes();
         state.count_memory();
-        state.unread_since_ms = now_ms;
+        self.binding().inspect(|binding| binding.account.moved(Leaving, bytes - state.outbox.bytes()));
         let is_low = state.outbox.bytes() <= HIGH_WATER_BYTES;
         let continued = if is_low { state.unread.take() } else { None };
         let writer = if state.is_writable() { state.writer.take() } else { None };
@@ -332,10 +387,6 @@ impl DeliveryQueue {
         drop(unread);
         wakers.into_iter().flatten().for_each(Waker::wake);
     }
-}
-
-fn no_memory() -> Error {
-    Error::new(Code::Lagged, "the server has no memory for what the client has not read yet; connect again")
 }
 
 #[cfg(test)]

@@ -73,11 +73,10 @@ impl Driver {
         handles: Arc<Handles>,
         disk: Disk,
         (peers, relocation): (Option<Peers>, Option<Relocation>),
-        blocked_max: Duration,
         authenticator: Authenticator,
     ) -> Driver {
         let (calls, audit) = (handles.inbox.calls_outbox(), handles.audit.clone().map(RequestTracker::new));
-        let scheduler = Scheduler::new(calls, blocked_max.as_millis() as u64, &mut replica, handles.clock.now());
+        let scheduler = Scheduler::new(calls, &mut replica, handles.clock.now());
         Driver {
             peering: Peering::new(peers, relocation, &mut replica, handles.clock.now()),
             status_reporter: StatusReporter::new(Arc::clone(&handles.metrics)),
@@ -173,8 +172,8 @@ impl Driver {
         let began = Instant::now();
         let now = self.handles.clock.now();
         self.handles.published.set_now(now.monotonic_ms);
-        let [may_stream, may_add_watches] = [Use::Queued, Use::Watches].map(|kind| PROCESS.has_room(kind));
-        let spare = SpareMemory { share_bytes: PROCESS.share(), may_stream, may_add_watches };
+        self.replica.step(Input::Control(Control::SpareRoom(self.handles.flow.spare_bytes())), now);
+        let spare = SpareMemory { share_bytes: PROCESS.share(), may_add_watches: PROCESS.has_room(Use::Watches) };
         self.replica.step(Input::Control(Control::SpareMemory(spare)), now);
         if self.handles.inbox.shared().is_progress_due.swap(false, Ordering::Relaxed) {
             self.replica.step(Input::Control(Control::MarkProgress), now);
@@ -216,11 +215,12 @@ impl Driver {
         expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
         inbox.set_queued(self.scheduler.queues().operations());
         self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
-        let Footprint { znodes, history, watches, old_versions } = self.replica.footprint();
+        let Footprint { znodes, history, watches, old_versions, kept } = self.replica.footprint();
         PROCESS.set(Use::Znodes, znodes);
         PROCESS.set(Use::History, history);
         PROCESS.set(Use::Watches, watches);
         PROCESS.set(Use::OldVersions, old_versions);
+        PROCESS.set(Use::Unsent, kept);
         self.handles.monitor.on_tick(&self.replica, &self.scheduler);
         if let Some(jump) = self.jumps.check(now) {
             jump.log();
@@ -295,7 +295,7 @@ impl Driver {
     /// Closes all streams, and fails all calls.
     fn close_streams(&mut self) {
         let error = Error::new(Code::Unavailable, "the server is shutting down").with_maybe_applied(true);
-        self.scheduler.close_all(&error, self.handles.published.now_ms());
+        self.scheduler.close_all(&error);
         self.handles.inbox.shared().fail_all();
         self.handles.inbox.shared().end_turn();
         if let Some(audit) = &mut self.surroundings.audit {

@@ -2,8 +2,8 @@
 //!
 //! An API either makes a single [`Inbox::call`], or [opens](Inbox::open) an outbox: an ordered stream of replies and
 //! events for one client. The driver drains four queues: reports of disk threads, events of other servers, outboxes that
-//! have space again, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of requests and
-//! a few other items in the inbox, so a flood of clients cannot exhaust memory.
+//! need attention, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of
+//! requests and a few other items in the inbox, so a flood of clients cannot exhaust memory.
 //!
 //! A message of the RPC `Channel` is one item, regardless of its number of operations. Client items wait in the
 //! [`handover`] of their thread. An outbox keeps its handover, so its items keep their order.
@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_net::memory::{PROCESS, SMALL_BYTES, Use};
+use quorate_net::flow::Flow;
 use quorate_net::threads;
 use quorate_peers::{Received, Sink};
 use quorate_replica::outbox::OutboxLimits;
@@ -65,6 +65,7 @@ pub(crate) struct Shared {
     published: Arc<Published>,
     clock: Clock,
     metrics: Arc<Metrics>,
+    flow: Flow,
     outbox_limits: OutboxLimits,
     calls_outbox: OutboxId,
     next_outbox: AtomicU64,
@@ -84,6 +85,7 @@ struct Arrivals {
     peers: Vec<PeerItem>,
     /// Outboxes that were read down to their low-water mark.
     ready: Vec<OutboxId>,
+    woken: Vec<OutboxId>,
     /// The threads that have announced client items, one bit for each.
     announced: u128,
     driver: Option<Waker>,
@@ -91,7 +93,11 @@ struct Arrivals {
 
 impl Arrivals {
     fn is_empty(&self) -> bool {
-        self.disk.is_empty() && self.peers.is_empty() && self.ready.is_empty() && self.announced == 0
+        self.disk.is_empty()
+            && self.peers.is_empty()
+            && self.ready.is_empty()
+            && self.woken.is_empty()
+            && self.announced == 0
     }
 }
 
@@ -145,12 +151,14 @@ pub struct Drained<P> {
     pub disk: Vec<DiskInput>,
     pub peers: Vec<P>,
     pub ready: Vec<OutboxId>,
+    /// Outboxes that may have room now, that the pool has closed, or whose connections are not read.
+    pub woken: Vec<OutboxId>,
     pub clients: Vec<Arrived>,
 }
 
 impl<P> Default for Drained<P> {
     fn default() -> Drained<P> {
-        Drained { disk: Vec::new(), peers: Vec::new(), ready: Vec::new(), clients: Vec::new() }
+        Drained { disk: Vec::new(), peers: Vec::new(), ready: Vec::new(), woken: Vec::new(), clients: Vec::new() }
     }
 }
 
@@ -162,6 +170,7 @@ impl Inbox {
             published,
             clock: options.clock,
             metrics: Arc::clone(&options.metrics),
+            flow: options.flow.clone(),
             outbox_limits: options.outbox_limits,
             calls_outbox: OutboxId(options.incarnation),
             next_outbox: AtomicU64::new(options.incarnation.wrapping_add(1)),
@@ -194,7 +203,6 @@ impl Inbox {
         let handover = self.shared.own_handover();
         let ticket = handover.calls.begin(request.deadline_ms);
         let logged_op = LoggedOp::of(&request.op);
-        let _memory = PROCESS.charge(Use::Requests, request.memory_bytes() / SMALL_BYTES * SMALL_BYTES);
         let mut unsent = Some(request);
         let answer = std::future::poll_fn(|cx| {
             if let Poll::Ready(answer) = ticket.poll(cx) {
@@ -240,8 +248,7 @@ impl Inbox {
     pub fn open_in(&self, tenant: Option<&TenantName>, order: Order) -> (RequestSender, DeliveryReceiver) {
         let id = OutboxId(self.shared.next_outbox.fetch_add(1, Ordering::Relaxed));
         let handover = self.shared.own_handover();
-        let delivery_queue =
-            DeliveryQueue::new(id, self.shared.outbox_limits).with_handover(Arc::clone(handover), order == Order::Fifo);
+        let delivery_queue = DeliveryQueue::new(id, self.shared.outbox_limits).with_handover(Arc::clone(handover));
         if let Some(tenant) = tenant {
             delivery_queue.enter_tenant(tenant.clone());
         }
@@ -340,6 +347,7 @@ impl Shared {
         std::mem::swap(&mut arrivals.disk, &mut into.disk);
         std::mem::swap(&mut arrivals.peers, &mut into.peers);
         std::mem::swap(&mut arrivals.ready, &mut into.ready);
+        std::mem::swap(&mut arrivals.woken, &mut into.woken);
         let announced = std::mem::take(&mut arrivals.announced);
         drop(arrivals);
         for (_, handover) in self.handovers.iter().enumerate().filter(|(thread, _)| announced >> thread & 1 == 1) {

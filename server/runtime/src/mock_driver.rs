@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorate_net::flow::Flow;
 use quorate_replica::Delivery;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_tree::Tenants;
@@ -36,6 +37,7 @@ impl MockDriver {
             incarnation: 1,
             threads: 0,
             clock: Clock::start(),
+            flow: Flow::default(),
             outbox_limits: OutboxLimits::default(),
             metrics: Arc::default(),
             audit: None,

@@ -7,14 +7,18 @@
 //! Only client requests are ever delayed. Before it is begun, a request waits in [`TenantQueues`] while others are served,
 //! or while the replica is busy: it has too many writes in flight, or too many bytes of waiting requests and replies. If
 //! there are tenants, a tenant waits first if it has used up its share of these limits, and its writes wait while its
-//! window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`].
+//! window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`]. While
+//! memory is short, reads and streams also wait for the room of their outbox: see `claims`.
 
-use std::collections::{BTreeSet, HashMap};
+pub(crate) mod claims;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica, Workload, limits};
-use quorate_types::{Code, Error, Now, Origin, OutboxId, Request, Tag, TenantName, WatchId};
+use quorate_types::{Error, Now, Origin, OutboxId, Request, Tag, TenantName, WatchId};
 
+use self::claims::Claims;
 use super::delivery_queue::DeliveryQueue;
 pub use super::inbox::tenant_traffic::Cost;
 use super::inbox::{Batch, ClientItem, Drained};
@@ -29,7 +33,7 @@ const TURN_OPERATIONS_MAX: usize = 4_096;
 /// is read, once before it is processed, and once before it is answered.
 const SHARED_TURN_OPERATIONS_MAX: usize = 32;
 
-/// Ticks between checks whether clients read their data.
+/// Ticks between two visits of an outbox.
 const TICKS_PER_SWEEP: u64 = 20;
 
 /// Capacity that lists keep after a burst.
@@ -70,8 +74,6 @@ pub enum Ticked {
 pub struct Scheduler {
     /// The outbox that all unary calls share.
     calls: OutboxId,
-    /// Time after which a client that does not read is disconnected.
-    blocked_ms_max: u64,
     delivery_queues: HashMap<OutboxId, Arc<DeliveryQueue>, foldhash::fast::FixedState>,
     /// Watches that their outboxes have canceled. Processed first, so that the replica creates no more events for them.
     lagged: Vec<(OutboxId, WatchId)>,
@@ -79,6 +81,13 @@ pub struct Scheduler {
     lost: Vec<OutboxId>,
     /// Outboxes whose clients may send nothing while the replica [defers many](Workload::defers_many) of their requests.
     held: Vec<OutboxId>,
+    claims: Claims,
+    /// Outboxes whose claims the next turn looks at.
+    claiming: Vec<OutboxId>,
+    /// The rest of the batch of each outbox that [lacks room](Workload::lacks_room).
+    postponed: BTreeMap<OutboxId, Batch>,
+    /// Outboxes whose connections are not read.
+    unheard: BTreeSet<OutboxId>,
     /// The client items that are not begun.
     queues: TenantQueues,
     /// Number of client operations that the current turn may still process.
@@ -92,15 +101,18 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Opens the outbox `calls` for unary calls.
-    pub fn new(calls: OutboxId, blocked_ms_max: u64, replica: &mut Replica, now: Now) -> Scheduler {
+    pub fn new(calls: OutboxId, replica: &mut Replica, now: Now) -> Scheduler {
         replica.step(Input::Client(ClientInput::Open { outbox: calls, order: Order::None }), now);
         Scheduler {
             calls,
-            blocked_ms_max,
             delivery_queues: HashMap::default(),
             lagged: Vec::new(),
             lost: Vec::new(),
             held: Vec::new(),
+            claims: Claims::default(),
+            claiming: Vec::new(),
+            postponed: BTreeMap::new(),
+            unheard: BTreeSet::new(),
             queues: TenantQueues::default(),
             operations_left: 0,
             ticks: 0,
@@ -113,7 +125,7 @@ impl Scheduler {
     /// input, which starts a turn anyway.
     pub fn is_turn_due(&self, replica: &Replica) -> bool {
         let has_work = replica.workload().has_work() || !self.lagged.is_empty() || !self.lost.is_empty();
-        has_work || self.queues.waiting().any(|queue| can_serve(queue, replica.workload()))
+        has_work || !self.claiming.is_empty() || self.queues.waiting().any(|queue| can_serve(queue, replica.workload()))
     }
 
     /// The monotonic time of the next tick. Agreement may have a timeout before the regular one. A timeout in the past is
@@ -150,15 +162,17 @@ impl Scheduler {
             }
             replica.step(Input::Client(ClientInput::Ready { outbox }), now);
         }
+        self.attend(&mut drained.woken, replica, now);
         drained.clients.drain(..).for_each(|arrived| self.queues.add(arrived));
         // Before the requests are begun: they may have kept later ones of their clients from being read.
         let received_until_ms = is_tick_due.then(|| self.received_until_ms(host, now));
         self.step_clients(replica, host, now);
         let Some(received_until_ms) = received_until_ms else { return Ticked::No };
         self.next_tick_ms = now.monotonic_ms + limits::TICK_MS;
+        self.excuse_sessions(replica, now);
         replica.step(Input::Tick { received_until_ms }, now);
         self.ticks += 1;
-        self.sweep(now);
+        self.sweep();
         if !self.ticks.is_multiple_of(TICKS_PER_SWEEP) {
             return Ticked::Tick;
         }
@@ -173,18 +187,47 @@ impl Scheduler {
         [self.queues.oldest_ms(), host.oldest_undrained_ms()].into_iter().flatten().fold(now.monotonic_ms, u64::min)
     }
 
-    /// Disconnects clients that do not read, and releases unused memory. Each tick checks a part of the outboxes.
-    fn sweep(&mut self, now: Now) {
-        let blocked_ms_max = self.blocked_ms_max;
-        let error = || {
-            let detail = format!("the client has not read its data for {blocked_ms_max} ms; connect again");
-            Error::new(Code::Lagged, detail)
-        };
+    /// Releases unused memory, and repeats refused claims. Each tick visits a part of the outboxes.
+    fn sweep(&mut self) {
         for (outbox, queue) in &self.delivery_queues {
-            if outbox.0 % TICKS_PER_SWEEP == self.ticks % TICKS_PER_SWEEP
-                && queue.disconnect_if_blocked(now.monotonic_ms, blocked_ms_max, error)
+            if outbox.0 % TICKS_PER_SWEEP == self.ticks % TICKS_PER_SWEEP {
+                queue.release_memory();
+                self.claiming.extend(self.claims.contains(*outbox).then_some(*outbox));
+            }
+        }
+    }
+
+    /// Looks at the outboxes that have woken the driver, or have new claims.
+    fn attend(&mut self, woken: &mut Vec<OutboxId>, replica: &mut Replica, now: Now) {
+        for outbox in woken.drain(..).chain(self.claiming.drain(..)) {
+            let Some(queue) = self.delivery_queues.get(&outbox) else { continue };
+            self.lost.extend(queue.take_dismissal().then_some(outbox));
+            self.unheard.extend(queue.is_unheard().then_some(outbox));
+            self.claims.poll(queue).for_each(|room| replica.step(Input::Control(Control::Grant(room)), now));
+        }
+    }
+
+    /// Keeps the sessions alive whose keep-alives may be stuck behind a request that waits for the pool.
+    fn excuse_sessions(&mut self, replica: &mut Replica, now: Now) {
+        self.unheard.retain(|outbox| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_unheard()));
+        let delayed = self.postponed.keys().filter(|outbox| self.claims.is_read_delayed(**outbox));
+        for &outbox in self.unheard.iter().chain(delayed) {
+            replica.step(Input::Client(ClientInput::Unheard { outbox }), now);
+        }
+    }
+
+    /// Passes on the claims of a turn. It comes after the deliveries, so that their room is never free in between.
+    fn update_claims(&mut self, replica: &mut Replica, now: Now) {
+        for claim in std::mem::take(&mut replica.effects_mut().claims) {
+            let outbox = claim.outbox;
+            let Some(queue) = self.delivery_queues.get(&outbox) else { continue };
+            self.claims.set(claim);
+            self.claiming.extend((claim.bytes > 0).then_some(outbox));
+            if !replica.workload().lacks_room(outbox)
+                && let Some(batch) = self.postponed.remove(&outbox)
             {
-                self.lost.push(*outbox);
+                let item = ClientItem::Requests { delivery_queue: Arc::clone(queue), batch };
+                self.queues.add(Arrived { item, since_ms: now.monotonic_ms });
             }
         }
     }
@@ -277,10 +320,15 @@ impl Scheduler {
         }
         let mut batch = delivery_queue.keep_if_full(batch)?;
         while self.can_process_more(queue, replica)
+            && !replica.workload().lacks_room(outbox)
             && batch.front().is_some_and(|(_, request)| !is_write(request) || may_write(queue, replica.workload()))
             && let Some((tag, request)) = batch.pop_front()
         {
             self.step_request((outbox, tag, request), queue, replica, host, now);
+        }
+        if replica.workload().lacks_room(outbox) && !batch.is_empty() {
+            self.postponed.insert(outbox, batch);
+            return None;
         }
         if !batch.is_empty() {
             return Some(batch);
@@ -308,6 +356,8 @@ impl Scheduler {
 
     fn close(&mut self, outbox: OutboxId, replica: &mut Replica, host: &mut impl Host, now: Now) {
         host.on_closed(outbox);
+        self.claims.remove(outbox);
+        self.postponed.remove(&outbox);
         if let Some(delivery_queue) = self.delivery_queues.remove(&outbox) {
             delivery_queue.close();
             replica.step(Input::Client(ClientInput::Closed { outbox }), now);
@@ -317,16 +367,18 @@ impl Scheduler {
     /// The end of a turn: passes the replica's replies and events to their outboxes.
     pub fn deliver(&mut self, replica: &mut Replica, host: &mut impl Host, now: Now) {
         let mut full = BTreeSet::new();
+        let (paced, total) = (replica.effects().paced.clone(), replica.effects().outbox.len());
         let mut deliveries = replica.effects_mut().outbox.drain(..);
         while let Some(&(outbox, _)) = deliveries.as_slice().first() {
             // Consecutive deliveries to one outbox are pushed together.
             let run = deliveries.as_slice().iter().take_while(|(next, _)| *next == outbox);
             let count = run.inspect(|(_, delivery)| host.on_delivery(outbox, delivery)).count();
+            let are_paced = (total - deliveries.len()..).map(|index| paced.contains(&index));
             let run = deliveries.by_ref().take(count).map(|(_, delivery)| delivery);
             if outbox == self.calls {
                 host.answer_calls(run);
             } else if let Some(queue) = self.delivery_queues.get(&outbox) {
-                if queue.push(run, now.monotonic_ms, &mut self.lagged) {
+                if queue.push_marked(run.zip(are_paced), &mut self.lagged) {
                     self.lost.push(outbox);
                 } else if queue.is_full() {
                     full.insert(outbox);
@@ -337,6 +389,7 @@ impl Scheduler {
             }
         }
         drop(deliveries);
+        self.update_claims(replica, now);
         let released = self.held.extract_if(.., |outbox| !replica.workload().defers_many(*outbox));
         released.filter_map(|outbox| self.delivery_queues.get(&outbox)).for_each(|queue| queue.release());
         let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());
@@ -364,9 +417,9 @@ impl Scheduler {
     }
 
     /// Ends all outboxes with this error.
-    pub(crate) fn close_all(&mut self, error: &Error, now_ms: u64) {
+    pub(crate) fn close_all(&mut self, error: &Error) {
         for (_, queue) in self.delivery_queues.drain() {
-            queue.push(std::iter::once(Delivery::Close(error.clone())), now_ms, &mut self.lagged);
+            queue.push(std::iter::once(Delivery::Close(error.clone())), &mut self.lagged);
         }
     }
 }

@@ -2,9 +2,10 @@
 //! batch of a connection at a time; later requests wait in the socket.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Wake, Waker};
 
+use quorate_net::flow::Flow;
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::delivery_queue::{DeliveryQueue, Taken};
@@ -18,6 +19,7 @@ pub(crate) struct Api {
     /// What the scheduler has not drained yet.
     pub(crate) items: VecDeque<Arrived>,
     pub(crate) ready: Vec<OutboxId>,
+    pub(crate) woken: Arc<Mutex<Vec<OutboxId>>>,
     /// The start of the last turn.
     pub(crate) now_ms: u64,
 }
@@ -27,9 +29,20 @@ struct ApiConnection {
     unread: Batch,
 }
 
+struct DriverWaker(Arc<Mutex<Vec<OutboxId>>>, OutboxId);
+
+impl Wake for DriverWaker {
+    fn wake(self: Arc<Self>) {
+        self.0.lock().unwrap().push(self.1);
+    }
+}
+
 impl Api {
     pub(crate) fn open(&mut self, outbox: OutboxId, tenant: Option<TenantName>, order: Order, limits: OutboxLimits) {
         let queue = Arc::new(DeliveryQueue::new(outbox, limits));
+        // The pool has a simulation of its own. Here, claims only wait for their clients.
+        let driver = Arc::new(DriverWaker(Arc::clone(&self.woken), outbox));
+        queue.bind(&Flow::default(), None, driver.into());
         tenant.into_iter().for_each(|tenant| queue.enter_tenant(tenant));
         self.add(ClientItem::Open { delivery_queue: Arc::clone(&queue), order });
         self.connections.insert(outbox, ApiConnection { queue, unread: Batch::new() });
@@ -57,7 +70,7 @@ impl Api {
     pub(crate) fn read_sockets(&mut self) {
         for ApiConnection { queue, unread } in self.connections.values_mut() {
             if !unread.is_empty() && queue.poll_writable(&mut Context::from_waker(Waker::noop())).is_ready() {
-                queue.hold(unread);
+                queue.hold();
                 let item = ClientItem::Requests { delivery_queue: Arc::clone(queue), batch: std::mem::take(unread) };
                 self.items.push_back(Arrived { item, since_ms: self.now_ms });
             }
@@ -68,8 +81,7 @@ impl Api {
     pub(crate) fn receive(&mut self, outbox: OutboxId, bytes_max: usize) -> Option<Vec<Delivery>> {
         let delivery_queue = Arc::clone(&self.connections.get(&outbox)?.queue);
         let mut deliveries = Vec::new();
-        let taken =
-            delivery_queue.poll_take(&mut Context::from_waker(Waker::noop()), &mut deliveries, bytes_max, self.now_ms);
+        let taken = delivery_queue.poll_take(&mut Context::from_waker(Waker::noop()), &mut deliveries, bytes_max);
         if let Poll::Ready(Taken { popped, continued }) = taken {
             self.ready.extend(popped.ready.then_some(outbox));
             if let Some(batch) = continued {
@@ -82,6 +94,6 @@ impl Api {
     /// Whether the scheduler has something to drain.
     pub(crate) fn has_arrivals(&mut self) -> bool {
         self.read_sockets();
-        !self.items.is_empty() || !self.ready.is_empty()
+        !self.items.is_empty() || !self.ready.is_empty() || !self.woken.lock().unwrap().is_empty()
     }
 }

@@ -23,9 +23,6 @@ const PREPARE_US: u64 = 1_000;
 /// Interval at which the log thread checks a full disk for space.
 pub(crate) const FULL_RETRY_US: u64 = 200_000;
 
-/// Time after which a client that does not read is disconnected.
-const BLOCKED_MS_MAX: u64 = 30_000;
-
 /// The member lines that clients read in `/zookeeper/config`.
 pub(crate) fn member_lines(members: &Members) -> MemberLines {
     let address =
@@ -65,7 +62,7 @@ impl World {
         // Outbox ids are unique across restarts: a txn may still name an outbox of an earlier process.
         let calls = OutboxId(incarnation << 32);
         self.server(id).process = Some(Process {
-            scheduler: Scheduler::new(calls, BLOCKED_MS_MAX, &mut replica, now),
+            scheduler: Scheduler::new(calls, &mut replica, now),
             replica,
             arrivals: Inbox::default(),
             api: Api::default(),

@@ -160,11 +160,13 @@ impl World {
         let Process { replica, scheduler, api, ended, .. } = process;
         let mut host = Surroundings::new(id, &mut self.checker, &mut self.network, ended);
         host.oldest_undrained_ms = api.items.front().map(|arrived| arrived.since_ms);
-        // Servers with the shortest history also lack memory: for snapshots half of the time, and briefly for streams.
+        // Servers with the shortest history also lack memory: often for snapshots, and for reads and streams.
         if self.swarm.history_bytes <= 2_000 {
-            let share_bytes = if now.monotonic_ms % 2_000 < 1_000 { 200 } else { usize::MAX };
-            let spare = SpareMemory { share_bytes, may_stream: now.monotonic_ms % 500 >= 50, may_add_watches: true };
+            let share_bytes = [200, 2_000, usize::MAX, usize::MAX][(now.monotonic_ms / 500 % 4) as usize];
+            let spare = SpareMemory { share_bytes, may_add_watches: true };
             replica.step(Input::Control(Control::SpareMemory(spare)), now);
+            let room_bytes = [0, 500, usize::MAX][(now.monotonic_ms / 300 % 3) as usize];
+            replica.step(Input::Control(Control::SpareRoom(room_bytes)), now);
         }
         let has_ticked = scheduler.step(&mut drained, replica, &mut host, now) > Ticked::No;
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;
@@ -206,6 +208,7 @@ impl World {
             disk: arrivals.disk.drain(take(arrivals.disk.len())).collect(),
             peers: arrivals.peers.drain(take(arrivals.peers.len())).collect(),
             ready: std::mem::take(&mut api.ready),
+            woken: std::mem::take(&mut api.woken.lock().unwrap()),
             clients: api.items.drain(take(api.items.len())).collect(),
         }
     }

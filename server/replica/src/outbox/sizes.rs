@@ -1,12 +1,12 @@
 //! Estimates of the memory that deliveries take, by which queues and slices are limited.
 
 use bytes::Bytes;
-use quorate_types::{Child, Event, Reply, Response, TreeNode, WatchId};
+use quorate_types::{Child, Event, Reply, Response, SHARED_VALUE_BYTES, TreeNode, WatchId};
 
 use crate::{Delivery, WatchItem};
 
 /// Estimated memory of a queued delivery besides its content.
-pub(super) const DELIVERY_BYTES: usize = 200;
+pub(crate) const DELIVERY_BYTES: usize = 200;
 
 /// Estimated memory of an event, child or znode besides its path and data.
 const ELEMENT_BYTES: usize = 160;
@@ -27,6 +27,42 @@ pub fn delivery_bytes(delivery: &Delivery) -> usize {
         Delivery::Tree { nodes, .. } => DELIVERY_BYTES + nodes.iter().map(node_bytes).sum::<usize>(),
         Delivery::Session { .. } | Delivery::Close(_) => DELIVERY_BYTES,
     }
+}
+
+/// As [`delivery_bytes`], without the values that the delivery shares with the tree.
+#[must_use]
+pub fn own_delivery_bytes(delivery: &Delivery) -> usize {
+    let shared_bytes = match delivery {
+        Delivery::Watch { item: WatchItem::Events(events), .. } => shared_in_events(events),
+        Delivery::Reply { response, .. } => shared_in_response(response),
+        Delivery::Tree { nodes, .. } => shared_in(nodes.iter().flat_map(|node| &node.data)),
+        Delivery::Watch { .. } | Delivery::Notify { .. } | Delivery::Session { .. } | Delivery::Close(_) => 0,
+    };
+    delivery_bytes(delivery) - shared_bytes
+}
+
+/// As [`response_bytes`], without the values that the response shares with the tree.
+#[must_use]
+pub fn own_response_bytes(response: &Response) -> usize {
+    response_bytes(response) - shared_in_response(response)
+}
+
+fn shared_in_response(response: &Response) -> usize {
+    match response {
+        Ok(Reply::Data { data, .. }) => shared_in(data.iter()),
+        Ok(Reply::Children { children, .. }) => shared_in(children.iter().flat_map(|child| &child.data).flatten()),
+        Ok(Reply::MultiRead(responses)) => responses.iter().map(shared_in_response).sum(),
+        Ok(Reply::History(page)) => shared_in_events(&page.changes),
+        _ => 0,
+    }
+}
+
+fn shared_in_events(events: &[Event]) -> usize {
+    shared_in(events.iter().flat_map(|event| event.data.iter().chain(&event.previous_data)))
+}
+
+fn shared_in<'a>(values: impl Iterator<Item = &'a Bytes>) -> usize {
+    values.map(Bytes::len).filter(|bytes| *bytes >= SHARED_VALUE_BYTES).sum()
 }
 
 pub(super) fn item_bytes(watches: usize, item: &WatchItem) -> usize {

@@ -204,6 +204,30 @@ fn large_item_after_a_small_one_is_delivered() {
 }
 
 #[test]
+fn slices_and_one_large_value_are_no_lag() {
+    let mut outbox = Outbox::new(LIMITS);
+    (1..=4).for_each(|zxid| outbox.push_paced(events(&[1], zxid, 1_000)));
+    outbox.push(events(&[1], 5, LIMITS.watch_bytes_max));
+    outbox.push(item(1, WatchItem::Progress(z(5))));
+    outbox.push(events(&[1], 6, 1_000));
+    assert_eq!(outbox.take_lagged(), []);
+    outbox.push(events(&[1], 7, 0));
+    let popped = pop_all(&mut outbox);
+    assert_eq!((resume_of(&popped, 1), zxids_of(&popped, 1)), (Some(z(0)), vec![]));
+}
+
+#[test]
+fn shared_events_count_once_and_shared_values_not_at_all() {
+    let own_bytes = |copies: Vec<Delivery>| {
+        let mut outboxes: Vec<_> = copies.iter().map(|_| Outbox::new(LIMITS)).collect();
+        outboxes.iter_mut().zip(copies).for_each(|(outbox, copy)| outbox.push(copy));
+        outboxes.iter().map(Outbox::own_bytes).sum::<usize>()
+    };
+    assert!((3_000..4_000).contains(&own_bytes(vec![events(&[1], 1, 3_000); 10])));
+    assert_eq!(own_bytes(vec![events(&[1], 1, SHARED_VALUE_BYTES)]), delivery_bytes(&events(&[1], 1, 0)));
+}
+
+#[test]
 fn large_reply_leaves_space_for_later_deliveries() {
     let mut outbox = Outbox::new(LIMITS);
     let data = Some(Bytes::from(vec![0; 10 * LIMITS.bytes_max]));
@@ -302,7 +326,8 @@ impl Model {
     /// watch.
     fn usage(&self, id: u64) -> usize {
         let with_id = self.queue.iter().rev().filter(|(ids, _, _)| ids.contains(&id));
-        with_id.take_while(|(_, delivery, _)| !is_first_or_last(delivery)).map(|(_, _, bytes)| bytes).sum()
+        let items = with_id.take_while(|(_, delivery, _)| !is_first_or_last(delivery));
+        items.map(|(_, _, bytes)| (*bytes).min(LIMITS.watch_bytes_max / 4 * 3)).sum()
     }
 
     fn bytes(&self) -> usize {

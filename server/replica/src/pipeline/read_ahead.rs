@@ -8,7 +8,7 @@ use quorate_tree::Tree;
 use quorate_types::limits::PAGE_BYTES_MAX;
 use quorate_types::{LocalOp, ReadOp};
 
-use crate::limits::READ_AHEAD_BYTES_MAX;
+use crate::limits::{READ_AHEAD_BYTES_MAX, STEP_BYTES};
 
 /// Expected size of a reply besides its data, and of each entry of a list.
 const ITEM_BYTES: usize = 256;
@@ -31,9 +31,10 @@ impl ReadAhead {
         self.all_writes_bytes = self.all_writes_bytes.saturating_add(bytes);
     }
 
-    /// Whether a write may begin. `first_bytes` is the expected size of the reply to a request that has begun.
-    pub(crate) fn admits_write(&self, first_bytes: usize) -> bool {
-        !self.is_blocked && self.reply_bytes + first_bytes <= READ_AHEAD_BYTES_MAX
+    /// Whether a write may begin. `first_bytes` is the expected size of the reply to a request that has begun. The
+    /// replies cannot wait for room afterwards, so large ones need `spare_bytes`.
+    pub(crate) fn admits_write(&self, first_bytes: usize, spare_bytes: usize) -> bool {
+        !self.is_blocked && self.reply_bytes + first_bytes <= spare_bytes.clamp(STEP_BYTES, READ_AHEAD_BYTES_MAX)
     }
 
     pub(crate) fn is_large(&self) -> bool {

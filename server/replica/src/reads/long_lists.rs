@@ -30,6 +30,10 @@ impl LongLists {
         !self.waiting.is_empty()
     }
 
+    pub(crate) fn contains(&self, outbox: OutboxId) -> bool {
+        self.waiting.iter().any(|(_, local)| local.outbox == outbox)
+    }
+
     /// Lets a request wait if it reads a long list. Otherwise returns it.
     pub(crate) fn add_if_long(&mut self, local: LocalRequest, cx: &Context) -> Option<LocalRequest> {
         let Some(path) = long_list(&local.request, &cx.tree) else { return Some(local) };

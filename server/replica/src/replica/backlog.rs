@@ -2,7 +2,9 @@
 
 use super::Replica;
 use crate::input::SpaceLevel;
+use crate::rooms::{Demand, OutboxRoom};
 use crate::takeover;
+use crate::unanswered::Waiting;
 use crate::work_budget::WorkBudget;
 
 impl Replica {
@@ -19,12 +21,32 @@ impl Replica {
             self.counts.work(&mut self.cx);
         }
         self.resume_applied();
+        while !self.cx.pipeline.budget.is_spent()
+            && let Some(read) = self.rooms.next_due_read()
+        {
+            self.resume(Waiting::Local(read));
+        }
         self.begin_deferred();
         self.settle();
         // Last, because a long list spends the budget, which the other answers would have to wait for.
         if let Some(local) = self.long_lists.next(&mut self.cx) {
             self.try_answer(local);
         }
+    }
+
+    pub(super) fn on_granted(&mut self, room: OutboxRoom) {
+        self.rooms.on_granted(room);
+        if room.demand == Demand::Streams {
+            self.watches.on_granted(room.outbox);
+        }
+    }
+
+    pub(super) fn emit_claims(&mut self) {
+        let is_queued = |outbox, demand| match demand {
+            Demand::Reads => self.long_lists.contains(outbox),
+            Demand::Streams => self.watches.is_queued(outbox),
+        };
+        self.rooms.end_turn(is_queued, &mut self.cx.effects.claims);
     }
 
     /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn
@@ -59,6 +81,7 @@ impl Replica {
             || self.cx.pipeline.has_continuing() && self.has_room_for_deferred()
             || self.counts.has_work() && self.installation.is_none()
             || self.long_lists.has_work()
+            || self.rooms.has_due_reads()
             || !self.learner_requests.is_empty()
             || self.cx.agreement.unapplied_bytes() > 0
             || self.cx.unanswered.has_applied(self.cx.tree.applied())

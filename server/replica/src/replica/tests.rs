@@ -4,6 +4,7 @@ mod expiry;
 mod long_lists;
 mod quotas;
 mod restores;
+mod rooms;
 mod snapshots;
 mod tenants;
 mod timelines;

@@ -68,6 +68,13 @@ impl Workload<'_> {
         self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.deferred_bytes() > limits::DEFERRED_BYTES_MAX)
     }
 
+    /// Whether further requests of an outbox would only pile up behind a read that waits for room.
+    #[must_use]
+    pub fn lacks_room(self, outbox: OutboxId) -> bool {
+        self.0.rooms.has_waiting_read(outbox)
+            && self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.requests() > limits::BEHIND_WAITING_READ_MAX)
+    }
+
     /// Whether the driver has to start the next turn without waiting for input.
     #[must_use]
     pub fn has_work(self) -> bool {

@@ -7,10 +7,13 @@ use quorate_types::{
     TimelineClaim, WatchOp, Zxid,
 };
 
+use crate::context::Context;
 use crate::errors::{deadline_exceeded, other_timeline};
 use crate::inspection::inspect;
+use crate::outbox::{DELIVERY_BYTES, own_response_bytes};
 use crate::reads::counts::{CountRequest, Counted};
 use crate::replica::Replica;
+use crate::rooms::{Demand, Rooms};
 use crate::sessions::SessionUse;
 use crate::unanswered::{Arrival, Awaits, LocalRequest, Waiting};
 use crate::{limits, reads, takeover, timeline};
@@ -94,11 +97,16 @@ impl Replica {
             }
         }
         let Some(local) = self.long_lists.add_if_long(local, &self.cx) else { return Ok(None) };
-        Ok(self.execute(local.outbox, local.tag, local.request))
+        Ok(self.execute(local))
     }
 
     fn wait_for_min_zxid(&mut self, local: LocalRequest) -> Option<(Zxid, Response)> {
         self.cx.wait(Awaits::Applied(local.request.min_zxid), Waiting::Local(local));
+        None
+    }
+
+    fn wait_for_room(&mut self, local: LocalRequest, bytes: usize) -> Option<(Zxid, Response)> {
+        self.rooms.postpone(local, bytes);
         None
     }
 
@@ -126,7 +134,8 @@ impl Replica {
     }
 
     /// Answers a request from the current state. Returns `None` if the answer follows later.
-    fn execute(&mut self, outbox: OutboxId, tag: Tag, request: Request<LocalOp>) -> Option<(Zxid, Response)> {
+    fn execute(&mut self, local: LocalRequest) -> Option<(Zxid, Response)> {
+        let LocalRequest { outbox, tag, request, .. } = local;
         let session = request.session.map_or(SessionId::NONE, |(id, _)| id);
         let cx = &mut self.cx;
         let response = match request.op {
@@ -138,16 +147,23 @@ impl Replica {
                 let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Size(query));
                 return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
             }
-            LocalOp::Read { op, watch } => {
-                let response = reads::read(&cx.tree, &op, &request.caller, session, &mut cx.pipeline.budget);
+            LocalOp::Read { ref op, watch } => {
+                let response = reads::read(&cx.tree, op, &request.caller, session, &mut cx.pipeline.budget);
+                if let Err(bytes) = take_room(outbox, &response, &mut self.rooms, cx) {
+                    return self.wait_for_room(LocalRequest { request, ..local }, bytes);
+                }
                 let watch_result = match watch {
-                    true => self.watches.add_read_watch(&cx.tree, outbox, &request.caller, &op, &response),
+                    true => self.watches.add_read_watch(&cx.tree, outbox, &request.caller, op, &response),
                     false => Ok(()),
                 };
                 watch_result.and(response)
             }
-            LocalOp::MultiRead(read) => {
-                reads::multi_read(&cx.tree, &read, &request.caller, session, &mut cx.pipeline.budget)
+            LocalOp::MultiRead(ref read) => {
+                let response = reads::multi_read(&cx.tree, read, &request.caller, session, &mut cx.pipeline.budget);
+                if let Err(bytes) = take_room(outbox, &response, &mut self.rooms, cx) {
+                    return self.wait_for_room(LocalRequest { request, ..local }, bytes);
+                }
+                response
             }
             LocalOp::Explain(query) => {
                 // A create adds the missing parents, and the check of a quota visits its subtree.
@@ -209,6 +225,17 @@ impl Replica {
         };
         Some((self.cx.tree.applied(), response))
     }
+}
+
+/// Takes the room for the reply to a read, or returns the bytes for which the read has to wait. Only the reply shows
+/// its size, so it is made again after the wait.
+fn take_room(outbox: OutboxId, response: &Response, rooms: &mut Rooms, cx: &Context) -> Result<(), usize> {
+    let bytes = DELIVERY_BYTES + own_response_bytes(response);
+    if !rooms.fits_reply(outbox, bytes) && cx.pipeline.may_postpone(outbox) {
+        return Err(bytes);
+    }
+    rooms.take(outbox, Demand::Reads, bytes);
+    Ok(())
 }
 
 /// A session may still send reads while its end is proposed and not applied.

@@ -26,14 +26,20 @@ impl Replica {
         if lane.awaits_batch && !matches!(request.op, Op::Local(LocalOp::Touch)) {
             self.keep_alives.hurry();
         }
-        if lane.first_deferred().is_none() && self.may_begin(outbox, lane, &request) {
+        let is_next = lane.first_deferred().is_none();
+        let stopping = self.pressure.stops(&request, &self.cx).filter(|_| is_next);
+        if is_next && stopping.is_none() && self.may_begin(outbox, lane, &request) {
             return self.begin_request(outbox, tag, request);
         }
         // The request keeps its session alive from its arrival.
         let attached = self.cx.tree.session(lane.session).map(|session| (session.id, session.secret));
         let (named, in_session) = (request.session, Request { session: request.session.or(attached), ..request });
         self.sessions.touch_if_valid(&in_session, SessionUse::Read, &self.cx);
-        self.cx.pipeline.defer(outbox, tag, Request { session: named, ..in_session });
+        let request = Request { session: named, ..in_session };
+        match stopping {
+            Some(stopping) => self.pressure.hold(stopping, outbox, tag, request, &mut self.cx),
+            None => self.cx.pipeline.defer(outbox, tag, request),
+        }
     }
 
     fn may_begin(&self, outbox: OutboxId, lane: &Lane, request: &Request) -> bool {
@@ -47,7 +53,7 @@ impl Replica {
                 }
                 _ => None,
             });
-        first_bytes.is_some_and(|bytes| lane.read_ahead.admits_write(bytes))
+        first_bytes.is_some_and(|bytes| lane.read_ahead.admits_write(bytes, self.rooms.spare_bytes))
             && (lane.read_ahead.is_empty() || self.has_ordered_answers())
     }
 
@@ -83,6 +89,7 @@ impl Replica {
             while let Some(lane) = self.cx.pipeline.get(outbox)
                 && let Some(request) = lane.first_deferred()
                 && self.may_begin(outbox, lane, request)
+                && !self.pressure.holds_deferred(outbox, request, &self.cx)
                 && (lane.is_idle()
                     || !request.caller.tenant.as_ref().is_some_and(|it| self.workload().has_full_window(it)))
             {
@@ -90,13 +97,22 @@ impl Replica {
                     return self.cx.pipeline.continue_later(outbox);
                 }
                 let (tag, request) = self.cx.pipeline.take_deferred(outbox).expect("there is a first one");
-                // Deciding is charged, too, but forwarding and queuing are not.
-                self.cx.pipeline.budget.charge_bytes(request.memory_bytes());
-                let of_new_requests = core::mem::take(&mut self.decide_budget);
-                self.begin_request(outbox, tag, request);
-                self.cx.pipeline.budget.charge(core::mem::replace(&mut self.decide_budget, of_new_requests));
+                self.begin_late(outbox, tag, request);
             }
         }
+        while self.has_room_for_deferred()
+            && let Some((outbox, tag, request)) = self.pressure.next_released(&mut self.cx)
+        {
+            self.begin_late(outbox, tag, request);
+        }
+    }
+
+    fn begin_late(&mut self, outbox: OutboxId, tag: Tag, request: Request) {
+        // Deciding is charged, too, but forwarding and queuing are not.
+        self.cx.pipeline.budget.charge_bytes(request.memory_bytes());
+        let of_new_requests = core::mem::take(&mut self.decide_budget);
+        self.begin_request(outbox, tag, request);
+        self.cx.pipeline.budget.charge(core::mem::replace(&mut self.decide_budget, of_new_requests));
     }
 
     /// New requests stop at half of this limit, so they cannot keep the deferred ones waiting.

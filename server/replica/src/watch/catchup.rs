@@ -15,6 +15,7 @@ use super::registry::{Group, GroupKey, GroupMember, Registry, Removed};
 use super::slice::Slice;
 use crate::Effects;
 use crate::history::{ChangeHistory, HistoryCursor, Prefixes};
+use crate::outbox::own_delivery_bytes;
 
 /// The time of all items in cohorts. It is not used, because only live watches get progress markers at intervals.
 const UNUSED_TIME_MS: u64 = 0;
@@ -47,6 +48,8 @@ pub(super) struct CatchUp {
 pub(super) enum Outcome {
     /// The slice is used up, or another cohort is furthest behind now.
     Paused,
+    /// The next txn needs this much room.
+    LacksRoom(usize),
     /// Two cohorts were merged: watches have moved to the cohort with this id. Each list of watches is in consecutive
     /// slots, of which the first is given.
     Merged(CohortId, Vec<(GroupMember, Vec<WatchId>)>),
@@ -121,6 +124,7 @@ impl CatchUp {
         };
         let groups = cohort.registry.groups().take(SKIPPING_GROUPS_MAX + 1);
         let paths: Vec<_> = groups.map(|group| Prefixes::of(&group.key.path)).collect();
+        let mut outcome = Outcome::Paused;
         while slice.has_budget() && next.is_none_or(|cursor| cohort.cursor < cursor) {
             if let Some(skipped) = (paths.len() <= SKIPPING_GROUPS_MAX).then(|| reader.skip_others(&paths)).flatten() {
                 (cohort.cursor, cohort.sent_zxid) = (reader.cursor(), cohort.sent_zxid.max(skipped));
@@ -133,6 +137,13 @@ impl CatchUp {
             };
             let first = out.outbox.len();
             fanout.emit(tenants, &mut cohort.registry, changes, UNUSED_TIME_MS, out);
+            let bytes = out.outbox[first..].iter().map(|(_, delivery)| own_delivery_bytes(delivery)).sum();
+            if bytes > slice.room_bytes {
+                out.outbox.truncate(first);
+                slice.charge(changes.len(), 0);
+                outcome = Outcome::LacksRoom(bytes);
+                break;
+            }
             slice.charge_deliveries(changes.len(), &out.outbox[first..]);
             cohort.cursor = reader.cursor();
             cohort.sent_zxid = cohort.sent_zxid.max(zxid);
@@ -140,7 +151,7 @@ impl CatchUp {
         // The cohort reads whole txns. So it passes cohorts that resume within a txn, and may meet any later one.
         match self.by_cursor.insert(cohort.cursor, id) {
             Some(other) => self.merge(id, other),
-            None => Outcome::Paused,
+            None => outcome,
         }
     }
 

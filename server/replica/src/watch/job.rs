@@ -1,7 +1,7 @@
 //! `Job`: an initial state or a tree that is read in slices, and sent to one outbox.
 
 use quorate_tree::Tree;
-use quorate_types::{OutboxId, Reply, Zxid};
+use quorate_types::{OutboxId, Reply, Resume, Zxid};
 
 use super::initial::InitialState;
 use super::slice::Slice;
@@ -27,7 +27,7 @@ pub(super) enum JobKind {
 #[derive(Debug)]
 pub(super) struct OpenJob {
     pub(super) traversal: Traversal,
-    /// The position in the history just after the state of the traversal.
+    /// The position in the history from which a watch continues after the state of the traversal.
     pub(super) cursor: HistoryCursor,
 }
 
@@ -64,11 +64,15 @@ impl Job {
         }
     }
 
-    /// Whether the history no longer has all changes after the initial state, so that the watch could not continue.
-    pub(super) fn is_lost(&self, history: &ChangeHistory) -> bool {
-        match (&self.kind, &self.open) {
-            (JobKind::Initial(_), Some(open)) => history.read(open.cursor).is_none(),
-            (JobKind::Initial(_), None) | (JobKind::Tree(_), _) => false,
+    /// Moves the cursor of an initial state to the end of the history if no change so far concerns its watch. So writes
+    /// elsewhere cannot make the history move past the watch.
+    pub(super) fn skip_other_changes(&mut self, history: &ChangeHistory, tree: &Tree) {
+        if let (JobKind::Initial(InitialState { key, .. }), Some(OpenJob { traversal, cursor })) =
+            (&self.kind, &mut self.open)
+            && traversal.zxid() >= tree.visible_since(&key.path, &key.caller)
+            && history.is_quiet(&key.path, key.scope, Resume { zxid: traversal.zxid(), index: u32::MAX }, tree)
+        {
+            *cursor = history.end_cursor();
         }
     }
 

@@ -32,6 +32,7 @@ impl Watches {
         self.closed.clear();
         self.runnable.clear();
         self.viewing.clear();
+        self.turns.clear();
         self.waiting_for_view.clear();
         self.woken.clear();
         self.abandoned.clear();

@@ -86,7 +86,7 @@ impl Watches {
         }
         let weight = tenant_counts::weight(watch.path.as_str());
         self.allowance(tree, caller, Some(&watch.path)).check(weight).map_err(refuse)?;
-        let mut key = GroupKey::new(outbox, watch, progress_ms, caller);
+        let mut key = GroupKey::new(outbox, watch, progress_ms, caller, &self.group_memory);
         if let Some(expected) = watch.access {
             let found = *key.access.insert(key.find_access(tree));
             let has_changed = watch.start.is_some_and(|start| {
@@ -221,7 +221,7 @@ impl Watches {
     pub(super) fn remove_job(&mut self, outbox: OutboxId, job: u64) {
         let removed = self.streams.get_mut(&outbox).and_then(|streams| streams.jobs.remove(&job));
         if let Some(traversal) = removed.and_then(Job::into_traversal) {
-            self.viewing.remove(&outbox);
+            self.end_viewing(outbox);
             self.abandoned.push(traversal);
         }
     }
@@ -231,7 +231,7 @@ impl Watches {
         let Some(mut streams) = self.streams.remove(&outbox) else { return };
         self.streaming -= streams.watches.len();
         self.streaming_by_tenant.subtract(streams.tenant.as_ref(), streams.weight);
-        self.viewing.remove(&outbox);
+        self.end_viewing(outbox);
         self.abandoned.extend(streams.jobs.pop_first().and_then(|(_, job)| job.into_traversal()));
         self.closed.insert(outbox, streams);
     }

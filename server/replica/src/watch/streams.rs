@@ -34,7 +34,7 @@ pub(super) struct Streams {
     pub(super) waiting_job: Option<u64>,
     /// Bytes that jobs and cohorts may still add to the outbox until its client has read most deliveries.
     pub(super) free_outbox_bytes: usize,
-    /// The first tick at which a job with a view was found waiting for that.
+    /// The first tick since then at which a job with a view was found waiting for its client.
     pub(super) blocked_since_ms: Option<u64>,
     /// Whether the outbox is in [`Watches::runnable`](super::Watches).
     pub(super) is_queued: bool,

@@ -1,5 +1,5 @@
-//! Decides which of the large initial states and trees are sent at the same time. Each needs a view of the tree, and
-//! memory for the part that its client has not read. The others wait for their turn, which tenants share fairly.
+//! Decides which of the large initial states and trees are sent at the same time. Each needs a view of the tree. The
+//! others wait for their turn, which tenants share fairly.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,39 +13,23 @@ use crate::{Effects, limits};
 /// A client that takes longer to read a slice is slow. It goes on, but another one gets its turn.
 const SLOW_MS: u64 = 250;
 
-/// Slow clients can raise the number of views to this many times that for fast ones.
-const SLOW_FACTOR: usize = 3;
-
-/// A client that takes longer to read a slice may lose its view to those that wait.
-const STUCK_MS: u64 = 5_000;
-
-/// Slices of one job that may be in memory: in the outbox, and left there by the job that had the turn before.
-const SLICES_PER_VIEW: usize = 3;
-
-/// Views that are allowed with any memory. Each tenant gets half of what the others leave.
-const VIEWS_MIN: usize = 4;
+/// Further slow clients keep their turns, because each open view makes the reading of older ones slower.
+const SLOW_VIEWERS_MAX: usize = 1_024;
 
 impl Watches {
-    fn views_max(&self) -> usize {
-        let affordable = (self.spare_memory.share_bytes / SLICES_PER_VIEW / self.config.slice_bytes).max(VIEWS_MIN);
-        (self.config.views_max + self.slow_viewers).min(SLOW_FACTOR * self.config.views_max).min(affordable)
+    /// Takes the turns of slow clients, and gives them back to those that are fast again.
+    pub(super) fn update_turns(&mut self, now_ms: u64) {
+        let is_slow = |outbox: &OutboxId| {
+            let blocked = self.streams.get_mut(outbox).filter(|streams| !streams.is_queued);
+            blocked.is_some_and(|streams| now_ms > *streams.blocked_since_ms.get_or_insert(now_ms) + SLOW_MS)
+        };
+        self.turns = self.viewing.clone();
+        self.turns.extract_if(.., is_slow).take(SLOW_VIEWERS_MAX).for_each(drop);
     }
 
-    /// Counts the slow clients, and aborts the jobs that are stuck while others wait. The jobs of the oldest outboxes
-    /// always go on, so that a crowd of slow clients makes progress.
-    pub(super) fn find_slow_viewers(&mut self, now_ms: u64, out: &mut Effects) {
-        let mut stuck = Vec::new();
-        self.slow_viewers = 0;
-        for outbox in &self.viewing {
-            let Some(streams) = self.streams.get_mut(outbox).filter(|it| it.free_outbox_bytes == 0) else { continue };
-            let blocked_ms = now_ms.saturating_sub(*streams.blocked_since_ms.get_or_insert(now_ms));
-            self.slow_viewers += usize::from(blocked_ms > SLOW_MS);
-            stuck.extend((blocked_ms > STUCK_MS).then_some(*outbox));
-        }
-        for outbox in stuck.into_iter().skip(self.views_max().div_ceil(4)).take(self.waiting_for_view.len()) {
-            let detail = "the client read too slowly while others were waiting; request the tree or the watch again";
-            self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
-        }
+    pub(super) fn end_viewing(&mut self, outbox: OutboxId) {
+        self.viewing.remove(&outbox);
+        self.turns.remove(&outbox);
     }
 
     /// Aborts jobs whose views pin too many old versions of znodes, because their clients read too slowly.
@@ -72,10 +56,10 @@ impl Watches {
         if self.waiting_for_view.is_empty() {
             return;
         }
-        let mut shares = self.view_shares(tenants, self.viewing.iter().chain(&self.woken));
-        let mut open = self.viewing.len() + self.woken.len();
+        let mut shares = self.view_shares(tenants, self.turns.iter().chain(&self.woken));
+        let mut open = self.turns.len() + self.woken.len();
         for _ in 0..self.waiting_for_view.len() {
-            if open >= self.views_max() {
+            if open >= self.config.views_max {
                 return;
             }
             let Some(outbox) = self.waiting_for_view.pop_front() else { return };
@@ -104,7 +88,7 @@ impl Watches {
         tenants: &Tenants,
         outboxes: impl Iterator<Item = &'a OutboxId>,
     ) -> ViewShares {
-        let mut shares = ViewShares::new(self.views_max(), !tenants.is_empty());
+        let mut shares = ViewShares::new(self.config.views_max, !tenants.is_empty());
         if shares.has_tenants() {
             for outbox in outboxes {
                 shares.add(self.streams.get(outbox).and_then(|streams| streams.served_tenant(tenants)));

@@ -1,5 +1,5 @@
 //! Work that is done in slices: watches that catch up, and *jobs*, which are initial states and streamed trees.
-//! Outboxes take turns, and each gets a limited number of bytes until its client has read them.
+//! Outboxes take turns, and each gets a limited number of bytes until its client has read them, within its room.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,9 @@ use super::job::{JobKind, OpenJob};
 use super::slice::Slice;
 use super::streams::WatchProgress;
 use super::turns::ViewShares;
+use crate::limits::STEP_BYTES;
 use crate::pipeline::interleave;
+use crate::rooms::{Demand, Rooms};
 use crate::{Delivery, Effects, WatchItem};
 
 /// While tenants share the server, each byte of an initial state or a tree uses up this many bytes of a slice, so that
@@ -27,36 +29,45 @@ enum RunResult {
     Continue,
     /// The outbox is queued again, or will be by a later event.
     Pause,
+    /// The outbox has to take at least this many further bytes.
+    Needs(usize),
 }
 
 impl Watches {
     /// Executes one slice of work. Returns whether there is work for the next slice.
-    pub(crate) fn work(&mut self, tree: &mut Tree, out: &mut Effects) -> bool {
+    pub(crate) fn work(&mut self, tree: &mut Tree, rooms: &mut Rooms, out: &mut Effects) -> bool {
         let has_closed = self.remove_closed();
         if self.live.has_unmarked() {
             self.mark_progress(tree, out);
         }
         self.abort_pinning_jobs(tree, out);
         self.wake_waiting(tree.tenants());
-        let mut shares = self.view_shares(tree.tenants(), self.viewing.iter());
+        let (mut shares, first) = (self.view_shares(tree.tenants(), self.turns.iter()), out.outbox.len());
         let mut slice =
-            Slice { items: self.config.slice_items, bytes: self.config.slice_bytes, outbox_bytes: usize::MAX };
-        while slice.has_budget() && self.spare_memory.may_stream {
+            Slice { items: self.config.slice_items, bytes: self.config.slice_bytes, outbox_bytes: 0, room_bytes: 0 };
+        while slice.items > 0 && slice.bytes > 0 {
             let Some(outbox) = self.runnable.pop_front() else { break };
             self.woken.remove(&outbox);
             self.check_lagging_access(outbox, tree, out);
             let Some(streams) = self.streams.get_mut(&outbox) else { continue };
             streams.is_queued = false;
-            slice.outbox_bytes = streams.free_outbox_bytes;
-            self.run_outbox(outbox, tree, &mut shares, &mut slice, out);
-            if let Some(streams) = self.streams.get_mut(&outbox) {
-                streams.free_outbox_bytes = slice.outbox_bytes;
+            let room_bytes = rooms.free_bytes(outbox, Demand::Streams);
+            let outbox_bytes = if room_bytes < STEP_BYTES { 0 } else { room_bytes.min(streams.free_outbox_bytes) };
+            slice = Slice { outbox_bytes, room_bytes, ..slice };
+            let result = self.run_outbox(outbox, tree, &mut shares, &mut slice, out);
+            let (streams, emitted_bytes) = (self.streams_of(outbox), outbox_bytes - slice.outbox_bytes);
+            streams.free_outbox_bytes -= emitted_bytes;
+            rooms.take(outbox, Demand::Streams, emitted_bytes);
+            if let RunResult::Needs(bytes) = result
+                && streams.free_outbox_bytes > 0
+            {
+                rooms.claim(outbox, Demand::Streams, bytes);
             }
-            slice.outbox_bytes = usize::MAX;
         }
+        out.paced = first..out.outbox.len();
         self.close_abandoned_views(tree);
         self.wake_waiting(tree.tenants());
-        !self.runnable.is_empty() && self.spare_memory.may_stream || has_closed || self.live.has_unmarked()
+        !self.runnable.is_empty() || has_closed || self.live.has_unmarked()
     }
 
     /// Interleaves the outboxes of tenants in the queue for the next slices.
@@ -86,31 +97,31 @@ impl Watches {
         shares: &mut ViewShares,
         slice: &mut Slice,
         out: &mut Effects,
-    ) {
-        loop {
-            let Some(streams) = self.streams.get(&outbox) else { return };
-            if !streams.has_work() || slice.outbox_bytes == 0 {
-                return;
+    ) -> RunResult {
+        while let Some(streams) = self.streams.get(&outbox).filter(|streams| streams.has_work()) {
+            if slice.outbox_bytes == 0 {
+                return RunResult::Needs(STEP_BYTES);
             }
             if !slice.has_budget() {
-                return self.queue(outbox);
+                self.queue(outbox);
+                break;
             }
-            let result = if streams.catch_up.is_empty() {
-                self.run_job(outbox, tree, shares, slice, out)
-            } else {
-                self.catch_up(outbox, tree, slice, out);
-                RunResult::Continue
+            let result = match streams.catch_up.is_empty() {
+                true => self.run_job(outbox, tree, shares, slice, out),
+                false => self.catch_up(outbox, tree, slice, out),
             };
-            if result == RunResult::Pause {
-                return;
+            if result != RunResult::Continue {
+                return result;
             }
         }
+        RunResult::Pause
     }
 
-    fn catch_up(&mut self, outbox: OutboxId, tree: &Tree, slice: &mut Slice, out: &mut Effects) {
-        let Some(streams) = self.streams.get_mut(&outbox) else { return };
+    fn catch_up(&mut self, outbox: OutboxId, tree: &Tree, slice: &mut Slice, out: &mut Effects) -> RunResult {
+        let Some(streams) = self.streams.get_mut(&outbox) else { return RunResult::Pause };
         match streams.catch_up.work(tree.tenants(), &self.history, &mut self.fanout, slice, out) {
             Outcome::Paused => {}
+            Outcome::LacksRoom(bytes) => return RunResult::Needs(bytes),
             Outcome::Merged(cohort, moved) => {
                 for (first_member, watches) in moved {
                     slice.charge(watches.len(), 0);
@@ -142,6 +153,7 @@ impl Watches {
                 out.outbox.push((outbox, Delivery::Watch { watches: watches.into(), item }));
             }
         }
+        RunResult::Continue
     }
 
     /// Begins or continues the first job of an outbox. A large job needs a view that stays open until the job is
@@ -159,7 +171,7 @@ impl Watches {
         let Some(mut first) = streams.jobs.first_entry() else { return RunResult::Pause };
         let (id, job) = (*first.key(), first.get_mut());
         let is_new = !job.has_begun();
-        let has_free_view = shares.allows(self.viewing.len(), tenant.as_ref());
+        let has_free_view = shares.allows(self.turns.len(), tenant.as_ref());
         if is_new {
             if let JobKind::Initial(InitialState { watch, key }) = &mut job.kind
                 && key.has_other_top(tree)
@@ -184,9 +196,8 @@ impl Watches {
                 return RunResult::Pause;
             }
             job.begin(tree, self.history.end_cursor());
-        } else if job.is_lost(&self.history) {
-            self.abort_job(outbox, history_lost(), out);
-            return RunResult::Continue;
+        } else {
+            job.skip_other_changes(&self.history, tree);
         }
         let (emitted, outbox_bytes) = (out.outbox.len(), slice.outbox_bytes);
         let factor = if shares.has_tenants() { SHARED_JOB_FACTOR } else { 1 };
@@ -209,6 +220,7 @@ impl Watches {
             return RunResult::Pause;
         }
         if self.viewing.insert(outbox) {
+            self.turns.insert(outbox);
             shares.add(tenant.as_ref());
         }
         RunResult::Continue
@@ -217,7 +229,7 @@ impl Watches {
     /// Removes a completed job. After an initial state, its watch continues with the later changes.
     fn finish_job(&mut self, outbox: OutboxId, id: u64, tree: &mut Tree, out: &mut Effects) {
         let Some(job) = self.streams_of(outbox).jobs.remove(&id) else { return };
-        self.viewing.remove(&outbox);
+        self.end_viewing(outbox);
         let (kind, open) = job.into_parts();
         let Some(OpenJob { traversal, cursor }) = open else { return };
         if let JobKind::Initial(InitialState { watch, key }) = kind {

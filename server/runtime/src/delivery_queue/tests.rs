@@ -5,12 +5,14 @@ use std::sync::atomic::AtomicUsize;
 use std::task::Wake;
 
 use bytes::Bytes;
+use quorate_net::flow::DEAD_AFTER;
+use quorate_replica::{Demand, OutboxRoom, WatchItem};
 use quorate_types::{Code, Reply, Stat, Tag, Zxid};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-
-const BLOCKED_MS_MAX: u64 = 1_000;
+use crate::scheduler::claims::Claims;
 
 #[derive(Default)]
 struct Wakes(AtomicUsize);
@@ -22,23 +24,26 @@ impl Wake for Wakes {
 }
 
 struct Fixture {
-    delivery_queue: DeliveryQueue,
+    delivery_queue: Arc<DeliveryQueue>,
     wakes: Arc<Wakes>,
 }
 
 impl Fixture {
     fn new() -> Fixture {
-        Fixture { delivery_queue: DeliveryQueue::new(OutboxId(7), OutboxLimits::default()), wakes: Arc::default() }
+        Fixture {
+            delivery_queue: DeliveryQueue::new(OutboxId(7), OutboxLimits::default()).into(),
+            wakes: Arc::default(),
+        }
     }
 
-    fn push(&self, count: u64, data_bytes: usize, now_ms: u64) -> bool {
-        self.delivery_queue.push((0..count).map(|tag| reply(tag, data_bytes)), now_ms, &mut Vec::new())
+    fn push(&self, count: u64, data_bytes: usize) -> bool {
+        self.delivery_queue.push((0..count).map(|tag| reply(tag, data_bytes)), &mut Vec::new())
     }
 
-    fn take(&self, bytes_max: usize, now_ms: u64) -> Option<(Vec<Delivery>, Taken)> {
+    fn take(&self, bytes_max: usize) -> Option<(Vec<Delivery>, Taken)> {
         let waker = Waker::from(Arc::clone(&self.wakes));
         let mut into = Vec::new();
-        match self.delivery_queue.poll_take(&mut Context::from_waker(&waker), &mut into, bytes_max, now_ms) {
+        match self.delivery_queue.poll_take(&mut Context::from_waker(&waker), &mut into, bytes_max) {
             Poll::Ready(taken) => Some((into, taken)),
             Poll::Pending => None,
         }
@@ -53,8 +58,21 @@ impl Fixture {
         self.wakes.0.swap(0, Ordering::Relaxed)
     }
 
-    fn disconnect_if_blocked(&self, now_ms: u64) -> bool {
-        self.delivery_queue.disconnect_if_blocked(now_ms, BLOCKED_MS_MAX, || Error::new(Code::Lagged, "too slow"))
+    /// Returns the connection, and the wakes of the driver.
+    fn bind(&self, flow: &Flow) -> (Connection, Arc<Wakes>) {
+        let (connection, driver) = (Connection::new(None, &CancellationToken::new()), Arc::<Wakes>::default());
+        self.delivery_queue.bind(flow, Some(connection.clone()), Arc::clone(&driver).into());
+        (connection, driver)
+    }
+
+    fn claim(&self, bytes: usize) -> Claims {
+        let mut claims = Claims::default();
+        claims.set(OutboxRoom { outbox: self.delivery_queue.id(), demand: Demand::Reads, bytes });
+        claims
+    }
+
+    fn granted(&self, claims: &mut Claims) -> Option<usize> {
+        claims.poll(&self.delivery_queue).next().map(|room| room.bytes)
     }
 }
 
@@ -66,42 +84,84 @@ fn reply(tag: u64, data_bytes: usize) -> Delivery {
 #[test]
 fn reader_is_woken_once_for_several_deliveries() {
     let fixture = Fixture::new();
-    assert!(fixture.take(1_000, 0).is_none());
-    fixture.push(3, 0, 5);
-    fixture.push(2, 0, 6);
+    assert!(fixture.take(1_000).is_none());
+    fixture.push(3, 0);
+    fixture.push(2, 0);
     assert_eq!(fixture.wakes(), 1);
-    let (deliveries, _) = fixture.take(usize::MAX, 7).unwrap();
+    let (deliveries, _) = fixture.take(usize::MAX).unwrap();
     assert_eq!(deliveries.len(), 5);
-    assert!(fixture.take(1_000, 8).is_none());
+    assert!(fixture.take(1_000).is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_does_not_read_is_disconnected() {
+    let (fixture, flow) = (Fixture::new(), Flow::default());
+    let (connection, driver) = fixture.bind(&flow);
+    tokio::spawn(flow.run());
+    // Without deliveries, there is nothing to read.
+    sleep(2 * DEAD_AFTER).await;
+    fixture.push(4, 0);
+    for _ in 0..3 {
+        sleep(DEAD_AFTER / 2).await;
+        assert!(fixture.take(1).is_some() && !connection.token().is_cancelled());
+    }
+    sleep(2 * DEAD_AFTER).await;
+    assert!(connection.token().is_cancelled() && fixture.delivery_queue.is_closed());
+    assert_eq!(driver.0.load(Ordering::Relaxed), 1);
+    assert_eq!([(); 2].map(|()| fixture.delivery_queue.take_dismissal()), [true, false]);
+    let (deliveries, taken) = fixture.take(usize::MAX).unwrap();
+    assert!(matches!(deliveries.as_slice(), [Delivery::Close(error)] if error.code() == Code::Lagged));
+    assert!(taken.popped.closed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stream_of_the_own_gateway_ends_only_if_events_pile_up() {
+    let (Fixture { delivery_queue: queue, .. }, flow) = (Fixture::new(), Flow::default());
+    queue.bind(&flow, None, Waker::noop().clone());
+    tokio::spawn(flow.run());
+    let item = Delivery::Watch { watches: WatchId(1).into(), item: WatchItem::Progress(Zxid(1)) };
+    for (count, is_paced, is_closed) in [(1_000, true, false), (10, false, false), (1_000, false, true)] {
+        queue.push_marked(std::iter::repeat_n((item.clone(), is_paced), count), &mut Vec::new());
+        sleep(2 * DEAD_AFTER).await;
+        assert_eq!(queue.is_closed(), is_closed, "{count} {is_paced}");
+    }
+    assert!(!queue.take_dismissal());
 }
 
 #[test]
-fn client_that_does_not_read_is_disconnected() {
+fn claim_waits_until_its_client_has_read() {
     let fixture = Fixture::new();
-    let connection = Connection::new(None, &CancellationToken::new());
-    fixture.delivery_queue.bind(connection.clone());
-    // Without deliveries, there is nothing to read.
-    assert!(!fixture.disconnect_if_blocked(10_000));
-    fixture.push(2, 0, 10_000);
-    assert!(!fixture.disconnect_if_blocked(10_000 + BLOCKED_MS_MAX));
-    // Reading restarts the timeout.
-    assert!(fixture.take(1, 10_500).is_some());
-    assert!(!fixture.disconnect_if_blocked(10_500 + BLOCKED_MS_MAX));
-    assert!(!connection.token().is_cancelled());
-    assert!(fixture.disconnect_if_blocked(10_501 + BLOCKED_MS_MAX));
-    assert!(connection.token().is_cancelled() && fixture.delivery_queue.is_closed());
-    assert!(!fixture.disconnect_if_blocked(20_000), "a client is disconnected once");
-    let (deliveries, taken) = fixture.take(usize::MAX, 20_000).unwrap();
-    assert!(matches!(deliveries.as_slice(), [Delivery::Close(error)] if error.code() == Code::Lagged));
-    assert!(taken.popped.closed);
+    let (_, driver) = fixture.bind(&Flow::default());
+    fixture.push(20, 1_000);
+    let mut claims = fixture.claim(100_000);
+    assert_eq!(fixture.granted(&mut claims), None);
+    fixture.take(1);
+    assert_eq!((driver.0.load(Ordering::Relaxed), fixture.granted(&mut claims)), (0, None), "taken, but not sent");
+    fixture.take(1);
+    assert_eq!((driver.0.load(Ordering::Relaxed), fixture.granted(&mut claims)), (1, Some(100_000)));
+    assert_eq!(fixture.granted(&mut claims), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_pool_delays_only_large_claims_until_the_stalled_holder_is_closed() {
+    let (stalled, healthy, flow) = (Fixture::new(), Fixture::new(), Flow::with_size(100_000, DEAD_AFTER));
+    let [(closed, _), (open, _)] = [stalled.bind(&flow), healthy.bind(&flow)];
+    stalled.push(100, 1_000);
+    assert_eq!(flow.spare_bytes(), 0);
+    tokio::spawn(flow.run());
+    assert_eq!(healthy.granted(&mut healthy.claim(8_000)), Some(FLOOR_BYTES));
+    let mut claims = healthy.claim(50_000);
+    assert!(healthy.granted(&mut claims).is_none() && claims.is_read_delayed(healthy.delivery_queue.id()));
+    sleep(DEAD_AFTER / 4).await;
+    assert_eq!(healthy.granted(&mut claims), Some(50_000));
+    assert!(closed.token().is_cancelled() && !open.token().is_cancelled());
 }
 
 #[test]
 fn client_over_limit_is_disconnected() {
     let fixture = Fixture::new();
-    let connection = Connection::new(None, &CancellationToken::new());
-    fixture.delivery_queue.bind(connection.clone());
-    let is_lost = fixture.push(2, OutboxLimits::default().bytes_max, 0);
+    let (connection, _) = fixture.bind(&Flow::default());
+    let is_lost = fixture.push(2, OutboxLimits::default().bytes_max);
     assert!(is_lost && connection.token().is_cancelled());
 }
 
@@ -109,62 +169,62 @@ fn client_over_limit_is_disconnected() {
 fn requests_wait_until_replies_are_read() {
     let fixture = Fixture::new();
     assert!(fixture.is_writable() && fixture.delivery_queue.keep_if_full(Batch::new()).is_some());
-    fixture.push(4, HIGH_WATER_BYTES / 2, 0);
+    fixture.push(4, HIGH_WATER_BYTES / 2);
     assert!(!fixture.is_writable() && fixture.delivery_queue.keep_if_full(Batch::new()).is_none());
-    let (_, taken) = fixture.take(1, 0).unwrap();
+    let (_, taken) = fixture.take(1).unwrap();
     assert!(taken.continued.is_none());
-    let (_, taken) = fixture.take(HIGH_WATER_BYTES + 1_000, 0).unwrap();
+    let (_, taken) = fixture.take(HIGH_WATER_BYTES + 1_000).unwrap();
     assert!(taken.continued.is_some(), "the driver has requests");
     assert_eq!(fixture.wakes(), 1, "the waiting writer is woken");
     assert!(fixture.is_writable());
-    let (_, taken) = fixture.take(usize::MAX, 0).unwrap();
+    let (_, taken) = fixture.take(usize::MAX).unwrap();
     assert!(taken.continued.is_none(), "returned once");
 }
 
 #[test]
 fn closed_queue_returns_remaining_deliveries() {
     let fixture = Fixture::new();
-    fixture.push(1, 0, 0);
+    fixture.push(1, 0);
     fixture.delivery_queue.close();
-    let (deliveries, _) = fixture.take(1, 0).unwrap();
+    let (deliveries, _) = fixture.take(1).unwrap();
     assert_eq!(deliveries.len(), 1);
-    let (deliveries, taken) = fixture.take(1, 0).unwrap();
+    let (deliveries, taken) = fixture.take(1).unwrap();
     assert!(deliveries.is_empty() && taken.popped.closed);
 }
 
 #[test]
 fn loss_is_reported_once() {
     let fixture = Fixture::new();
-    let losses = (0..40).filter(|_| fixture.push(1, 1024 * 1024, 0)).count();
+    let losses = (0..40).filter(|_| fixture.push(1, 1024 * 1024)).count();
     assert_eq!(losses, 1);
-    let (deliveries, taken) = fixture.take(usize::MAX, 0).unwrap();
+    let (deliveries, taken) = fixture.take(usize::MAX).unwrap();
     assert!(matches!(deliveries[..], [Delivery::Close(_)]) && taken.popped.closed);
 }
 
 #[test]
 fn deliveries_after_loss_are_discarded() {
     let fixture = Fixture::new();
-    assert!(fixture.push(2, OutboxLimits::default().bytes_max, 0));
+    assert!(fixture.push(2, OutboxLimits::default().bytes_max));
     let mut deliveries = (0..3).map(|tag| reply(tag, 0));
-    assert!(!fixture.delivery_queue.push(deliveries.by_ref(), 0, &mut Vec::new()));
+    assert!(!fixture.delivery_queue.push(deliveries.by_ref(), &mut Vec::new()));
     assert!(deliveries.next().is_none(), "the driver would pass on the rest forever");
 }
 
 #[test]
 fn held_client_cannot_send_requests() {
     let fixture = Fixture::new();
-    fixture.delivery_queue.hold(&[].into());
+    fixture.delivery_queue.hold();
     assert!(!fixture.is_writable());
     // Reading does not release the client.
-    fixture.push(1, 10, 0);
+    fixture.push(1, 10);
     assert_eq!(fixture.wakes(), 0);
-    assert!(fixture.take(usize::MAX, 0).is_some());
+    assert!(fixture.take(usize::MAX).is_some());
     assert!(!fixture.is_writable());
     fixture.delivery_queue.release();
     assert_eq!(fixture.wakes(), 1);
     assert!(fixture.is_writable());
-    fixture.push(2, HIGH_WATER_BYTES, 0);
-    fixture.delivery_queue.hold(&[].into());
+    fixture.push(2, HIGH_WATER_BYTES);
+    fixture.delivery_queue.hold();
     fixture.delivery_queue.release();
     assert!(!fixture.is_writable());
 }

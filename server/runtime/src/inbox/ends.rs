@@ -1,11 +1,12 @@
 //! The two ends of an outbox: [`RequestSender`] and [`DeliveryReceiver`].
 
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, Wake};
 
 use quorate_net::connections::connection::Connection;
+use quorate_net::flow::Account;
 use quorate_replica::Delivery;
-use quorate_types::{Op, Request, Tag, TenantName};
+use quorate_types::{Op, OutboxId, Request, Tag, TenantName};
 
 use super::{ClientItem, Closed, Handover, Shared};
 use crate::client_origin::ClientOrigin;
@@ -42,7 +43,7 @@ impl RequestSender {
     /// [`Closed`] if the requests will not be answered.
     pub(crate) fn push(&self, batch: Vec<(Tag, Request)>) -> Result<(), Closed> {
         let batch = batch.into();
-        self.delivery_queue.hold(&batch);
+        self.delivery_queue.hold();
         let delivery_queue = Arc::clone(&self.delivery_queue);
         self.shared.add_client_item(&self.handover, ClientItem::Requests { delivery_queue, batch })
     }
@@ -71,7 +72,8 @@ impl DeliveryReceiver {
     }
 
     /// Appends the next deliveries to `into`, in order: at least one, and about `bytes_max` bytes at most. Returns
-    /// `None` after [`Delivery::Close`], or when the server has stopped.
+    /// `None` after [`Delivery::Close`], or when the server has stopped. The deliveries keep their room until the
+    /// next call.
     pub async fn next(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Option<()> {
         std::future::poll_fn(|cx| self.poll_next(cx, into, bytes_max)).await
     }
@@ -79,8 +81,7 @@ impl DeliveryReceiver {
     pub fn poll_next(&mut self, cx: &mut Context<'_>, into: &mut Vec<Delivery>, bytes_max: usize) -> Poll<Option<()>> {
         let before = into.len();
         loop {
-            let now_ms = self.shared.published.now_ms();
-            let taken = std::task::ready!(self.delivery_queue.poll_take(cx, into, bytes_max, now_ms));
+            let taken = std::task::ready!(self.delivery_queue.poll_take(cx, into, bytes_max));
             if taken.popped.ready {
                 self.shared.report_ready(self.delivery_queue.id());
             }
@@ -97,14 +98,25 @@ impl DeliveryReceiver {
         }
     }
 
-    /// Sets the client's connection, which is closed if this outbox is read too slowly.
-    pub fn bind(&self, connection: &Connection) {
-        self.delivery_queue.bind(connection.clone());
+    /// Opens the account of the outbox. If its client has to go, the outbox ends with `LAGGED`, and a connection with a
+    /// peer is aborted. An outbox that is not bound never waits for the pool.
+    pub fn bind(&self, connection: &Connection) -> Account {
+        let driver = Arc::new(DriverWaker { shared: Arc::downgrade(&self.shared), outbox: self.delivery_queue.id() });
+        let connection = connection.peer().map(|_| connection.clone());
+        self.delivery_queue.bind(&self.shared.flow, connection, driver.into()).clone()
     }
 
-    /// Counts encoded deliveries until the client's connection has taken them.
-    pub fn until_sent(&self, bytes: bytes::Bytes) -> bytes::Bytes {
-        self.delivery_queue.until_sent(bytes)
+    /// `None` before [`DeliveryReceiver::bind`].
+    pub fn account(&self) -> Option<&Account> {
+        self.delivery_queue.binding().map(|binding| &binding.account)
+    }
+
+    /// Says whether the server has stopped reading the connection of a bound outbox. That time does not count against
+    /// the attached session, up to one timeout between two of its requests.
+    pub fn set_unheard(&self, is_unheard: bool) {
+        if is_unheard != self.delivery_queue.is_unheard() {
+            self.delivery_queue.set_unheard(is_unheard);
+        }
     }
 
     /// Moves the outbox to the queue of a tenant. Must be called at most once, when the outbox has had at least one
@@ -119,5 +131,17 @@ impl Drop for DeliveryReceiver {
         self.delivery_queue.close();
         // Fails if the server stops.
         let _ = self.shared.add_client_item(&self.handover, ClientItem::Closed(Arc::clone(&self.delivery_queue)));
+    }
+}
+
+/// Lets the driver look at one outbox.
+struct DriverWaker {
+    shared: Weak<Shared>,
+    outbox: OutboxId,
+}
+
+impl Wake for DriverWaker {
+    fn wake(self: Arc<Self>) {
+        self.shared.upgrade().inspect(|shared| shared.with_arrivals(|arrivals| arrivals.woken.push(self.outbox)));
     }
 }

@@ -56,7 +56,7 @@ fn only_affected_watches_end_in_each_phase() {
             world.create_watch(2, &user("ann"), &watch);
             world.create_watch(3, &anyone(), &StreamWatch { access: None, ..watch });
             if phase == "initial" {
-                world.watches.work(&mut world.tree, &mut world.out);
+                world.work();
             }
             if phase != "resumed" {
                 world.txn(change);

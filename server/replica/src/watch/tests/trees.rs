@@ -267,18 +267,21 @@ fn streams_that_pin_too_much_are_aborted() {
 }
 
 #[test]
-fn initial_state_older_than_the_history_is_aborted() {
-    let mut world = world(9, WatchConfig { slice_bytes: 200, ..WatchConfig::default() });
-    world.watches.history = ChangeHistory::new(world.tree.applied(), 2_000);
-    world.create_watch(1, &anyone(), &initial(7, Recursive, "/t"));
-    while world.work() {}
-    (0..20).for_each(|_| {
-        world.txn(&[set("/t/8", "x")]);
-    });
-    world.take();
-    world.settle();
-    assert_eq!(world.take_lines(), ["1: w7 canceled LAGGED resume@none"]);
-    assert_eq!((world.tree.view_count(), world.watches.count()), (0, 0));
+fn initial_state_older_than_the_history_ends_and_its_watch_lags_only_if_it_has_missed_a_change() {
+    for (changed, last) in [("/u", "1: w7 events@23 =/t/0=b"), ("/t/8", "1: w7 canceled LAGGED resume@2")] {
+        let mut world = world(9, WatchConfig { slice_bytes: 200, ..WatchConfig::default() });
+        let zxid = world.txn(&[create("/u")]);
+        world.watches.history = ChangeHistory::new(zxid, 2_000);
+        world.create_watch(1, &anyone(), &initial(7, Recursive, "/t"));
+        while world.work() {}
+        (0..20).for_each(|_| _ = world.txn(&[set(changed, "x")]));
+        assert!(world.watches.history.start() > zxid);
+        world.settle();
+        world.txn(&[set("/t/0", "b")]);
+        let lines = world.take_lines();
+        assert_eq!(lines[lines.len() - 2..], ["1: w7 synced@2", last]);
+        assert_eq!(world.tree.view_count(), 0);
+    }
 }
 
 #[test]
@@ -367,17 +370,15 @@ fn outbox_waits_for_a_view_only_once() {
 
 #[test]
 fn readers_that_stall_do_not_keep_others_waiting() {
-    // The first few lose only their turn. If there are more, some lose their views, too.
-    for (stalled, wait_ms, is_any_aborted) in [(2, 1_000, false), (8, 15_000, true)] {
-        let mut world = world(100, WatchConfig { views_max: 2, slice_bytes: 1_000, ..WatchConfig::default() });
-        (0..=stalled).for_each(|outbox| world.create_watch(outbox, &anyone(), &initial(7, Recursive, "/t")));
-        for _ in 0..wait_ms / 20 {
-            world.tick(20);
-            world.ready(stalled);
-            while world.work() {}
-        }
-        let lines = world.take_lines();
-        assert!(lines.contains(&format!("{stalled}: w7 synced@1")), "{lines:#?}");
-        assert_eq!(lines.iter().any(|line| line.contains("LAGGED")), is_any_aborted, "{lines:#?}");
+    let mut world = world(100, WatchConfig { views_max: 2, slice_bytes: 1_000, ..WatchConfig::default() });
+    (0..=8).for_each(|outbox| world.create_watch(outbox, &anyone(), &initial(7, Recursive, "/t")));
+    for _ in 0..100 {
+        world.tick(20);
+        world.ready(8);
+        while world.work() {}
     }
+    assert!(world.take_lines().contains(&"8: w7 synced@1".into()));
+    world.tick(60_000);
+    world.settle();
+    assert_eq!(world.take_lines().iter().filter(|line| line.contains("synced")).count(), 8);
 }
