@@ -102,6 +102,13 @@ impl Upkeep {
         *due = Instant::now().checked_add(patience.max(GRACE)).into_iter().chain(*due).min();
     }
 
+    /// A message is on its way. That is no confirmation, but a stream that ended now would have to get it again.
+    pub(crate) fn postpone_failure(&self, patience: Duration) {
+        if matches!(self.when_stale, WhenStale::Fail) {
+            self.state.lock().due = Instant::now().checked_add(patience.max(GRACE));
+        }
+    }
+
     /// A server has started a watch. Until the next start, a doubt takes the place of each confirmation.
     pub(crate) fn on_start(&self, doubt: Option<Error>, has_access: bool) {
         let mut state = self.state.lock();

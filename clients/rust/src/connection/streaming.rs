@@ -115,6 +115,11 @@ impl Responses {
         (!matches!(self.admission, Some(MaybeDone::Future(_)))).then(|| self.messages.begun_bytes())
     }
 
+    /// Whether the server has sent more of the message since this [`Responses::progress`], or had to wait for us.
+    pub(crate) fn is_arriving_since(&self, progress: Option<usize>) -> bool {
+        progress.is_none() || progress != self.progress()
+    }
+
     /// Returns `None` after the last message.
     pub(crate) async fn message<M: Message + Default + 'static>(&mut self) -> Result<Option<M>, Status> {
         poll_fn(|context| self.poll_message(context)).await

@@ -261,7 +261,7 @@ async fn intake_delays_events_but_not_replies_and_shares_their_values() {
     let (fake, text): (_, &str) = (FakeEnsemble::default(), "x".repeat(200_000).leak());
     let (client, value) = (fake.client(), Bytes::copy_from_slice(text.as_bytes()));
     client.set_intake(Arc::new(SlowIntake(value.clone())));
-    let mut watch = client.watch("/a").with_data().start();
+    let mut watch = client.watch("/a").with_data().fail_when_stale().start();
     next(&mut watch).await.expect("created");
     fake.state.lock().set_all(&["/a"], text);
     let started = tokio::time::Instant::now();

@@ -1,6 +1,7 @@
 //! `WatchStream`: one or more watches on one gRPC stream, which is opened again when it breaks.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -136,7 +137,7 @@ impl WatchStream {
         }
         tokio::select! {
             biased;
-            received = next_message(&mut open.items, self.stall_timeout) => match received {
+            received = next_message(&mut open.items, self.stall_timeout, &self.upkeep) => match received {
                 Ok(message) => Box::pin(self.on_message(message)).await,
                 Err(error) => Box::pin(self.on_stream_end(&error)).await,
             },
@@ -341,15 +342,26 @@ fn create_request(create: v1::WatchCreate) -> Box<v1::WatchRequest> {
     Box::new(v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) })
 }
 
-async fn next_message(items: &mut Responses, stall_timeout: Duration) -> Result<v1::WatchResponse, Error> {
+async fn next_message(
+    items: &mut Responses,
+    stall_timeout: Duration,
+    upkeep: &Upkeep,
+) -> Result<v1::WatchResponse, Error> {
     loop {
         let before = items.progress();
-        return match timeout(stall_timeout, items.message()).await {
+        let receiving = poll_fn(|context| {
+            let (before, polled) = (items.progress(), items.poll_message(context));
+            if polled.is_pending() && items.is_arriving_since(before) {
+                upkeep.postpone_failure(stall_timeout);
+            }
+            polled
+        });
+        return match timeout(stall_timeout, receiving).await {
             Ok(Ok(Some(message))) => Ok(message),
             Ok(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),
             Ok(Err(status)) => Err(status.into()),
             // A large event on a thin link would take as long on another stream.
-            Err(_) if before.is_none() || items.progress() != before => continue,
+            Err(_) if items.is_arriving_since(before) => continue,
             Err(_) => Err(Error::new(Reason::ConnectionLost, "the server stopped replying")),
         };
     }
