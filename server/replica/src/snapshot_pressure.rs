@@ -10,11 +10,14 @@
 use alloc::collections::BTreeMap;
 
 use quorate_tree::Tree;
-use quorate_types::{Features, Op, OutboxId, Request, Role, SHARED_VALUE_BYTES, Tag, Update, WriteOp};
+use quorate_types::{Features, Op, OutboxId, Request, Role, Tag, Update, WriteOp};
 
 use crate::context::Context;
 use crate::limits::TICK_MS;
 use crate::messages::{ToLeader, ToLearner};
+
+/// As much as a message that never waits for the pool, so that one writer of large values does not stop ordinary ones.
+const SMALL_VALUE_BYTES_MAX: usize = 16 * 1024;
 
 /// Maximum wait of a write. The libraries leave a server that is silent for much longer.
 const WAIT_MS_MAX: u64 = 2_000;
@@ -43,7 +46,7 @@ impl Pressure {
         let of_write = |write: &WriteOp| {
             let has_old_version = !matches!(write, WriteOp::Create { .. } | WriteOp::Check { .. });
             let stat = tree.stat(write.path().as_str()).filter(|_| has_old_version)?;
-            match stat.data_length as usize >= SHARED_VALUE_BYTES {
+            match stat.data_length as usize > SMALL_VALUE_BYTES_MAX {
                 true => Some(Pressure::Low),
                 false => (!stat.ephemeral_owner.is_some()).then_some(Pressure::High),
             }

@@ -27,7 +27,7 @@ fn overwrite(name: impl core::fmt::Display) -> Update {
 impl World {
     /// Begins a snapshot with memory for nearly eight large values, and overwrites two: `/2` to `/9` are left.
     fn press(&mut self, server: ServerId) {
-        self.write(server, create("/small", 1));
+        self.write(server, create("/small", 8_000));
         (0..10).for_each(|name| self.write(server, create(&format!("/{name}"), VALUE_BYTES)));
         let spare = SpareMemory { share_bytes: 8 * VALUE_BYTES, ..SpareMemory::default() };
         self.step(server, Input::Control(Control::SpareMemory(spare)));
