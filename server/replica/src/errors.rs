@@ -31,6 +31,11 @@ pub(crate) fn outcome_unknown() -> Error {
     Error::new(Code::Unavailable, detail).with_maybe_applied(true)
 }
 
+pub(crate) fn snapshot_full() -> Error {
+    let detail = "the leader has no memory for further changes until its snapshot is written; try again";
+    Error::new(Code::Throttled, detail).with_retry_after_ms(crate::limits::TICK_MS as u32)
+}
+
 pub(crate) fn other_timeline() -> Error {
     let detail =
         "the zxid is from another ensemble, or from before a backup was restored; start from the current state";

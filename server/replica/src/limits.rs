@@ -62,6 +62,9 @@ pub const READ_AHEAD_BYTES_MAX: usize = WORK_BUDGET_BYTES / 2;
 /// Maximum work for these replies if their znodes have grown meanwhile: about what an outbox holds.
 pub const READ_AHEAD_WORK_MAX: usize = 3 * WORK_BUDGET_BYTES;
 
+/// As much as a message that needs no room in the server's pool. A request with more bytes of values holds room.
+pub const SMALL_VALUE_BYTES_MAX: usize = 16 * 1024;
+
 /// Bytes of an outbox's deferred requests above which no more are read from its client.
 pub const DEFERRED_BYTES_MAX: usize = 1024 * 1024;
 

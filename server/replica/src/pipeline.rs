@@ -18,6 +18,7 @@ use foldhash::fast::FixedState;
 use quorate_types::{Consistency, LocalOp, Op, OutboxId, Request, Response, SessionId, Tag, TenantName, Zxid};
 
 pub(crate) use self::interleaving::interleave;
+pub(crate) use self::load::unpooled_bytes;
 use self::load::{Load, WriteLoad};
 use self::read_ahead::ReadAhead;
 use crate::Map;
@@ -220,7 +221,7 @@ impl Pipeline {
     /// Adds a request that may not begin yet. An idle lane goes on only after [`Pipeline::continue_later`].
     pub(crate) fn defer(&mut self, outbox: OutboxId, tag: Tag, request: Request) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };
-        self.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        self.load.add_waiting(request.caller.tenant.as_ref(), unpooled_bytes(&request));
         lane.deferred_bytes += request.memory_bytes();
         lane.deferred.push_back((tag, request));
     }
@@ -232,7 +233,7 @@ impl Pipeline {
             lane.deferred = VecDeque::new();
         }
         lane.deferred_bytes -= request.memory_bytes();
-        self.load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        self.load.remove_waiting(request.caller.tenant.as_ref(), unpooled_bytes(&request));
         Some((tag, request))
     }
 

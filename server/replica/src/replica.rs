@@ -311,8 +311,7 @@ impl Replica {
         self.rooms.time_out(now_ms);
         self.membership.answer_timed_out(&mut self.cx);
         if self.cx.agreement.is_established_leader() && !self.cx.agreement.zab.is_transferring() {
-            // Agreement has no output for an aborted transfer of leadership, after which held writes can continue. They
-            // also can after a full snapshot.
+            // Agreement has no output for an aborted transfer of leadership, after which held writes can continue.
             self.resume_writes();
         }
         self.watches.tick(&self.cx.tree, self.cx.now, &mut self.cx.effects);

@@ -15,7 +15,7 @@ use quorate_types::{
 };
 
 use crate::agreement::Serving;
-use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired};
+use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired, snapshot_full};
 use crate::messages::encode_request;
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
@@ -203,10 +203,7 @@ impl Replica {
             };
         }
         let must_wait = match &request.op {
-            Proposal::Update(update) => {
-                self.cx.pending.must_wait(update)
-                    || self.has_full_snapshot() && Pressure::stopping(update, &self.cx.tree).is_some()
-            }
+            Proposal::Update(update) => self.cx.pending.must_wait(update),
             Proposal::Reconfigure(_) => self.cx.pending.is_blocked(),
         };
         if self.cx.unanswered.has(Awaits::Leader) || must_wait {
@@ -239,6 +236,10 @@ impl Replica {
         {
             takeover::check_write(update, &request.caller, &self.cx)?;
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
+            // It cannot wait here, because all later writes would wait behind it.
+            if self.has_full_snapshot() && Pressure::stopping(update, &self.cx.tree).is_some() {
+                return Err(snapshot_full());
+            }
             timeline::check_backup(update, &self.cx.tree)?;
             tenants::check_members(update, &self.cx)?;
             protection::check_members(update, &self.cx)?;

@@ -5,7 +5,7 @@
 //! its pressure to the leader, and the leader announces the highest one to all learners.
 //!
 //! That is no guarantee: a write waits only as long as its client would, and servers of older releases let none wait.
-//! A server whose share is used up therefore acts as if its disk were slow, until the snapshot is written.
+//! So a leader whose share is used up refuses these writes, and such a learner acts as if its disk were slow.
 
 use alloc::collections::BTreeMap;
 
@@ -13,11 +13,9 @@ use quorate_tree::Tree;
 use quorate_types::{Features, Op, OutboxId, Request, Role, Tag, Update, WriteOp};
 
 use crate::context::Context;
-use crate::limits::TICK_MS;
+use crate::limits::{SMALL_VALUE_BYTES_MAX, TICK_MS, WAITING_BYTES_MAX};
 use crate::messages::{ToLeader, ToLearner};
-
-/// As much as a message that never waits for the pool, so that one writer of large values does not stop ordinary ones.
-const SMALL_VALUE_BYTES_MAX: usize = 16 * 1024;
+use crate::pipeline::unpooled_bytes;
 
 /// Maximum wait of a write. The libraries leave a server that is silent for much longer.
 const WAIT_MS_MAX: u64 = 2_000;
@@ -72,8 +70,9 @@ pub(crate) struct SnapshotPressure {
     /// Until when the deferred writes of ordered outboxes wait.
     ordered: BTreeMap<OutboxId, u64>,
     /// The writes of unordered outboxes, by the pressure that stops them, the end of their wait, and their arrival.
-    /// Like deferred requests, they count towards [`crate::limits::WAITING_BYTES_MAX`].
+    /// As with deferred requests, their [`unpooled_bytes`] count towards [`WAITING_BYTES_MAX`].
     unordered: [BTreeMap<(u64, u64), WaitingWrite>; 2],
+    unordered_bytes: usize,
     arrivals: u64,
 }
 
@@ -141,19 +140,23 @@ impl SnapshotPressure {
             self.ordered.insert(outbox, until_ms);
             return cx.pipeline.defer(outbox, tag, request);
         }
-        cx.pipeline.load.add_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        cx.pipeline.load.add_waiting(request.caller.tenant.as_ref(), unpooled_bytes(&request));
+        self.unordered_bytes += request.memory_bytes();
         self.arrivals += 1;
         self.unordered[stopping as usize].insert((until_ms, self.arrivals), (outbox, tag, request));
     }
 
-    /// Takes a write of an unordered outbox whose wait is over.
-    pub(crate) fn next_released(&mut self, cx: &mut Context) -> Option<WaitingWrite> {
+    /// Takes a write of an unordered outbox whose wait is over. It ends early if more wait than the pool's `share_bytes`
+    /// admit: a canceled call gives up its room, but leaves its write here.
+    pub(crate) fn next_released(&mut self, share_bytes: usize, cx: &mut Context) -> Option<WaitingWrite> {
+        let is_full = self.unordered_bytes > share_bytes.max(WAITING_BYTES_MAX);
         let current = self.current(cx);
         let (outbox, tag, request) = [Pressure::High, Pressure::Low].into_iter().find_map(|stopping| {
             let first = self.unordered[stopping as usize].first_entry()?;
-            (Some(stopping) > current || first.key().0 <= cx.now_ms()).then(|| first.remove())
+            (is_full || Some(stopping) > current || first.key().0 <= cx.now_ms()).then(|| first.remove())
         })?;
-        cx.pipeline.load.remove_waiting(request.caller.tenant.as_ref(), request.memory_bytes());
+        cx.pipeline.load.remove_waiting(request.caller.tenant.as_ref(), unpooled_bytes(&request));
+        self.unordered_bytes -= request.memory_bytes();
         Some((outbox, tag, request))
     }
 

@@ -10,7 +10,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use core::mem::take;
 
-use quorate_types::{HeapBytes, Request, TenantName};
+use quorate_types::{HeapBytes, Op, Request, TenantName, Update, WriteOp};
 
 use crate::limits;
 
@@ -207,6 +207,21 @@ impl Load {
             self.tenants.remove(tenant);
         }
     }
+}
+
+/// The waiting bytes of a request that has not begun. Large values are left out: the pool bounds them without stopping
+/// the small requests of other clients.
+pub(crate) fn unpooled_bytes(request: &Request) -> usize {
+    let of_write = |write: &WriteOp| match write {
+        WriteOp::Create { data, .. } | WriteOp::SetData { data, .. } => data.as_ref().map_or(0, bytes::Bytes::len),
+        WriteOp::Delete { .. } | WriteOp::SetAcl { .. } | WriteOp::Check { .. } => 0,
+    };
+    let value_bytes = match &request.op {
+        Op::Update(Update::Write(write)) => of_write(write),
+        Op::Update(Update::Multi(writes)) => writes.iter().map(of_write).sum(),
+        _ => 0,
+    };
+    request.memory_bytes() - if value_bytes > limits::SMALL_VALUE_BYTES_MAX { value_bytes } else { 0 }
 }
 
 /// Maximum bytes of a tenant's unanswered writes at this server. The `voters` have equal shares of the bytes in flight,

@@ -101,7 +101,8 @@ impl Replica {
             }
         }
         while self.has_room_for_deferred()
-            && let Some((outbox, tag, request)) = self.pressure.next_released(&mut self.cx)
+            && let Some((outbox, tag, request)) =
+                self.pressure.next_released(self.memory.spare.share_bytes, &mut self.cx)
         {
             self.begin_late(outbox, tag, request);
         }

@@ -219,7 +219,7 @@ impl Watches {
 
     /// Removes a job, and keeps its traversal until [`Watches::close_abandoned_views`].
     pub(super) fn remove_job(&mut self, outbox: OutboxId, job: u64) {
-        let removed = self.streams.get_mut(&outbox).and_then(|streams| streams.jobs.remove(&job));
+        let removed = self.streams.get_mut(&outbox).and_then(|streams| streams.take_job(job));
         if let Some(traversal) = removed.and_then(Job::into_traversal) {
             self.end_viewing(outbox);
             self.abandoned.push(traversal);

@@ -29,6 +29,8 @@ pub(super) struct Streams {
     /// Jobs by their id, in the order of their requests. Only the first job may have an open view.
     pub(super) jobs: BTreeMap<u64, Job>,
     last_job: u64,
+    /// The last job that was too large to overtake the first one.
+    pub(super) last_large_job: u64,
     /// The job that waits until a view is free. While this is set, even if the job was canceled, the outbox is in
     /// [`Watches::waiting_for_view`](super::Watches) exactly once.
     pub(super) waiting_job: Option<u64>,
@@ -62,6 +64,7 @@ impl Streams {
             access_checked: Zxid::ZERO,
             jobs: BTreeMap::new(),
             last_job: 0,
+            last_large_job: 0,
             waiting_job: None,
             free_outbox_bytes,
             blocked_since_ms: None,
@@ -101,6 +104,25 @@ impl Streams {
         self.last_job += 1;
         self.jobs.insert(self.last_job, Job::new(kind));
         self.last_job
+    }
+
+    pub(super) fn take_job(&mut self, id: u64) -> Option<Job> {
+        let job = self.jobs.remove(&id);
+        if self.jobs.is_empty() {
+            // An emptied map keeps a node for eleven jobs.
+            self.jobs = BTreeMap::new();
+        }
+        job
+    }
+
+    /// The next initial state that waits behind a large job, and may be small enough to overtake it.
+    pub(super) fn overtaking_job(&self) -> Option<u64> {
+        let (first, job) = self.jobs.first_key_value()?;
+        if !job.has_begun() && self.waiting_job != Some(*first) {
+            return None;
+        }
+        let mut untried = self.jobs.range(self.last_large_job.max(*first) + 1..);
+        untried.find(|(_, job)| matches!(job.kind, JobKind::Initial(_))).map(|(id, _)| *id)
     }
 
     /// The number of trees that wait or are being streamed.

@@ -23,6 +23,9 @@ use crate::{Delivery, Effects, WatchItem};
 /// because they have to be faster than the writes.
 const SHARED_JOB_FACTOR: usize = 16;
 
+/// The budget within which an initial state is small, as that of a lock is, and overtakes a large job of its outbox.
+const SMALL_JOB: Slice = Slice { items: 256, bytes: STEP_BYTES, outbox_bytes: STEP_BYTES, room_bytes: STEP_BYTES };
+
 /// Whether the current slice of work continues with the same outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RunResult {
@@ -157,7 +160,7 @@ impl Watches {
     }
 
     /// Begins or continues the first job of an outbox. A large job needs a view that stays open until the job is
-    /// complete, and waits if too many views are open.
+    /// complete, and waits if too many views are open. Meanwhile, small initial states overtake it.
     fn run_job(
         &mut self,
         outbox: OutboxId,
@@ -168,8 +171,10 @@ impl Watches {
     ) -> RunResult {
         let Some(streams) = self.streams.get_mut(&outbox) else { return RunResult::Pause };
         let tenant = if shares.has_tenants() { streams.served_tenant(tree.tenants()).cloned() } else { None };
-        let Some(mut first) = streams.jobs.first_entry() else { return RunResult::Pause };
-        let (id, job) = (*first.key(), first.get_mut());
+        let overtaking = streams.overtaking_job();
+        let Some((&id, job)) = streams.jobs.range_mut(overtaking.unwrap_or(0)..).next() else {
+            return RunResult::Pause;
+        };
         let is_new = !job.has_begun();
         let has_free_view = shares.allows(self.turns.len(), tenant.as_ref());
         if is_new {
@@ -182,6 +187,20 @@ impl Watches {
                     return RunResult::Continue;
                 }
                 key.access = Some(key.find_access(tree));
+            }
+            if overtaking.is_some() {
+                let (emitted, mut rest) = (out.outbox.len(), SMALL_JOB);
+                job.begin(tree, self.history.end_cursor());
+                if job.read(outbox, tree, &mut rest, out) {
+                    slice.charge(0, SMALL_JOB.outbox_bytes - rest.outbox_bytes);
+                    self.finish_job(outbox, id, tree, out);
+                } else {
+                    out.outbox.truncate(emitted);
+                    job.reset(tree);
+                    streams.last_large_job = id;
+                }
+                slice.charge(SMALL_JOB.items - rest.items, 0);
+                return RunResult::Continue;
             }
             if !has_free_view && streams.waiting_job == Some(id) {
                 // The outbox was queued for another reason, and is queued again when a view is free.
@@ -205,6 +224,7 @@ impl Watches {
         let is_complete = job.read(outbox, tree, &mut part, out);
         *slice = Slice { bytes: slice.bytes.min(part.bytes * factor), ..part };
         if is_complete {
+            self.end_viewing(outbox);
             self.finish_job(outbox, id, tree, out);
             return RunResult::Continue;
         }
@@ -217,7 +237,7 @@ impl Watches {
             if streams.waiting_job.replace(id).is_none() {
                 self.waiting_for_view.push_back(outbox);
             }
-            return RunResult::Pause;
+            return if streams.overtaking_job().is_some() { RunResult::Continue } else { RunResult::Pause };
         }
         if self.viewing.insert(outbox) {
             self.turns.insert(outbox);
@@ -228,8 +248,7 @@ impl Watches {
 
     /// Removes a completed job. After an initial state, its watch continues with the later changes.
     fn finish_job(&mut self, outbox: OutboxId, id: u64, tree: &mut Tree, out: &mut Effects) {
-        let Some(job) = self.streams_of(outbox).jobs.remove(&id) else { return };
-        self.end_viewing(outbox);
+        let Some(job) = self.streams_of(outbox).take_job(id) else { return };
         let (kind, open) = job.into_parts();
         let Some(OpenJob { traversal, cursor }) = open else { return };
         if let JobKind::Initial(InitialState { watch, key }) = kind {

@@ -20,8 +20,12 @@ fn create(path: &str, bytes: usize) -> Update {
 }
 
 fn overwrite(name: impl core::fmt::Display) -> Update {
+    set(name, None)
+}
+
+fn set(name: impl core::fmt::Display, data: Option<bytes::Bytes>) -> Update {
     let path = Path::new(format!("/{name}")).unwrap();
-    Update::Write(WriteOp::SetData { path, data: None, precondition: Precondition::None, create: None })
+    Update::Write(WriteOp::SetData { path, data, precondition: Precondition::None, create: None })
 }
 
 impl World {
@@ -111,10 +115,38 @@ fn share_holds_against_writes_that_do_not_wait() {
         tags.into_iter().for_each(|tag| assert_eq!(code(world.take_answer(leader, tag)), None));
         let excess = world.hold(leader, overwrite(8));
         world.advance(5_000);
+        if pressed == leader {
+            assert_eq!(code(world.take_answer(leader, excess)), Some(Code::Throttled));
+            world.write(leader, create("/contender", 1));
+            world.write(follower, create("/rival", 1));
+        }
         assert_eq!(world.take_answer(leader, excess), None);
         assert!(world.servers[&pressed].replica.footprint().old_versions < 9 * VALUE_BYTES);
         world.relieve(pressed);
-        assert_eq!(code(world.take_answer(leader, excess)), None);
+        match pressed == leader {
+            true => world.write(leader, overwrite(8)),
+            false => assert_eq!(code(world.take_answer(leader, excess)), None),
+        }
+    }
+}
+
+#[test]
+fn large_writes_that_wait_do_not_make_the_server_busy_and_are_bounded() {
+    for (order, released) in [(Order::None, 2), (Order::Fifo, 0)] {
+        let mut world = World::new(&[]);
+        let (server, update) = (world.leader(), set(2, Some(alloc::vec![1; 900_000].into())));
+        world.press(world.follower());
+        for outbox in (100..200).map(OutboxId) {
+            let request = Request::new(update.clone(), Arc::new(Caller::anonymous()));
+            world.step(server, Input::Client(ClientInput::Open { outbox, order }));
+            world.step(server, Input::Client(ClientInput::Request { outbox, tag: Tag(outbox.0), request }));
+        }
+        let workload = world.servers[&server].replica.workload();
+        assert!(!workload.has_answered_all() && !workload.is_busy());
+        let spare = SpareMemory { share_bytes: 99 * 900_000, ..SpareMemory::default() };
+        world.step(server, Input::Control(Control::SpareMemory(spare)));
+        world.advance(200);
+        assert_eq!(world.servers[&server].replica.tree().stat("/2").unwrap().version, released);
     }
 }
 

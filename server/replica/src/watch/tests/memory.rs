@@ -123,6 +123,19 @@ fn estimate_covers_watches_that_wait_for_their_initial_state() {
 }
 
 #[test]
+fn initial_state_that_was_sent_leaves_nothing_behind() {
+    let [without, with] = [false, true].map(|send_initial| {
+        allocated(&mut World::with_default_config(), |world| {
+            for outbox in 0..100 {
+                world.create_watch(outbox, &anyone(), &StreamWatch { send_initial, ..spec(1, WatchScope::Node, "/") });
+                world.settle();
+            }
+        }) / 100
+    });
+    assert!(with < without + 100, "{with} bytes for each subscriber instead of {without}");
+}
+
+#[test]
 fn removed_zookeeper_watches_leave_no_large_tables() {
     let left = allocated(&mut World::with_default_config(), |world| {
         let at = |number| path(&format!("/{number}"));

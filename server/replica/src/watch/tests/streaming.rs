@@ -337,3 +337,27 @@ fn watch_gets_no_progress_while_it_catches_up() {
     // One marker because the watch has caught up, and one after the interval.
     assert_eq!(world.take_lines(), ["1: w1 events@3 +/2", "1: w1 progress@3", "1: w1 progress@3"]);
 }
+
+#[test]
+fn small_initial_state_overtakes_large_ones_that_are_sent_or_wait_for_a_view() {
+    for views_max in [1, 2] {
+        let mut world = World::new(1 << 24, WatchConfig { views_max, slice_bytes: 2_000, ..WatchConfig::default() });
+        world.txn(&[create("/lock"), create("/large")]);
+        world.txn(&(0..500).map(|name| create(&alloc::format!("/large/{name}"))).collect::<Vec<_>>());
+        for (outbox, id, at) in [(1, 1, "/large"), (2, 1, "/large"), (2, 2, "/large"), (2, 3, "/lock")] {
+            world.create_watch(outbox, &anyone(), &StreamWatch { send_initial: true, ..spec(id, Recursive, at) });
+        }
+        while world.work() {}
+        if views_max == 2 {
+            world.ready(2);
+            world.work();
+        }
+        world.txn(&[set("/lock", "1")]);
+        let mut lines = world.take_lines();
+        lines.retain(|line| !line.contains("w1 "));
+        assert_eq!(lines, ["2: w3 created@2", "2: w3 events@2 +/lock", "2: w3 synced@2", "2: w3 events@3 =/lock"]);
+        assert_eq!(world.watches.viewing.len(), views_max);
+        world.settle();
+        assert_eq!(world.take_lines().iter().filter(|line| line.contains("synced")).count(), 3);
+    }
+}
