@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::task::Waker;
 use std::time::Duration;
 
+use prost::Message as _;
 use quorate_proto::v1;
 use slotmap::{DefaultKey, Key, KeyData, SlotMap};
 use tokio::time::Instant;
@@ -18,12 +19,12 @@ use crate::transport::operation::{WireOperation, WireReply, is_large, require_mi
 use crate::transport::request::{FailedAttempt, Request, after_doubt, no_reply_error};
 use crate::{Error, Reason};
 
-/// A message that has reached this size gets no further operations. So it stays below the servers' limit of 8 MiB, even
-/// if its last operation has the maximum size of about 4 MiB. Larger batches would hardly save time.
-const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// Only a single operation makes a message longer, because a server that is short of memory lets such a message wait.
+/// It also keeps a message below the servers' limit of 4,096 operations.
+const BATCH_BYTES_MAX: usize = 16 * 1024;
 
-/// The servers' limit for the operations in one message.
-const BATCH_OPERATIONS_MAX: usize = 4_096;
+/// More than what an operation gets when it is sent: its ids, its timeout and a zxid.
+const ENVELOPE_BYTES: usize = 256;
 
 /// Number of calls for which an idle Channel keeps its memory.
 const IDLE_CAPACITY: usize = 4_096;
@@ -290,14 +291,13 @@ impl State {
         message: &mut Batch,
     ) {
         let mut operations = 0;
-        while message.operation_bytes() < BATCH_BYTES_MAX
-            && operations < BATCH_OPERATIONS_MAX
-            && let Some(id) = self.queue.pop_front()
-        {
+        let bytes_max = BATCH_BYTES_MAX.saturating_sub(message.request.encoded_len() + ENVELOPE_BYTES);
+        while let Some(id) = self.queue.pop_front() {
             let Some(call) = self.calls.get_mut(id).filter(|call| matches!(call.progress, Progress::Queued)) else {
                 continue;
             };
-            if self.in_flight >= self.in_flight_max && !is_keep_alive(&call.operation) {
+            let is_full = !message.is_empty() && message.operation_bytes() + call.operation.encoded_len() > bytes_max;
+            if is_full || self.in_flight >= self.in_flight_max && !is_keep_alive(&call.operation) {
                 self.queue.push_front(id);
                 break;
             }
@@ -321,6 +321,10 @@ impl State {
             let operation = v1::ChannelOperation { id: id.data().as_ffi(), timeout_ms, operation: Some(taken) };
             message.push(&operation);
             call.operation = operation.operation.unwrap_or(PLACEHOLDER);
+            // A large message can wait for the server's memory, and the keep-alive must not wait with it.
+            if is_keep_alive(&call.operation) {
+                break;
+            }
         }
         if operations > 0 {
             self.pending_replies += operations;

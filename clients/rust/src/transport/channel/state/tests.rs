@@ -115,15 +115,18 @@ fn queued_calls_share_a_message() {
 #[test]
 fn messages_are_bounded() {
     let mut harness = Harness::new();
-    let long = format!("/{}", "x".repeat(BATCH_BYTES_MAX / 2));
+    let long = format!("/{}", "x".repeat(8_000));
     for _ in 0..4 {
         harness.queue_read(&long, 1);
     }
     assert_eq!((harness.send().len(), harness.send().len(), harness.send().len()), (2, 2, 0));
+    harness.queue_read("/a", 1);
+    harness.queue_read(&long.repeat(3), 1);
     for _ in 0..5_000 {
-        harness.queue_read("/a", 1);
+        harness.queue_read("", 1);
     }
-    assert_eq!((harness.send().len(), harness.send().len()), (4_096, 904));
+    assert_eq!((harness.send().len(), harness.send().len()), (1, 1), "a large operation travels alone");
+    assert!((500..=4_096).contains(&harness.send().len()));
 }
 
 #[test]
@@ -368,7 +371,8 @@ fn keep_alive_is_the_first_call_on_the_next_stream() {
     harness.queue_keep_alive(1);
     harness.send();
     harness.break_stream();
-    assert_eq!(harness.send(), ["keep-alive", "/write"]);
+    assert_eq!(harness.send(), ["keep-alive"], "it has a message of its own");
+    assert_eq!(harness.send(), ["/write"]);
 }
 
 #[test]
