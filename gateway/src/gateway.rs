@@ -32,6 +32,7 @@ use crate::middleware::cors::Cors;
 use crate::openapi;
 use crate::openapi::docs;
 use crate::problem::{Limit, Problem, Rejection};
+use crate::response::ReadValues;
 
 /// Estimated memory of a subscriber, and what its credentials and each of its paths add.
 const SUBSCRIBER_BYTES: usize = 11 * 1024;
@@ -68,6 +69,7 @@ pub(crate) struct GatewayState {
     stream_permits: Arc<Semaphore>,
     /// One permit for each request that waits for a lock.
     wait_permits: Arc<Semaphore>,
+    pub(crate) read_values: ReadValues,
     /// Source of `/metrics`.
     pub(crate) exposition: Exposition,
     pub(crate) cors: Cors,
@@ -95,6 +97,7 @@ impl Gateway {
                 config.metrics.register(&mut registry);
                 Exposition::of(registry)
             }),
+            read_values: ReadValues::default(),
             cors: Cors::new(config.cors_origins.clone()),
             openapi: openapi::json(),
             docs: OnceLock::new(),
@@ -116,6 +119,7 @@ impl Gateway {
             stream_permits: Arc::clone(&self.stream_permits),
             wait_permits: Arc::clone(&self.wait_permits),
             exposition: self.exposition.clone(),
+            read_values: self.read_values.clone(),
             cors: Cors::new(self.config.cors_origins.clone()),
             openapi: self.openapi.clone(),
             docs: OnceLock::new(),

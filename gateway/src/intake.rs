@@ -22,6 +22,7 @@ const CLAIM_PAUSE: Duration = Duration::from_millis(100);
 type ValuesByHash = Mutex<HashMap<u64, Weak<Kept>>>;
 
 pub(crate) struct Intake {
+    flow: Flow,
     account: Account,
     values: Arc<ValuesByHash>,
 }
@@ -40,14 +41,24 @@ impl Intake {
         // It owes nothing, so it is never closed: the client library notices a server that stalls.
         let account = flow.open(None, |_| {});
         account.enter_tenant(&TenantName::new(TENANT).expect("the name is valid"));
-        Intake { account, values: Arc::default() }
+        Intake { flow: flow.clone(), account, values: Arc::default() }
     }
 }
 
 impl quorate_client::Intake for Intake {
     fn admit(&self, bytes: usize) -> BoxFuture<'static, Box<dyn Send + Sync>> {
-        let account = self.account.clone();
-        Box::pin(async move { Box::new(claim_until_granted(&account, Direction::Arriving, bytes).await) as Box<_> })
+        let (flow, account) = (self.flow.clone(), self.account.clone());
+        Box::pin(async move {
+            loop {
+                let room = claim_until_granted(&account, Direction::Arriving, bytes).await;
+                // Further values wait for the readers of the kept ones, who need no admission to finish.
+                if PROCESS.used(Use::Unsent) <= flow.size_bytes() {
+                    return Box::new(room) as Box<_>;
+                }
+                drop(room);
+                tokio::time::sleep(CLAIM_PAUSE).await;
+            }
+        })
     }
 
     fn share(&self, value: &[u8]) -> Bytes {

@@ -46,7 +46,7 @@ use crate::metrics::{ActiveGuard, Resource};
 use crate::problem::{self, Limit, Problem, ProblemFormat, Rejection};
 use crate::representation::accepts_page;
 use crate::request::trace;
-use crate::response::{Content, Message, ResponseBody};
+use crate::response::{Admitted, Content, Message, ResponseBody};
 use crate::routes::operations;
 
 /// Longer request ids of callers are replaced.
@@ -320,14 +320,15 @@ impl InFlightRequest {
             (None, _) => return Ok(()),
         };
         let is_read = self.method == Method::GET || response.extensions().get::<PostedRead>().is_some();
-        if let (Content::Whole(message), false) = (&mut content, is_read) {
-            // A write repeats the data of its request, not that of the tree.
+        // A write repeats the data of its request. A separate gateway has no tree, and admits only single values.
+        let is_shared = is_read && (self.gateway.config.is_in_server || matches!(self.resource, Resource::Znodes));
+        if let (Content::Whole(message), false) = (&mut content, is_shared) {
             message.unshare();
         }
         let body = ResponseBody::new(&self.gateway, self.connection.clone(), self.is_http2, content, is_compressed);
         // The response to a change is always sent, because the client has to know the result.
         let may_wait = is_read && response.status().is_success() && !UNLIMITED_PATHS.contains(&self.uri.path());
-        Box::pin(body.take_room(may_wait)).await?;
+        Box::pin(body.take_room(may_wait && response.extensions().get::<Admitted>().is_none())).await?;
         *response.body_mut() = Body::new(body);
         Ok(())
     }

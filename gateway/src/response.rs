@@ -5,6 +5,7 @@
 
 mod gzip;
 mod message;
+mod read_values;
 mod response_body;
 mod value;
 
@@ -19,6 +20,7 @@ use quorate_client::{Error, Reason};
 use quorate_net::flow::FLOOR_BYTES;
 
 pub(crate) use self::message::{Message, Values};
+pub(crate) use self::read_values::{Admitted, ReadValues, Turn};
 pub(crate) use self::response_body::ResponseBody;
 use crate::middleware::omitted_body::OmittedBody;
 
@@ -33,11 +35,6 @@ pub(crate) enum Content {
 /// Makes messages of what a server streams.
 pub(crate) trait Source: Send {
     fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>>;
-
-    /// Ends the stream early. Returns what follows the messages so far.
-    fn abandon(self: Box<Self>) -> Result<Message, Error> {
-        Err(lagged())
-    }
 }
 
 impl<S: Stream<Item = Result<Message, Error>> + Send + Unpin> Source for S {
@@ -46,7 +43,7 @@ impl<S: Stream<Item = Result<Message, Error>> + Send + Unpin> Source for S {
     }
 }
 
-pub(crate) fn lagged() -> Error {
+fn lagged() -> Error {
     Error::new(Reason::Lagged, "the client reads the response too slowly")
 }
 

@@ -15,7 +15,7 @@ use crate::events::EventEncoder;
 use crate::gateway::Gateway;
 use crate::metrics::ActiveGuard;
 use crate::problem::Problem;
-use crate::response::{Message, Source, lagged};
+use crate::response::{Message, Source};
 
 pub(crate) struct EventStream {
     watches: Watches,
@@ -109,13 +109,6 @@ impl EventStream {
 }
 
 impl Source for EventStream {
-    fn abandon(mut self: Box<Self>) -> Result<Message, Error> {
-        if !self.has_ended {
-            self.end(Some(&lagged().into()));
-        }
-        Ok(self.encoder.take().unwrap_or_default())
-    }
-
     fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         self.fill(context);
         if !self.has_ended && (self.poll_long_poll_end(context) || self.shutdown.as_mut().poll(context).is_ready()) {

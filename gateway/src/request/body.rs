@@ -24,9 +24,6 @@ use crate::serve::STREAM_WINDOW_BYTES;
 /// A small body that arrives within this time needs no account, which would take the lock of the pool.
 const UNWATCHED_MAX: Duration = Duration::from_millis(250);
 
-/// Fewer bytes are no sign of life, so that a client cannot keep its request for days with a byte now and then.
-const STEP_BYTES_MIN: usize = 1024;
-
 pub(crate) struct ReceivedBody {
     pub(crate) bytes: Bytes,
     pub(crate) permit: BodyPermit,
@@ -153,16 +150,14 @@ impl Upload<'_> {
     async fn read_up_to(&mut self, bytes_max: usize, account: Option<&Account>) -> Result<bool, Problem> {
         let mut owed = account.map(|account| account.owed(Arriving));
         owed.iter_mut().for_each(|owed| owed.set(self.declared.unwrap_or(bytes_max).max(1)));
-        let mut reported_bytes = self.len();
         while self.len().max(self.declared.unwrap_or(0)) <= bytes_max {
             let Some(frame) = self.body.frame().await else { return Ok(true) };
             let frame =
                 frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
             // Trailers are ignored.
-            self.push(frame.into_data().unwrap_or_default())?;
-            if let Some(account) = account.filter(|_| self.len() >= reported_bytes + STEP_BYTES_MIN) {
-                account.moved(Arriving, self.len() - std::mem::replace(&mut reported_bytes, self.len()));
-            }
+            let data = frame.into_data().unwrap_or_default();
+            account.inspect(|account| account.moved(Arriving, data.len()));
+            self.push(data)?;
         }
         Ok(false)
     }

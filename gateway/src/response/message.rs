@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 use quorate_json::Encoding;
-use quorate_net::flow::{PIECE_BYTES, SHARED_VALUE_BYTES};
+use quorate_net::flow::{FLOOR_BYTES, PIECE_BYTES, SHARED_VALUE_BYTES};
 use serde::Serialize;
 
 use super::value::{Form, SPACE_BYTES_MIN, Value};
@@ -75,6 +75,11 @@ impl Message {
 
     pub(super) fn own_bytes(&self) -> usize {
         self.own_bytes + self.tail.capacity()
+    }
+
+    /// Whether its own text or one of its values is above the floor.
+    pub(super) fn has_large_part(&self) -> bool {
+        self.own_bytes() > FLOOR_BYTES || self.parts.iter().any(|part| part.unsent.len() > FLOOR_BYTES)
     }
 
     /// Counts the values, too, as memory of this message.

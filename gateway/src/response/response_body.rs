@@ -4,18 +4,17 @@
 //! closes. The other streams of an HTTP/2 connection continue.
 
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::stream;
 use http_body::{Body, Frame, SizeHint};
 use parking_lot::Mutex;
 use quorate_client::Error;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Direction::Leaving;
-use quorate_net::flow::{Account, FLOOR_BYTES, Flow, Owed, PIECE_BYTES, Room, TRANSFER_BYTES, Transfer};
+use quorate_net::flow::{Account, FLOOR_BYTES, Owed, PIECE_BYTES, Room, TRANSFER_BYTES, Transfer};
 use quorate_net::memory::NoMemory;
 use tokio::task::coop;
 
@@ -55,9 +54,6 @@ struct Sending {
     /// The last piece, unless it was lent. It has moved when hyper asks for more.
     unlent_bytes: usize,
     unbudgeted_bytes: usize,
-    /// The pool of a separate gateway, and the result of [`leave_source_unread`].
-    separate: Option<Flow>,
-    unread_source: Option<Owed>,
     waker: Waker,
 }
 
@@ -99,8 +95,6 @@ impl ResponseBody {
             owed,
             unlent_bytes,
             unbudgeted_bytes: 0,
-            separate: (!config.is_in_server).then(|| config.flow.clone()),
-            unread_source: None,
             waker: Waker::noop().clone(),
         });
         ResponseBody(shared)
@@ -127,7 +121,7 @@ impl ResponseBody {
 }
 
 impl Sending {
-    fn poll_piece(&mut self, body: &Arc<Shared>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, Error>>> {
+    fn poll_piece(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, Error>>> {
         self.account.moved(Leaving, std::mem::take(&mut self.unlent_bytes));
         while self.unbudgeted_bytes >= OPERATION_BYTES {
             ready!(coop::poll_proceed(context)).made_progress();
@@ -137,9 +131,9 @@ impl Sending {
         while self.message.is_empty()
             && let Some(source) = &mut self.source
         {
-            (self.room, self.unread_source) = (None, None);
+            self.room = None;
             match ready!(source.poll_message(context)) {
-                Some(Ok(message)) => self.begin(message, body),
+                Some(Ok(message)) => self.begin(message),
                 None => self.source = None,
                 Some(Err(error)) => {
                     // Without the end of the gzip stream, the client notices that the body is truncated.
@@ -154,9 +148,10 @@ impl Sending {
         Poll::Ready((!self.has_ended()).then(|| Ok(self.next_piece())))
     }
 
-    fn begin(&mut self, message: Message, body: &Arc<Shared>) {
+    fn begin(&mut self, message: Message) {
         self.message = message;
-        if self.message.len() > FLOOR_BYTES {
+        // Small events need no more room together than one by one.
+        if self.message.len() > FLOOR_BYTES && self.message.has_large_part() {
             let (account, tenant) = (self.account.clone(), self.tenant.clone());
             // A long text is made of deliveries for which a server holds room until it is sent, so it must not wait.
             let may_wait = !self.is_download && self.message.own_bytes() <= FLOOR_BYTES;
@@ -169,7 +164,6 @@ impl Sending {
                     account.charge(Leaving, bytes)
                 }
             }));
-            self.unread_source = self.separate.as_ref().map(|flow| leave_source_unread(flow, Arc::downgrade(body)));
         }
     }
 
@@ -203,24 +197,6 @@ impl Sending {
     }
 }
 
-/// While a thin client takes a large message, a server sees a stream that is not read. In the end it would close the
-/// connection that all clients of a separate gateway share. So the source counts as a peer that does not read, until
-/// the result is dropped. If the pool closes it, the client still gets the rest of its message.
-fn leave_source_unread(flow: &Flow, body: Weak<Shared>) -> Owed {
-    let account = flow.open(None, move |_| {
-        if let Some(body) = body.upgrade()
-            && let Some(sending) = &mut *body.lock()
-            && let Some(source) = sending.source.take()
-        {
-            sending.source = Some(Box::new(stream::iter([source.abandon()])));
-            sending.waker.wake_by_ref();
-        }
-    });
-    let mut owed = account.owed(Leaving);
-    owed.set(1);
-    owed
-}
-
 impl Body for ResponseBody {
     type Data = Bytes;
     type Error = Error;
@@ -228,7 +204,7 @@ impl Body for ResponseBody {
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         let Some(sending) = &mut *self.0.lock() else { return Poll::Ready(Some(Err(lagged()))) };
         sending.waker.clone_from(context.waker());
-        let piece = sending.poll_piece(&self.0, context);
+        let piece = sending.poll_piece(context);
         sending.owed.set(sending.message.len() + sending.unlent_bytes);
         piece.map_ok(Frame::data)
     }

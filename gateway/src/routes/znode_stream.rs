@@ -20,7 +20,7 @@ use crate::gateway::{Gateway, StreamPermit};
 use crate::metrics::ActiveGuard;
 use crate::problem::Problem;
 use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality};
-use crate::response::{Content, Message, Source, lagged};
+use crate::response::{Content, Message, Source};
 
 /// Size from which a chunk is sent even if more znodes are ready, so that one stream does not delay other connections.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -192,9 +192,5 @@ where
         }
         // An empty buffer is the end of the body.
         Poll::Ready((!self.encoder.buffer.is_empty()).then(|| Ok(std::mem::take(&mut self.encoder.buffer))))
-    }
-
-    fn abandon(self: Box<Self>) -> Result<Message, Error> {
-        self.has_ended.then(Message::default).ok_or_else(lagged)
     }
 }

@@ -24,7 +24,7 @@ use crate::problem::{Problem, ProblemDocument};
 use crate::representation::{self, ENVELOPE_TYPE, RAW_TYPE, SentEnvelope, SentZnode, Written};
 use crate::request::options::{self, Consistency, Preference};
 use crate::request::{body, path, query};
-use crate::response::{Content, Message, Values};
+use crate::response::{Content, Message, Turn, Values};
 
 /// Start of the URL paths of znodes. The path of the znode follows, without its leading slash.
 pub(crate) const PREFIX: &str = "/v1/znodes/";
@@ -152,13 +152,28 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 
 /// Reads a znode. The response has the data even if the status is 304: the middleware removes it.
 async fn read(gateway: &Gateway, path: &str, options: CallOptions, headers: &HeaderMap) -> Result<Response, Problem> {
-    let found = gateway.client.get(path).options(options).send().await;
-    let found = found.map_err(|error| Problem::from(error).with_path(path))?;
-    let representation = Representation::accepted(headers);
-    let status = check_conditions(gateway, path, &found.stat, representation, headers)?;
+    let (representation, mut room) = (Representation::accepted(headers), None);
+    let (found, status, admitted) = loop {
+        let found = gateway.client.get(path).options(options.clone()).send().await;
+        let mut found = found.map_err(|error| Problem::from(error).with_path(path))?;
+        let status = check_conditions(gateway, path, &found.stat, representation, headers)?;
+        let is_kept = !gateway.config.is_in_server && status == StatusCode::OK;
+        let Some(data) = found.data.take_if(|data| is_kept && data.len() > FLOOR_BYTES) else {
+            break (found, status, None);
+        };
+        match Box::pin(gateway.read_values.admit(gateway, data, room)).await? {
+            Turn::ReadAgain(granted) => room = Some(granted),
+            Turn::Send(data, admitted) => {
+                found.data = Some(data);
+                break (found, status, admitted);
+            }
+        }
+    };
     let response = ResponseBuilder::new(gateway, status, found.zxid).stat(&found.stat, representation);
     let raw_type = representation::raw_type(headers, found.data.as_deref().unwrap_or_default());
-    Ok(set_body(response, representation, raw_type, path, found.data, &found.stat).finish())
+    let mut response = set_body(response, representation, raw_type, path, found.data, &found.stat).finish();
+    admitted.map(|admitted| response.extensions_mut().insert(admitted));
+    Ok(response)
 }
 
 /// Returns the status of a successful read: 304 if the caller has the representation already.

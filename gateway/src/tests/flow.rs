@@ -109,22 +109,55 @@ async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
     assert!(matches!(fake.take_operations().pop(), Some(Operation::SetData(set)) if set.data == Some(data())));
 }
 
-#[tokio::test(start_paused = true)]
-async fn thin_reader_gets_its_event_although_a_separate_gateway_drops_the_source() {
-    let fake = FakeServer::with_watch_items(|_| {
-        let (r#type, path) = (v1::EventType::Changed.into(), "/a".to_owned());
-        let event = v1::Event { zxid: 2, r#type, path, stat: Some(STAT), data: Some(data()), ..Default::default() };
+/// Reads the events with these values, a piece each second. Returns the stream after the last of them.
+async fn read_events(config: Config, values: Vec<Bytes>) -> (FakeServer, Body) {
+    let mut missing_bytes = values.iter().map(Bytes::len).sum::<usize>() / 3 * 4;
+    let fake = FakeServer::with_watch_items(move |_| {
+        let events = values.iter().zip(2..).map(|(value, zxid)| {
+            let (r#type, path) = (v1::EventType::Changed.into(), "/a".to_owned());
+            v1::Event { zxid, r#type, path, stat: Some(STAT), data: Some(value.clone()), ..Default::default() }
+        });
         let created = v1::WatchCreated { zxid: 1, ..Default::default() };
-        vec![Item::Created(created), Item::Events(v1::WatchEvents { events: vec![event] })]
+        vec![Item::Created(created), Item::Events(v1::WatchEvents { events: events.collect() })]
     });
-    let gateway = router(fake.client(), tight());
-    let (mut body, mut text) = (open(&gateway, request("GET", "/v1/watch?path=/a&data=true")).await, Vec::new());
-    while let Some(frame) = body.frame().await {
-        text.extend_from_slice(&frame.unwrap().into_data().unwrap());
-        assert!(text.len() < BYTES || fake.open_watch_streams() == 0);
+    let mut body = open(&router(fake.client(), config), request("GET", "/v1/watch?path=/a&data=true")).await;
+    while missing_bytes > 0 {
+        let frame = timeout(SECOND, body.frame()).await.unwrap().unwrap().unwrap();
+        missing_bytes = missing_bytes.saturating_sub(frame.into_data().unwrap().len());
         sleep(SECOND).await;
     }
-    assert!(text.len() > BYTES / 3 * 4 && text.ends_with(b"\"base64\"}\n\n: LAGGED\n\n"));
+    (fake, body)
+}
+
+#[tokio::test(start_paused = true)]
+async fn thin_reader_keeps_its_source() {
+    let (fake, _body) = read_events(tight(), vec![data()]).await;
+    assert_eq!(fake.open_watch_streams(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_events_do_not_add_up_to_one_that_waits() {
+    let config = tight();
+    let _room = config.flow.open(None, drop).charge(Direction::Leaving, BYTES);
+    let _stream = read_events(config, vec![data().slice(..8_000); 3]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_first_reader_of_a_value_needs_room_for_it() {
+    let fake = FakeServer::with_replies(|operation| {
+        let Operation::Get(get) = operation else { unreachable!() };
+        Reply::Get(v1::GetResponse { data: Some(get.path.repeat(BYTES / 2).into()), stat: Some(STAT), header: None })
+    });
+    let flow = Flow::with_size(2 * BYTES, Config::DEAD_AFTER);
+    let gateway = router(fake.client(), Config { flow, ..Config::default() });
+    let mut bodies = Vec::new();
+    for path in ["/v1/znodes/a", "/v1/znodes/a", "/v1/znodes/a", "/v1/znodes/b"] {
+        bodies.push(timeout(SECOND, open(&gateway, request("GET", path))).await.unwrap());
+    }
+    let mut read = pin!(get(&gateway, "/v1/znodes/c"));
+    assert!(timeout(SECOND, &mut read).await.is_err());
+    bodies.pop();
+    assert_eq!(timeout(SECOND, read).await.unwrap().body.len(), BYTES);
 }
 
 #[tokio::test]

@@ -6,6 +6,9 @@ pub const PROGRESS_BYTES: u64 = 16 * 1024;
 /// Longer than a few retransmissions, or a client's collection of garbage.
 pub const STALL_MS: u64 = 4_000;
 
+/// Fewer bytes are no sign of life, so that a peer cannot keep a message for days with a byte now and then.
+const LIFE_BYTES_MIN: u64 = 1024;
+
 /// What an account counts for one direction by itself, without a lock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Traffic {
@@ -15,11 +18,14 @@ pub struct Traffic {
     pub owed_bytes: usize,
     /// The memory that the account has without room.
     pub floor_bytes: usize,
+    /// The peer is a gateway. It pauses while its client takes a large value, and notices a dead client itself.
+    pub is_relayed: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Pace {
     moved_bytes: u64,
+    moved_bytes_at_life: u64,
     moved_bytes_at_progress: u64,
     pub(crate) owed_bytes: usize,
     /// The peer still owes some of what it owed at the previous sweep.
@@ -36,7 +42,10 @@ impl Pace {
         let step_bytes = moved_bytes - self.moved_bytes;
         self.is_behind = step_bytes < self.owed_bytes as u64;
         let is_to_blame = self.is_behind && self.was_its_turn && is_its_turn;
-        self.silent_ms = if is_to_blame && step_bytes == 0 { self.silent_ms + elapsed_ms } else { 0 };
+        self.silent_ms += elapsed_ms;
+        if !is_to_blame || traffic.is_relayed || moved_bytes - self.moved_bytes_at_life >= LIFE_BYTES_MIN {
+            (self.silent_ms, self.moved_bytes_at_life) = (0, moved_bytes);
+        }
         self.stalled_ms += elapsed_ms;
         if !is_to_blame || moved_bytes - self.moved_bytes_at_progress >= PROGRESS_BYTES {
             (self.stalled_ms, self.moved_bytes_at_progress) = (0, moved_bytes);

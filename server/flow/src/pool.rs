@@ -136,7 +136,7 @@ impl<P> Pool<P> {
     ) -> Vec<(P, Cause)> {
         self.now_ms += elapsed_ms;
         let mut closed = Vec::new();
-        for (direction, kept_bytes) in [(Direction::Arriving, 0), (Direction::Leaving, kept_bytes)] {
+        for (direction, kept_bytes) in [(Direction::Leaving, kept_bytes), (Direction::Arriving, 0)] {
             let chosen = self.sweep_side(direction, kept_bytes, |peer| traffic_of(peer, direction));
             closed.extend(chosen.into_iter().filter_map(|(id, cause)| Some((self.close(id)?, cause))));
         }
@@ -170,6 +170,13 @@ impl<P> Pool<P> {
             debtors.push(Debtor { id, held_bytes, pace });
         }
         *seen = Seen { at_ms: self.now_ms, paces: debtors.iter().map(|debtor| (debtor.id, debtor.pace)).collect() };
+        if direction == Direction::Arriving {
+            // A request that has arrived keeps its room until its reply, for which the peer has to read.
+            let [arriving, leaving] = &self.seen;
+            for (&id, &held_bytes) in side.holdings.iter().filter(|(id, _)| !arriving.paces.contains_key(id)) {
+                debtors.extend(leaving.paces.get(&id).map(|&pace| Debtor { id, held_bytes, pace }));
+            }
+        }
         choose(debtors, side, unclaimed_bytes, self.dead_ms)
     }
 

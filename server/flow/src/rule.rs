@@ -10,7 +10,7 @@ use crate::{AccountId, FLOOR_BYTES};
 /// Why an account is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// The peer has not moved a byte for the long timeout.
+    /// The peer has moved next to nothing for the long timeout.
     Dead,
     /// The peer makes no progress, and others need the memory.
     Stalled,

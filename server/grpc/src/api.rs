@@ -36,7 +36,10 @@ use super::lock::OpenedSessions;
 use super::reflection::Reflection;
 use super::route::{IncomingBody, Router};
 use super::snapshot::SnapshotFiles;
-use super::stream_task::Executor;
+use super::stream_task::{self, Executor};
+
+/// The metadata by which a separate gateway says that it reads a response at the pace of its own client.
+pub(super) static RELAYED: http::HeaderName = http::HeaderName::from_static("quorate-relayed");
 
 /// The gRPC API of a server. Clones share their state.
 #[derive(Clone)]
@@ -332,6 +335,11 @@ impl hyper::service::Service<http::Request<Incoming>> for Service {
         let router = Arc::clone(&self.router);
         let version = request.version();
         let request = request.map(|body| DrainOnDrop::new(body, version));
-        Box::pin(async move { Ok(router.serve(request).await) })
+        Box::pin(async move {
+            if request.headers().contains_key(&RELAYED) {
+                stream_task::relay(&router.connection);
+            }
+            Ok(router.serve(request).await)
+        })
     }
 }

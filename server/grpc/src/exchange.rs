@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use prost::{Message, Name};
-use quorate_net::flow::Room;
+use quorate_net::flow::{FLOOR_BYTES, Room};
 use quorate_proto::v1;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::handles::Handles;
@@ -42,6 +42,10 @@ const TENANT_BATCH_REQUESTS_MAX: usize = 256;
 
 /// Target size of a response message, in bytes. A single delivery may be larger.
 const MESSAGE_BYTES: usize = 64 * 1024;
+
+/// The target while room is short, so that small deliveries do not add up to a message that has to wait. Their sizes
+/// are estimates.
+const SMALL_MESSAGE_BYTES: usize = FLOOR_BYTES / 2;
 
 /// Whether the stream continues, or ends, with or without an error.
 pub(super) type Flow = ControlFlow<Result<(), Status>>;
@@ -146,7 +150,10 @@ impl<H: StreamHandler> Exchange<H> {
         let seat = Seat::take(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
         match &mut link {
-            Link::Network(link) => link.account = Some(receiver.bind(&stream_task::stream_of(&router.connection))),
+            Link::Network(link) => {
+                let account = receiver.bind(&stream_task::stream_of(&router.connection));
+                link.account.insert(account).set_relayed(stream_task::is_relayed());
+            }
             Link::Local(_) if order == Order::None => _ = receiver.bind(&router.connection),
             // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
             Link::Local(_) => {}
@@ -267,7 +274,9 @@ impl<H: StreamHandler> Exchange<H> {
 
     /// Handles one batch of deliveries.
     fn poll_deliveries(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let received = ready!(self.receiver.poll_next(cx, &mut self.deliveries, MESSAGE_BYTES));
+        let is_short = matches!(&self.link, Link::Network(link) if link.network.flow.spare_bytes() == 0);
+        let bytes_max = if is_short { SMALL_MESSAGE_BYTES } else { MESSAGE_BYTES };
+        let received = ready!(self.receiver.poll_next(cx, &mut self.deliveries, bytes_max));
         let mut deliveries = std::mem::take(&mut self.deliveries);
         for mut delivery in deliveries.drain(..) {
             if let Some(tenant) = self.handler.tenant() {

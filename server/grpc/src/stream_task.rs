@@ -1,8 +1,11 @@
-//! The task of an HTTP/2 stream, which can be closed without the other streams of its connection.
+//! The task of an HTTP/2 stream, and how it is closed.
 //!
-//! hyper does not poll a response that its client does not read, so such a response cannot end by itself. But dropping
-//! its task resets the stream. That frees the pieces that HTTP/2 has queued only if the socket still takes bytes.
-//! Otherwise no stream of the connection is healthy, and the connection is closed.
+//! hyper does not poll a response that its client does not read, so such a response cannot end with a status. Its
+//! connection is closed, which gRPC reports as `UNAVAILABLE`. Programs do not retry after the reset of a stream, except
+//! after `REFUSED_STREAM`, which would claim that no write was processed.
+//!
+//! Only a stream that a gateway *relays* is reset alone, by dropping its task. That frees the pieces that HTTP/2 has
+//! queued only if the socket still takes bytes. Otherwise no stream is healthy, and the connection is closed.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -27,6 +30,7 @@ tokio::task_local! {
 struct Closer {
     connection: Connection,
     stream: Connection,
+    is_relayed: bool,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Each piece has a reference.
     pieces: Arc<()>,
@@ -44,11 +48,14 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
             let polled;
             (polled, closer) =
                 CLOSER.sync_scope(RefCell::new(closer.take()), || (call.as_mut().poll(cx), CLOSER.with(RefCell::take)));
-            if polled.is_ready() || is_last_turn {
+            if polled.is_ready() || is_last_turn && closer.as_ref().is_some_and(|closer| closer.is_relayed) {
                 closer.take().into_iter().for_each(Closer::finish);
                 return Poll::Ready(());
             }
-            if closer.as_mut().is_some_and(|closer| closer.closed.as_mut().poll(cx).is_ready()) {
+            if is_last_turn {
+                // The call ends with its connection. If it were dropped now, the client could get a reset first.
+                closer.iter().for_each(|closer| closer.connection.abort());
+            } else if closer.as_mut().is_some_and(|closer| closer.closed.as_mut().poll(cx).is_ready()) {
                 cx.waker().wake_by_ref();
             }
             Poll::Pending
@@ -60,7 +67,7 @@ impl Closer {
     fn new(connection: &Connection) -> Closer {
         let stream = Connection::new(connection.peer(), connection.token());
         let closed = Box::pin(stream.token().clone().cancelled_owned());
-        Closer { connection: connection.clone(), stream, closed, pieces: Arc::default() }
+        Closer { connection: connection.clone(), stream, is_relayed: false, closed, pieces: Arc::default() }
     }
 
     /// Looks after the pieces that outlive the task.
@@ -80,6 +87,16 @@ impl Closer {
             }
         });
     }
+}
+
+/// Notes that a gateway relays the present call, which has just begun.
+pub(super) fn relay(connection: &Connection) {
+    // HTTP/1 has no streams.
+    let _ = CLOSER.try_with(|closer| closer.replace(Some(Closer { is_relayed: true, ..Closer::new(connection) })));
+}
+
+pub(super) fn is_relayed() -> bool {
+    CLOSER.try_with(|closer| closer.borrow().as_ref().is_some_and(|closer| closer.is_relayed)).unwrap_or(false)
 }
 
 /// Returns the part of `connection` that the present call has to itself: its stream, or all of it with HTTP/1.

@@ -8,7 +8,7 @@ mod report;
 mod room;
 mod transfer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -84,17 +84,28 @@ impl Flow {
         self.0.spare_bytes.load(Ordering::Relaxed)
     }
 
+    /// Of each direction.
+    pub fn size_bytes(&self) -> usize {
+        self.0.state.lock().pool.size_bytes()
+    }
+
     /// Applies the rule for who has to go. Never returns.
     pub async fn run(self) {
         loop {
             tokio::time::sleep(Duration::from_millis(SWEEP_MS)).await;
-            let closed = self.change(|State { pool, size_bytes_max, closings, .. }| {
+            let closed = self.change(|State { pool, size_bytes_max, .. }| {
                 pool.set_size(PROCESS.share().min(*size_bytes_max));
-                let closed = pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction));
-                closed.iter().for_each(|(peer, cause)| closings.add(peer.client(), *cause));
-                closed
+                pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
             });
-            closed.into_iter().for_each(|(peer, cause)| peer.close(cause));
+            // A connection counts once, although its socket and each of its streams can have an account.
+            let mut addresses = BTreeSet::new();
+            for (peer, cause) in closed {
+                if peer.address.is_none_or(|address| addresses.insert(address)) {
+                    self.0.state.lock().closings.add(peer.client(), cause);
+                    peer.log_closing(cause);
+                }
+                (peer.close)(cause);
+            }
         }
     }
 

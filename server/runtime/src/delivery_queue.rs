@@ -171,6 +171,7 @@ impl DeliveryQueue {
             self.tenant().inspect(|tenant| account.enter_tenant(tenant));
             let mut state = self.state.lock();
             state.is_relayed = connection.is_none();
+            account.set_relayed(state.is_relayed);
             state.counted = Some((account.owed(Leaving), account.charge(Leaving, 0)));
             Binding { account, driver, connection }
         });
@@ -198,8 +199,7 @@ impl DeliveryQueue {
             return;
         }
         state.outbox.disconnect(Error::new(Code::Lagged, detail));
-        // The gateway has the same timeout, and closes the streams of its dead clients itself.
-        state.is_dismissed = !(state.is_relayed && cause == Cause::Dead);
+        state.is_dismissed = true;
         state.taken_bytes = 0;
         state.count_memory();
         drop(state);

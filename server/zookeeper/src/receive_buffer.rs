@@ -34,14 +34,12 @@ pub(super) struct ReceiveBuffer {
     room: Option<Room>,
     /// Of the large requests that have no reply yet.
     unanswered: VecDeque<(Tag, Room)>,
-    /// As last reported to [`ReceiveBuffer::settle`].
-    unsent_bytes: usize,
 }
 
 impl ReceiveBuffer {
     pub(super) fn new(bytes: BytesMut, message_bytes_max: usize, account: Account) -> ReceiveBuffer {
         let (owed, claim, unanswered) = (account.owed(Direction::Arriving), Claim::default(), VecDeque::new());
-        ReceiveBuffer { bytes, message_bytes_max, account, owed, claim, room: None, unanswered, unsent_bytes: 0 }
+        ReceiveBuffer { bytes, message_bytes_max, account, owed, claim, room: None, unanswered }
     }
 
     pub(super) fn waits_for_room(&self) -> bool {
@@ -159,19 +157,13 @@ impl ReceiveBuffer {
     /// Frees the room of the requests before `first_pending`, and notes what the rest of the room waits for.
     ///
     /// No reply is seen while the client has `unsent_bytes` to take. So then it keeps only the room of requests that
-    /// the replica may not count yet, and has to make progress for that room by reading.
+    /// the replica may not count yet.
     pub(super) fn settle(&mut self, first_pending: Tag, unsent_bytes: usize) {
         while self.unanswered.front().is_some_and(|(tag, _)| tag.0 < first_pending.0)
             || unsent_bytes > 0 && self.unanswered.len() > UNBEGUN_BATCHES_MAX
         {
             self.unanswered.pop_front();
         }
-        let unsent_bytes = if self.has_large_requests() { unsent_bytes } else { 0 };
-        let before = std::mem::replace(&mut self.unsent_bytes, unsent_bytes);
-        if before != unsent_bytes {
-            // They grow only after all earlier ones were taken.
-            self.account.moved(Direction::Arriving, before.checked_sub(unsent_bytes).unwrap_or(before));
-        }
-        self.owed.set(unsent_bytes + self.room.as_ref().map_or(0, |room| room.bytes() - self.bytes.len()));
+        self.owed.set(self.room.as_ref().map_or(0, |room| room.bytes() - self.bytes.len()));
     }
 }

@@ -83,6 +83,10 @@ impl Service<Request<Body>> for AuthorizedChannel {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> CheckedResponse {
+        if self.intake.is_some() {
+            // So a server bears with a thin client of the gateway, and does not close the connection of all for one.
+            request.headers_mut().insert("quorate-relayed", HeaderValue::from_static("1"));
+        }
         if let Some(token) = &self.token {
             request.headers_mut().insert(AUTHORIZATION, token.authorization());
         }

@@ -9,8 +9,8 @@ use futures_util::future::BoxFuture;
 
 use crate::Client;
 
-/// Longer messages have to be admitted.
-pub(super) const UNADMITTED_BYTES_MAX: usize = 16 * 1024;
+/// Longer messages have to be admitted. A server combines small events up to this length.
+pub(super) const UNADMITTED_BYTES_MAX: usize = 64 * 1024;
 
 /// Shorter values are copied.
 pub(super) const SHARED_BYTES_MIN: usize = 4 * 1024;

@@ -102,11 +102,26 @@ async fn thin_reader_gets_the_value_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_stream_is_reset_without_its_connection() {
+async fn stalled_stream_loses_its_connection_without_a_reset() {
     let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
     let call = client.call(post(GET, "application/grpc", framing::encode(&get())));
     let stalled = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
     sleep(40 * SECOND).await;
+    let error = format!("{:?}", stalled.collect().await.unwrap_err());
+    assert!(value.is_unique() && error.contains("BrokenPipe"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
+    let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+    let mut request = post(GET, "application/grpc", framing::encode(&get()));
+    request.headers_mut().insert(&crate::api::RELAYED, 1.into());
+    let stalled = tokio::join!(client.call(request), answer(&mut driver, data(&value))).0.unwrap().into_body();
+    sleep(100 * SECOND).await;
+    assert!(!value.is_unique());
+    let all = take_all_room(&driver, Direction::Leaving);
+    driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
+    drop(all);
     assert!(value.is_unique() && stalled.collect().await.is_err());
     check_read(&mut driver, &client, value).await;
 }
@@ -194,4 +209,30 @@ async fn local_calls_hand_their_messages_over_within_the_same_limit() {
     assert_eq!(handover.take::<v1::GetResponse>().unwrap().data.unwrap().as_ptr(), value.as_ptr());
     let refused = call(CREATE, handover.put(create())).await;
     check_status(&Status::from_header_map(refused.headers()).unwrap(), tonic::Code::InvalidArgument, "TOO_LARGE");
+}
+
+#[tokio::test]
+async fn local_calls_have_the_same_limit_of_elements() {
+    let ((_driver, api), handover) = (MockDriver::new(Config::default()), Handover::default());
+    let acl = Some(v1::Acl { entries: vec![v1::AclEntry::default(); crate::codec::ELEMENTS_MAX + 1] });
+    let mut request = post(CREATE, "application/grpc", handover.put(v1::CreateRequest { acl, ..create() }));
+    request.extensions_mut().insert(handover);
+    let status = Status::from_header_map(api.local_calls()(request).await.headers()).unwrap();
+    assert!(status.message().contains("more than 65536 elements"), "{status}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_replies_do_not_add_up_to_one_that_waits() {
+    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let _all = take_all_room(&driver, Direction::Leaving);
+    let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
+    let (outbox, _) = driver.opened().await;
+    let operations = (0..3).flat_map(|_| on_channel(Operation::Get(get())).operations).collect();
+    requests.send(v1::ChannelRequest { operations, ..Default::default() });
+    for (tag, _) in driver.batch().await {
+        outbox.reply(tag, Zxid(6), Ok(data(&vec![1; 8_000].into())));
+    }
+    for _ in 0..3 {
+        timeout(SECOND, responses.message()).await.unwrap().unwrap();
+    }
 }

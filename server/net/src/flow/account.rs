@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 use quorate_flow::{AccountId, Cause, Claim, Direction, Traffic};
@@ -24,10 +24,10 @@ struct Registration {
 
 /// What the pool sees of an account.
 pub(super) struct Peer {
-    address: Option<SocketAddr>,
+    pub(super) address: Option<SocketAddr>,
     tenant: OnceLock<TenantName>,
     counters: [Counters; 2],
-    close: Box<dyn Fn(Cause) + Send + Sync>,
+    pub(super) close: Box<dyn Fn(Cause) + Send + Sync>,
 }
 
 /// See [`Traffic`].
@@ -36,6 +36,7 @@ pub(super) struct Counters {
     moved: AtomicU64,
     owed: AtomicUsize,
     pub(super) floor: AtomicUsize,
+    is_relayed: AtomicBool,
 }
 
 /// Bytes that only wait for the peer: to be taken, or to be sent. Time counts against a peer only while it owes some.
@@ -61,6 +62,11 @@ impl Account {
     /// Later room counts for this tenant. An account stays in its first tenant.
     pub fn enter_tenant(&self, tenant: &TenantName) {
         self.0.peer.tenant.get_or_init(|| tenant.clone());
+    }
+
+    /// A gateway that reads for a client of its own is closed only in a shortage.
+    pub fn set_relayed(&self, is_relayed: bool) {
+        self.counters(Direction::Leaving).is_relayed.store(is_relayed, Relaxed);
     }
 
     /// Notes bytes that the peer has sent or taken.
@@ -95,18 +101,22 @@ impl Drop for Registration {
 
 impl Peer {
     pub(super) fn traffic(&self, direction: Direction) -> Traffic {
-        let Counters { moved, owed, floor } = &self.counters[direction as usize];
-        Traffic { moved_bytes: moved.load(Relaxed), owed_bytes: owed.load(Relaxed), floor_bytes: floor.load(Relaxed) }
+        let Counters { moved, owed, floor, is_relayed } = &self.counters[direction as usize];
+        Traffic {
+            moved_bytes: moved.load(Relaxed),
+            owed_bytes: owed.load(Relaxed),
+            floor_bytes: floor.load(Relaxed),
+            is_relayed: is_relayed.load(Relaxed),
+        }
     }
 
     pub(super) fn client(&self) -> Client {
         Client { address: self.address, tenant: self.tenant.get().cloned() }
     }
 
-    pub(super) fn close(&self, cause: Cause) {
+    pub(super) fn log_closing(&self, cause: Cause) {
         let (peer, tenant) = (self.address.map(tracing::field::display), self.tenant.get().map(TenantName::as_str));
         tracing::info!(peer, tenant, cause = cause.name(), "closed: the client sends or reads too slowly");
-        (self.close)(cause);
     }
 }
 

@@ -9,7 +9,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::Direction::Leaving;
+use super::Direction::{Arriving, Leaving};
 use super::*;
 
 const SIZE_BYTES: usize = 1 << 20;
@@ -76,4 +76,46 @@ async fn shortage_is_reported() {
     for line in ["pool_waiting 1", "pool_held_bytes 1048576", "pool_closed_total{cause=\"stalled\"} 1"] {
         assert!(metrics.lines().any(|found| found == line), "{metrics}");
     }
+}
+
+fn owe_much(account: &Account, direction: Direction) -> Owed {
+    let mut owed = account.owed(direction);
+    owed.set(SIZE_BYTES);
+    owed
+}
+
+/// Returns the numbers of closings after the peer has moved `rate` bytes per second for a minute.
+async fn closings_at(rate: usize, account: &Account, direction: Direction) -> [u64; 3] {
+    let _owed = owe_much(account, direction);
+    for _ in 0..60 {
+        account.moved(direction, rate);
+        sleep(Duration::from_secs(1)).await;
+    }
+    account.flow().report().closings.counts
+}
+
+#[tokio::test(start_paused = true)]
+async fn holder_of_a_request_has_to_read() {
+    for (rate, stalled) in [(1_000, 1), (10_000, 0)] {
+        let holder = start().open(None, drop);
+        let _request = holder.charge(Arriving, SIZE_BYTES);
+        let _waiter = holder.flow().open(None, drop).claim(Arriving, SIZE_BYTES, 0);
+        assert_eq!(closings_at(rate, &holder, Leaving).await, [0, stalled, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn trickle_is_no_sign_of_life() {
+    for (rate, dead) in [(10, 1), (100, 0)] {
+        assert_eq!(closings_at(rate, &start().open(None, drop), Arriving).await, [dead, 0, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_subscriber_counts_once() {
+    let (flow, address) = (start(), "192.0.2.1:5".parse().ok());
+    let [body, socket, outbox] = [address, address, None].map(|address| flow.open(address, drop));
+    outbox.set_relayed(true);
+    let _owed = [socket, outbox].map(|account| owe_much(&account, Leaving));
+    assert_eq!(closings_at(0, &body, Leaving).await, [1, 0, 0]);
 }

@@ -100,7 +100,7 @@ async fn client_that_does_not_read_is_disconnected() {
     tokio::spawn(flow.run());
     // Without deliveries, there is nothing to read.
     sleep(2 * DEAD_AFTER).await;
-    fixture.push(4, 0);
+    fixture.push(4, 1_024);
     for _ in 0..3 {
         sleep(DEAD_AFTER / 2).await;
         assert!(fixture.take(1).is_some() && !connection.token().is_cancelled());
@@ -115,17 +115,20 @@ async fn client_that_does_not_read_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stream_of_the_own_gateway_ends_only_if_events_pile_up() {
+async fn stream_of_the_own_gateway_ends_only_if_events_pile_up_in_a_shortage() {
     let (Fixture { delivery_queue: queue, .. }, flow) = (Fixture::new(), Flow::default());
     queue.bind(&flow, None, Waker::noop().clone());
-    tokio::spawn(flow.run());
+    tokio::spawn(flow.clone().run());
+    let other = flow.open(None, drop);
+    let _all = other.charge(Leaving, flow.size_bytes());
     let item = Delivery::Watch { watches: WatchId(1).into(), item: WatchItem::Progress(Zxid(1)) };
     for (count, is_paced, is_closed) in [(1_000, true, false), (10, false, false), (1_000, false, true)] {
         queue.push_marked(std::iter::repeat_n((item.clone(), is_paced), count), &mut Vec::new());
         sleep(2 * DEAD_AFTER).await;
+        assert!(!queue.is_closed());
+        other.claim(Leaving, 2 * FLOOR_BYTES, 0).await.unwrap_err();
         assert_eq!(queue.is_closed(), is_closed, "{count} {is_paced}");
     }
-    assert!(!queue.take_dismissal());
 }
 
 #[test]
