@@ -14,6 +14,7 @@ mod environment;
 mod ephemeral_cap;
 mod examples;
 mod expiry;
+mod flow;
 mod four_letter_words;
 mod grpc_client;
 mod http_session;

@@ -38,7 +38,7 @@ declare -A tests_that_need=(
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
     [proxies]='work_through|::holders::.*prox|rust_proxies|run::clients::'
-    [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::'
+    [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 

@@ -20,7 +20,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     let mut run = async |name: &str, mib: u32, threads: &str, load: &dyn Fn(&Server) -> Load<'_>| {
         let server = super::start(plan, name, &["--process-memory-limit", &format!("{mib}MiB"), "--threads", threads]);
         let began = Instant::now();
-        let note = format!("{}; {:.1?}", load(&server).await, began.elapsed());
+        let (note, took) = (load(&server).await, began.elapsed());
+        let note = format!("{note}; {took:.1?}; {} MiB anonymous", server.stats().anonymous_peak_bytes() >> 20);
         table.add_at_most(name, mib.into(), (server.stats().peak_bytes >> 20) as f64, "MiB", &note);
     };
     run("400 initial states of 2 MB", 256, "0", &|server| Box::pin(load_states(server, 400, 0, None))).await;
@@ -45,7 +46,9 @@ async fn measure_full_ensemble(plan: &Plan, mib: u32, table: &mut Table) {
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let values = fill(ensemble.server(ensemble.leader().await)).await;
     let peaks = [1, 2, 3].map(|id| (ensemble.server(id).stats().peak_bytes >> 20) as f64);
-    let (highest, note) = (peaks.into_iter().fold(0.0, f64::max), format!("{values}; {peaks:?}"));
+    let anonymous = [1, 2, 3].map(|id| ensemble.server(id).stats().anonymous_peak_bytes() >> 20);
+    let (highest, note) =
+        (peaks.into_iter().fold(0.0, f64::max), format!("{values}; {peaks:?}; {anonymous:?} anonymous"));
     table.add_at_most("three servers full of large values", mib.into(), highest, "MiB", &note);
 }
 

@@ -73,6 +73,12 @@ impl ProcessStats {
             descriptors,
         }
     }
+
+    /// The peak without the code, which the system drops when memory is short. A limit of memory is a promise about this.
+    #[must_use]
+    pub fn anonymous_peak_bytes(&self) -> u64 {
+        self.peak_bytes - self.file_bytes
+    }
 }
 
 impl fmt::Display for ProcessStats {

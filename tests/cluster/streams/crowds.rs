@@ -83,8 +83,7 @@ async fn strict_large_event_for_many_stays_within_the_memory() {
 async fn strict_large_writes_of_many_stay_within_the_memory_of_a_full_server() {
     let server = start("--process-memory-limit 256MiB");
     assert!(fill_and_replace(&server).await > 200);
-    let stats = server.stats();
-    strict::at_most("peak of memory without the code", stats.peak_bytes - stats.file_bytes, 256 << 20);
+    strict::at_most("peak of memory without the code", server.stats().anonymous_peak_bytes(), 256 << 20);
 }
 
 #[tokio::test]

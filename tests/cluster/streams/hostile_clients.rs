@@ -33,8 +33,8 @@ const STOPPED_AFTER_BYTES: usize = 50_000;
 /// Number of clients that send nothing.
 const SILENT_CLIENTS: usize = 2_000;
 
-/// Maximum growth of the server's memory: an outbox for each client that never reads, and 64 MiB for all incomplete
-/// messages, with a margin.
+/// Maximum growth of the server's memory: an outbox for each client that never reads, and what has arrived of the
+/// incomplete messages, with a margin.
 const GROWTH_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// A server with a large znode, `/large`.

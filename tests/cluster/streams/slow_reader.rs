@@ -113,8 +113,7 @@ fn zxid_of(event: &SseEvent) -> u64 {
     u64::from_str_radix(text.trim_start_matches("0x"), 16).unwrap()
 }
 
-/// The gateway has the watches of all event streams on one connection to the server. The server closes a connection
-/// that is not read for `READ_TIMEOUT`, so the gateway must keep reading it although some event streams are not read.
+/// Without a shortage, a stream ends when it has not been read for `READ_TIMEOUT`. The other streams go on.
 #[tokio::test]
 async fn strict_unread_event_streams_are_closed_without_affecting_others() {
     let arguments = vec!["--read-timeout-ms".to_owned(), READ_TIMEOUT.as_millis().to_string()];
@@ -149,11 +148,11 @@ async fn strict_unread_event_streams_are_closed_without_affecting_others() {
     })
     .await;
     strict::at_most("delay of an event", slowest, READ_TIMEOUT / 2);
-    assert_eq!(
-        rest.metric("quorate_outboxes_lost_total").await,
-        0,
-        "the server has closed a connection of the gateway"
+    assert!(
+        rest.metric("quorate_outboxes_lost_total").await <= 2,
+        "the server has closed more than the unread streams"
     );
+    assert!(rest.metric(r#"quorate_pool_closed_total{cause="dead"}"#).await >= 2);
     catch_up(&server, ignored, newest).await;
     check_serving(&server).await;
 }
