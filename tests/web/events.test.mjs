@@ -181,8 +181,8 @@ test("a stopped reader loses only its own stream", async (t) => {
   });
   await until("the page receives all changes", async () => (await page.events()).length === changes);
   assert.equal(await page.reconnects(), 0, "the stream of the page was interrupted");
-  // The server has closed no other stream of its built-in gateway.
-  assert.ok((await readMetric(server.http, "quorate_outboxes_lost_total")) <= 1);
+  // The server has not closed a stream of its built-in gateway.
+  assert.equal(await readMetric(server.http, "quorate_outboxes_lost_total"), 0);
   curl.kill("SIGCONT");
   await within(ended, "curl exits at the end of its stream");
 });

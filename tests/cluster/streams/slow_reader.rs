@@ -148,10 +148,7 @@ async fn strict_unread_event_streams_are_closed_without_affecting_others() {
     })
     .await;
     strict::at_most("delay of an event", slowest, READ_TIMEOUT / 2);
-    assert!(
-        rest.metric("quorate_outboxes_lost_total").await <= 2,
-        "the server has closed more than the unread streams"
-    );
+    assert_eq!(rest.metric("quorate_outboxes_lost_total").await, 0, "the server has closed a stream of the gateway");
     assert!(rest.metric(r#"quorate_pool_closed_total{cause="dead"}"#).await >= 2);
     catch_up(&server, ignored, newest).await;
     check_serving(&server).await;
