@@ -101,7 +101,7 @@ enum Group {
     Million,
     /// A snapshot of ten million znodes. Needs 3 GiB of memory and 15 GiB of disk.
     Snapshot,
-    /// The checks of memory and files in an idle server. Takes seven minutes.
+    /// The checks of memory and files in an idle server.
     Checks,
     /// Many watches of one znode.
     Fanout,

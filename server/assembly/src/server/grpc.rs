@@ -64,7 +64,6 @@ impl Socket {
         let (ports, running) = (ports.clone(), Running { api: api.clone(), address });
         let accept = move |listener| {
             let (api, tls) = (api.clone(), self.tls.clone());
-            listener::limit_unsent_bytes(&listener);
             let bytes = PLAIN_BYTES + HTTP2_BYTES + tls.as_ref().map_or(0, |_| TLS_BYTES);
             ports.accept(listener, bytes, move |stream, connection, stop| {
                 api.serve_socket(tls.clone(), stream, connection, stop)
