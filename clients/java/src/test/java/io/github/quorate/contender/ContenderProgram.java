@@ -48,7 +48,8 @@ public final class ContenderProgram {
       builder.tls(Tls.ca(Path.of(caFile)));
     }
     if (System.getenv("START_OPTIONS") != null) {
-      builder.allowStaleStart().requireAccess();
+      // The first TLS handshake of a JVM takes seconds on a busy machine.
+      builder.allowStaleStart().requireAccess().connectTimeout(Duration.ofSeconds(30));
     }
     try (var client = builder.build()) {
       var program = new ContenderProgram(client);
