@@ -16,6 +16,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// More than a process grows in a millisecond: the system has to clear each new page.
 const GROWTH_PER_MS: u64 = 2 << 20;
 
+/// How far below the limit freed memory is returned at once. The gaps are as large in a small server as in a large one.
+const MARGIN_BYTES: u64 = 128 << 20;
+
 /// Limits of the time between two looks at the resident memory.
 const PAUSE_MS_MIN: u64 = 10;
 const PAUSE_MS_MAX: u64 = 1_000;
@@ -39,7 +42,8 @@ pub(crate) fn start_trimming() -> io::Result<()> {
         loop {
             resident = resident_bytes().unwrap_or(resident);
             let limit = Some(PROCESS.limit() as u64).filter(|limit| *limit > 0).unwrap_or(u64::MAX);
-            let room = (limit / 8 * 7).saturating_sub(resident);
+            let margin = MARGIN_BYTES.clamp(limit / 8, limit / 2);
+            let room = (limit - margin).saturating_sub(resident);
             if room == 0 {
                 return_freed_memory();
             }

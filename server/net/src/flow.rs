@@ -93,8 +93,7 @@ impl Flow {
     pub async fn run(self) {
         loop {
             tokio::time::sleep(Duration::from_millis(SWEEP_MS)).await;
-            let closed = self.change(|State { pool, size_bytes_max, .. }| {
-                pool.set_size(PROCESS.share().min(*size_bytes_max));
+            let closed = self.change(|State { pool, .. }| {
                 pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
             });
             // A connection counts once, although its socket and each of its streams can have an account.
@@ -114,7 +113,9 @@ impl Flow {
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.0.state.lock();
         let result = change(&mut state);
-        let State { pool, wakers, held, .. } = &mut *state;
+        let State { pool, wakers, held, size_bytes_max, .. } = &mut *state;
+        // Not only in sweeps, because a small server can fill up between two of them.
+        pool.set_size(PROCESS.share().min(*size_bytes_max));
         let decided: Vec<Waker> =
             std::iter::from_fn(|| pool.next_decided()).filter_map(|id| wakers.remove(&id)).collect();
         held.iter_mut().zip(Direction::BOTH).for_each(|(held, direction)| held.set(pool.held_bytes(direction)));

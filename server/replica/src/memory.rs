@@ -17,6 +17,9 @@ const ZNODE_BYTES: usize = 150;
 /// Memory of an ACL with a few ordinary entries.
 const SHORT_ACL_BYTES: usize = 512;
 
+/// See [`MemoryUsage::measure_if_grown`].
+const UNMEASURED_BYTES_MAX: usize = 1024 * 1024;
+
 /// The memory that the process has left for the work of its replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpareMemory {
@@ -51,6 +54,7 @@ pub(crate) fn kept_bytes(tree: &Tree, history: &ChangeHistory) -> usize {
 pub(crate) struct MemoryUsage {
     /// Of the state at the last measurement.
     used_bytes: u64,
+    measured_data_bytes: usize,
     pub(crate) spare: SpareMemory,
     /// The last report of the disk, while agreement must not learn of it.
     pub(crate) withheld_sync: Option<u64>,
@@ -62,7 +66,14 @@ impl MemoryUsage {
     }
 
     pub(crate) fn measure(&mut self, tree: &Tree) {
-        self.used_bytes = tree.memory_in_use() as u64;
+        (self.used_bytes, self.measured_data_bytes) = (tree.memory_in_use() as u64, tree.data_bytes());
+    }
+
+    /// A measurement is too slow for each turn, but large values can add tens of megabytes between two ticks.
+    pub(crate) fn measure_if_grown(&mut self, tree: &Tree) {
+        if tree.data_bytes() > self.measured_data_bytes + UNMEASURED_BYTES_MAX {
+            self.measure(tree);
+        }
     }
 
     /// Once the state has `limit` bytes, rejects operations that make it grow. A limit of 0 is no limit.

@@ -199,6 +199,7 @@ impl Replica {
         self.cx.pipeline.budget = WorkBudget::default();
         (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
         self.emit_claims();
+        self.memory.measure_if_grown(&self.cx.tree);
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
         self.has_work =
             has_watch_work || has_deletions || has_garbage || self.has_backlog() || self.integrity.has_work();
