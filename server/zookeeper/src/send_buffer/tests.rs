@@ -1,3 +1,5 @@
+//! Tests of the pieces in which replies reach a socket.
+
 use std::future::poll_fn;
 use std::task::Waker;
 use std::time::Duration;
