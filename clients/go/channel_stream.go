@@ -16,11 +16,9 @@ const (
 	// channelIdleMax is the time without a call after which a stream is closed. Streams of a tenant are limited.
 	channelIdleMax = 30 * time.Second
 
-	// messageOperationsMax is the servers' limit.
-	messageOperationsMax = 4_096
-
-	// messageBytes is the size from which a message gets no further call. Larger messages would hardly save time.
-	messageBytes = 256 << 10
+	// batchBytesMax is the maximum size of a message with several calls: a longer one can wait for the server's memory.
+	// It also keeps a message below the servers' limit of 4,096 operations.
+	batchBytesMax = 16 << 10
 
 	// sharedCallBytesMax is the size of the largest call that shares its stream. A larger one can exceed a limit of the
 	// server, which then ends the stream.
@@ -82,12 +80,12 @@ func (s *channelStream) mustWait(call *channelCall) bool {
 func (s *channelStream) sendMessage() {
 	var operations []*quoratepb.ChannelOperation
 	now, queue, sentBefore := time.Now(), &s.channel.queue, s.sentBytes
-	for queue.Len() > 0 && len(operations) < messageOperationsMax && s.sentBytes-sentBefore < messageBytes {
+	for queue.Len() > 0 {
 		call := s.channel.first()
-		if s.mustWait(call) {
+		sentBytes := s.sentBytes + overheadBytesMax + len(call.request)
+		if s.mustWait(call) || len(operations) > 0 && sentBytes-sentBefore > batchBytesMax {
 			break
 		}
-		sentBytes := s.sentBytes + overheadBytesMax + len(call.request)
 		// A new stream takes a call of any size: the next stream would be no better.
 		if call.token != s.token || s.lastID > 0 && s.isProxied && sentBytes > proxiedBytesMax {
 			s.isRetired = true

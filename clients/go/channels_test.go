@@ -131,8 +131,8 @@ func TestWaitingCallsShareMessagesOfLimitedSize(t *testing.T) {
 		calls, pathBytes int
 		messages         []int
 	}{
-		{messageOperationsMax + 1, 1, []int{messageOperationsMax, 1}},
-		{5, messageBytes / 3, []int{3, 2}},
+		{5, 6_000, []int{2, 2, 1}},
+		{2, 20_000, []int{1, 1}},
 	} {
 		var messages []int
 		server := &fakeServer{get: echoPath}

@@ -93,10 +93,8 @@ def test_slow_write_delays_no_read(start):
         may_reply.set()
 
 
-@pytest.mark.parametrize(
-    ("path", "counts"), [("/a", [4096, 904]), ("/" + "a" * 100_000, [3, 3, 1])], ids=["few", "long"]
-)
-def test_waiting_calls_share_messages(start_fake, path, counts):
+@pytest.mark.parametrize(("path_bytes", "counts"), [(6_000, [2, 2, 1]), (20_000, [1, 1])])
+def test_waiting_calls_share_messages_of_16_kib(start_fake, path_bytes, counts):
     have_started, sizes = threading.Event(), []
 
     def serve(requests, context):
@@ -110,7 +108,7 @@ def test_waiting_calls_share_messages(start_fake, path, counts):
     async def read():
         async with aio.Client(start_fake({messages.CHANNEL: serve}).address) as client:
             await client._calls.context.connections.get(WAIT_MAX)
-            reads = asyncio.gather(*(client.get(path) for _ in range(sum(counts))))
+            reads = asyncio.gather(*(client.get("/" + "a" * path_bytes) for _ in range(sum(counts))))
             await asyncio.sleep(0)
             client._calls.context.connections._reactor.submit(have_started.set)
             await reads

@@ -52,15 +52,12 @@ test("calls wait for the reply to the probe, and then share a message", async (c
   for (const { text } of await Promise.all(calls)) assert.equal(text, "channel");
 });
 
-test("a message has at most 4,096 operations, and no further one after 256 KiB", async (context) => {
+test("only a single call makes a message longer than 16 KiB", async (context) => {
   const { peer, client } = await start(context);
-  const reads = Array.from({ length: 4_100 }, () => client.get("/"));
+  const writes = [6_000, 6_000, 6_000, 20_000, 1].map((size) => client.set("/", new Uint8Array(size)));
   const channel = await peer.open();
-  assert.deepEqual([(await channel.answer()).length, (await channel.answer()).length], [4_096, 4]);
-  const writes = Array.from({ length: 5 }, () => client.set("/", new Uint8Array(100_000)));
-  const other = await peer.open();
-  assert.deepEqual([(await other.answer()).length, (await other.answer()).length], [3, 2]);
-  await Promise.all([...reads, ...writes]);
+  for (const count of [2, 1, 1, 1]) assert.equal((await channel.answer()).length, count);
+  await Promise.all(writes);
 });
 
 test("a call above 256 KiB has its Channel to itself", async (context) => {

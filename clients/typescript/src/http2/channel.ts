@@ -21,11 +21,11 @@ import { type Header, SHARED_BYTES_MAX } from "../transport.js";
 import { frame } from "./framing.js";
 import type { Rpc } from "./rpc.js";
 
-/** The servers' limit for the operations in one message. */
-const BATCH_OPERATIONS_MAX = 4_096;
-
-/** A message of this size gets no further operations, so that it stays below the servers' limit of 8 MiB. */
-const BATCH_BYTES_MAX = 256 * 1024;
+/**
+ * Size of a message with several calls: a longer one can wait for the server's memory. It also keeps a message below
+ * the servers' limit of 4,096 operations.
+ */
+const BATCH_BYTES_MAX = 16 * 1024;
 
 /** Bytes of all requests of a stream through a proxy. By default, nginx ends a request at 1 MiB. */
 const PROXIED_BYTES_MAX = 1_000_000;
@@ -154,10 +154,10 @@ export class Channel {
   #sendBatch(): void {
     const now = performance.now();
     const [operations, sentBefore] = [[] as ChannelOperation[], this.#sentBytes];
-    while (operations.length < BATCH_OPERATIONS_MAX && this.#sentBytes - sentBefore < BATCH_BYTES_MAX) {
-      const attempt = this.#nextToSend();
-      if (!attempt) break;
-      if (!this.#canCarry(attempt)) {
+    for (let attempt; (attempt = this.#nextToSend());) {
+      const bytes = this.#sentBytes + ENVELOPE_MAX_BYTES + OPTIONS_MAX_BYTES + attempt.call.message.length;
+      if (operations.length > 0 && bytes - sentBefore > BATCH_BYTES_MAX) break;
+      if (!this.#canCarry(attempt, bytes)) {
         this.#state = "retired";
         break;
       }
@@ -183,9 +183,8 @@ export class Channel {
     };
   }
 
-  #canCarry({ token, call }: Attempt): boolean {
-    const bytes = this.#sentBytes + ENVELOPE_MAX_BYTES + OPTIONS_MAX_BYTES + call.message.length;
-    return token === this.token && (bytes <= this.#sentBytesMax || this.#lastSentId === 0);
+  #canCarry({ token }: Attempt, totalBytes: number): boolean {
+    return token === this.token && (totalBytes <= this.#sentBytesMax || this.#lastSentId === 0);
   }
 
   #write(operations: ChannelOperation[]): void {

@@ -13,11 +13,9 @@ from quorate_client.transport.link import Link
 from quorate_client.transport.reactor import Action
 from quorate_client.transport.status import Status
 
-OPERATIONS_MAX = 4096
-"""Operations in one message: the limit of servers."""
-
-BATCH_BYTES_MAX = 256 * 1024
-"""Size at which a message gets no further operations: the window of a stream."""
+BATCH_BYTES_MAX = 16 * 1024
+"""Size of a message with several calls: a longer one can wait for the server's memory. It also keeps a message below
+the servers' limit of 4,096 operations."""
 
 SHARED_BYTES_MAX = 256 * 1024
 """A larger call has the Channel to itself. If the server finds it too large, the Channel ends with all its calls."""
@@ -75,7 +73,8 @@ class Channel:
             request, limit = CHANNEL.request(), self._sent_bytes + BATCH_BYTES_MAX
             taken: list[Call] = []
             for call in waiting:
-                if len(taken) == OPERATIONS_MAX or self._sent_bytes >= limit or not self._admit(call):
+                fits = self._sent_bytes + OVERHEAD_BYTES_MAX + len(call.request) <= limit
+                if (taken and not fits) or not self._admit(call):
                     break
                 taken.append(call)
                 if call.claim():

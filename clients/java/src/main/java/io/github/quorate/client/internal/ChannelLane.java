@@ -172,7 +172,7 @@ final class ChannelLane {
     }
     // A large call may exceed a limit of the server, which then ends the stream. So no other call
     // may wait for a reply on it, and none follows.
-    boolean isLarge = calls.nextBytes() > PendingCalls.MESSAGE_BYTES_MAX;
+    boolean isLarge = calls.nextBytes() > PendingCalls.SHARED_BYTES_MAX;
     if (isLarge && calls.hasSent()) {
       return null;
     }

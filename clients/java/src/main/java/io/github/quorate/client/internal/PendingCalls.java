@@ -15,11 +15,14 @@ import org.jspecify.annotations.Nullable;
  * timed out or was cancelled leaves nothing behind. Not thread-safe.
  */
 final class PendingCalls {
-  /** The servers' limit for a message. */
-  static final int OPERATIONS_MAX = 4_096;
+  /**
+   * Maximum size of a message with several calls: a longer one can wait for the server's memory. It
+   * also keeps a message below the servers' limit of 4,096 operations.
+   */
+  private static final int BATCH_BYTES_MAX = 16 * 1024;
 
-  /** Maximum size of a message with several calls: the servers' window of a stream. */
-  static final int MESSAGE_BYTES_MAX = 256 * 1024;
+  /** Size of the largest call that shares its stream. */
+  static final int SHARED_BYTES_MAX = 256 * 1024;
 
   private final Map<Long, Attempt<?, ?>> waiting = new LinkedHashMap<>();
   private final Map<Long, Attempt<?, ?>> sent = new LinkedHashMap<>();
@@ -47,9 +50,9 @@ final class PendingCalls {
   /** Returns a message with the first calls that wait, which then count as sent. */
   ChannelRequest takeMessage(long bytesMax, @Nullable Token token, long now) {
     ChannelRequest.Builder message = ChannelRequest.newBuilder();
-    long bytesLeft = Math.min(bytesMax, MESSAGE_BYTES_MAX);
+    long bytesLeft = Math.min(bytesMax, BATCH_BYTES_MAX);
     Iterator<Map.Entry<Long, Attempt<?, ?>>> entries = waiting.entrySet().iterator();
-    while (entries.hasNext() && message.getOperationsCount() < OPERATIONS_MAX) {
+    while (entries.hasNext()) {
       Map.Entry<Long, Attempt<?, ?>> entry = entries.next();
       Attempt<?, ?> call = entry.getValue();
       bytesLeft -= call.bytes();

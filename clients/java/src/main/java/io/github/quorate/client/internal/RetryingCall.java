@@ -148,7 +148,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     RequestOptions options = options();
     Duration stallTimeout = transport.settings().stallTimeout();
     Q message = request.apply(options);
-    if (wasInDoubt && message.getSerializedSize() > PendingCalls.MESSAGE_BYTES_MAX) {
+    if (wasInDoubt && message.getSerializedSize() > PendingCalls.SHARED_BYTES_MAX) {
       stallTimeout = stallTimeout.multipliedBy(LARGE_WRITE_PATIENCE);
     }
     var attempt = new Attempt<>(rpc, message, deadline, stallTimeout, isRepeatable());

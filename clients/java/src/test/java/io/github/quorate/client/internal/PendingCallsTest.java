@@ -25,20 +25,20 @@ class PendingCallsTest {
   }
 
   @Test
-  void messageHasALimitedNumberOfOperations() {
+  void smallCallsMakeNoMessageThatWaitsForMemory() {
     for (int i = 0; i < 5_000; i++) {
-      add(1, 0);
+      add(1, Duration.ofDays(365).toNanos());
     }
-    assertEquals(4_096, take().getOperationsCount());
-    assertEquals(904, take().getOperationsCount());
-    assertFalse(calls.hasWaiting());
+    while (calls.hasWaiting()) {
+      assertTrue(take().getSerializedSize() <= 16 * 1024);
+    }
   }
 
   @Test
   void messageHasALimitedSize() {
-    add(100_000, 0);
-    Attempt<?, ?> second = add(100_000, 0);
-    Attempt<?, ?> third = add(100_000, 0);
+    add(6_000, 0);
+    Attempt<?, ?> second = add(6_000, 0);
+    Attempt<?, ?> third = add(6_000, 0);
     assertEquals(2, take().getOperationsCount());
     assertTrue(second.isSent());
     assertFalse(third.isSent());
