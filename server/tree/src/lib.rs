@@ -51,6 +51,7 @@ mod discard;
 mod expiry_sweep;
 mod import;
 mod measurement;
+mod paged_map;
 mod pending;
 mod read;
 mod reply;

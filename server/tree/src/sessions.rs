@@ -2,11 +2,11 @@
 //! an expired session by a txn.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use core::ops::Bound;
 
 use quorate_types::{SessionId, SessionSecret, TenantId};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::paged_map::PagedMap;
 use crate::znode::ZnodeId;
 
 /// The replicated part of a session.
@@ -21,19 +21,18 @@ pub struct Session {
     pub tenant: TenantId,
 }
 
-#[derive(Debug)]
-struct SessionState {
-    timeout_ms: u32,
-    secret: SessionSecret,
-    ephemerals: BTreeSet<ZnodeId>,
-    tenant: TenantId,
+#[derive(Clone, Debug)]
+pub(crate) struct SessionState {
+    pub(crate) session: Session,
     /// Memory of its stored results; 0 without a tenant.
     result_bytes: u64,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    by_id: BTreeMap<SessionId, SessionState>,
+    by_id: PagedMap<SessionId, SessionState>,
+    /// Not in `by_id`, whose pages are copied.
+    ephemerals: BTreeMap<SessionId, BTreeSet<ZnodeId>>,
     ephemeral_count: usize,
     /// Number of open sessions of each tenant.
     by_tenant: BTreeMap<TenantId, u64>,
@@ -43,16 +42,16 @@ pub(crate) struct Sessions {
 
 impl Sessions {
     pub(crate) fn open(&mut self, id: SessionId, timeout_ms: u32, secret: SessionSecret, tenant: TenantId) {
-        let state = SessionState { timeout_ms, secret, ephemerals: BTreeSet::new(), tenant, result_bytes: 0 };
-        let before = self.by_id.insert(id, state);
-        assert!(before.is_none(), "the new session {id} exists already");
+        assert!(self.get(id).is_none(), "the new session {id} exists already");
+        let session = Session { id, timeout_ms, secret, ephemerals: 0, tenant };
+        self.by_id.get_or_insert_with(id, || SessionState { session, result_bytes: 0 });
         self.add_to_tenant(tenant);
     }
 
     /// Binds a session that has no tenant yet.
     pub(crate) fn bind(&mut self, id: SessionId, tenant: TenantId) {
         let state = self.by_id.get_mut(&id).unwrap_or_else(|| panic!("session {id}, which is bound, does not exist"));
-        let before = core::mem::replace(&mut state.tenant, tenant);
+        let before = core::mem::replace(&mut state.session.tenant, tenant);
         assert!(!before.is_some(), "session {id} is bound to a second tenant");
         self.add_to_tenant(tenant);
     }
@@ -71,10 +70,10 @@ impl Sessions {
     /// Notes the memory of a session's stored results, if the session belongs to a tenant.
     pub(crate) fn set_result_bytes(&mut self, id: SessionId, bytes: impl FnOnce() -> usize) {
         if !self.by_tenant.is_empty()
-            && let Some(state) = self.by_id.get_mut(&id).filter(|state| state.tenant.is_some())
+            && let Some(state) = self.by_id.get_mut(&id).filter(|state| state.session.tenant.is_some())
         {
             let before = core::mem::replace(&mut state.result_bytes, bytes() as u64);
-            let sum = self.result_bytes.entry(state.tenant).or_default();
+            let sum = self.result_bytes.entry(state.session.tenant).or_default();
             *sum = *sum - before + state.result_bytes;
         }
     }
@@ -88,27 +87,31 @@ impl Sessions {
         self.set_result_bytes(id, || 0);
         let state =
             self.by_id.remove(&id).unwrap_or_else(|| panic!("session {id}, which is to be closed, does not exist"));
-        let left = state.ephemerals.len();
+        let left = self.ephemerals.remove(&id).map_or(0, |ephemerals| ephemerals.len());
         assert!(left == 0, "session {id} is closed with {left} ephemerals left");
-        if let Some(count) = self.by_tenant.get_mut(&state.tenant) {
+        if let Some(count) = self.by_tenant.get_mut(&state.session.tenant) {
             *count -= 1;
             if *count == 0 {
-                self.by_tenant.remove(&state.tenant);
-                self.result_bytes.remove(&state.tenant);
+                self.by_tenant.remove(&state.session.tenant);
+                self.result_bytes.remove(&state.session.tenant);
             }
         }
     }
 
     pub(crate) fn get(&self, id: SessionId) -> Option<Session> {
-        self.by_id.get(&id).map(|state| session_of(id, state))
+        self.by_id.get(&id).map(|state| state.session)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Session> {
-        self.by_id.iter().map(|(id, state)| session_of(*id, state))
+        self.by_id.iter().map(|(_, state)| state.session)
     }
 
     pub(crate) fn iter_after(&self, after: SessionId) -> impl Iterator<Item = Session> {
-        self.by_id.range((Bound::Excluded(after), Bound::Unbounded)).map(|(id, state)| session_of(*id, state))
+        self.by_id.iter_from(after).skip_while(move |(id, _)| **id == after).map(|(_, state)| state.session)
+    }
+
+    pub(crate) fn share(&self) -> PagedMap<SessionId, SessionState> {
+        self.by_id.clone()
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -122,27 +125,26 @@ impl Sessions {
 
     /// In no particular order.
     pub(crate) fn ephemerals(&self, id: SessionId) -> impl Iterator<Item = ZnodeId> {
-        self.by_id.get(&id).into_iter().flat_map(|state| state.ephemerals.iter().copied())
+        self.ephemerals.get(&id).into_iter().flatten().copied()
     }
 
     pub(crate) fn add_ephemeral(&mut self, id: SessionId, znode: ZnodeId) {
         let state = self.by_id.get_mut(&id);
         let state = state.unwrap_or_else(|| panic!("session {id}, which creates an ephemeral, does not exist"));
-        assert!(state.ephemerals.insert(znode), "session {id} owns the new znode {znode:?} already");
+        state.session.ephemerals += 1;
+        let is_new = self.ephemerals.entry(id).or_default().insert(znode);
+        assert!(is_new, "session {id} owns the new znode {znode:?} already");
         self.ephemeral_count += 1;
     }
 
     pub(crate) fn remove_ephemeral(&mut self, id: SessionId, znode: ZnodeId) {
         let state = self.by_id.get_mut(&id);
         let state = state.unwrap_or_else(|| panic!("session {id}, which owned a deleted ephemeral, does not exist"));
-        assert!(state.ephemerals.remove(&znode), "session {id} does not own its ephemeral {znode:?}");
+        let was_owned = self.ephemerals.get_mut(&id).is_some_and(|ephemerals| ephemerals.remove(&znode));
+        assert!(was_owned, "session {id} does not own its ephemeral {znode:?}");
+        state.session.ephemerals -= 1;
         self.ephemeral_count -= 1;
     }
-}
-
-fn session_of(id: SessionId, state: &SessionState) -> Session {
-    let ephemerals = state.ephemerals.len() as u32;
-    Session { id, timeout_ms: state.timeout_ms, secret: state.secret, ephemerals, tenant: state.tenant }
 }
 
 /// The digest term of a session. Its ephemerals have terms of their own.

@@ -15,13 +15,13 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 use quorate_types::txn::RequestFingerprint;
 use quorate_types::{SessionId, Zxid, limits};
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use crate::digest::Digest;
+use crate::paged_map::PagedMap;
 
 /// Maximum number of results of all callers without a session.
 pub(crate) const SESSIONLESS_MAX: usize = 100_000;
@@ -145,7 +145,7 @@ pub(crate) enum RequestLookup<'a> {
 /// A snapshot that is being written shares the clients' results, which are copied when they change.
 #[derive(Debug, Default)]
 pub(crate) struct StoredResults {
-    clients: BTreeMap<ClientKey, Arc<ClientResults>>,
+    clients: PagedMap<ClientKey, Arc<ClientResults>>,
     /// Results of callers without a session, by zxid. A txn has at most one request.
     sessionless: BTreeMap<Zxid, (ClientKey, u64)>,
     sessionless_bytes: usize,
@@ -229,7 +229,7 @@ impl StoredResults {
     pub(crate) fn add_tenant(&mut self, tenant: u64) {
         let key = |client| ClientKey { session: SessionId::NONE, caller: tenant, client };
         let mut results = TenantResults::default();
-        for (_, client) in self.clients.range(key(0)..=key(u128::MAX)) {
+        for (_, client) in self.clients.iter_from(key(0)).take_while(|(other, _)| **other <= key(u128::MAX)) {
             client.results.iter().for_each(|result| results.add(result));
         }
         self.by_tenant.insert(tenant, results);
@@ -257,7 +257,7 @@ impl StoredResults {
 
     /// Removes all results from a digest.
     pub(crate) fn subtract_all(&self, digest: &mut Digest) {
-        for (key, client) in &self.clients {
+        for (key, client) in self.clients.iter() {
             client.results.iter().for_each(|result| digest.subtract(result.digest_term(*key)));
             digest.subtract(client.digest_term(*key));
         }
@@ -268,7 +268,7 @@ impl StoredResults {
     }
 
     pub(crate) fn contains(&self, key: ClientKey) -> bool {
-        self.clients.contains_key(&key)
+        self.clients.get(&key).is_some()
     }
 
     /// Whether there is a result of a caller without a session for the txn at `zxid`.
@@ -277,8 +277,8 @@ impl StoredResults {
     }
 
     /// All results, shared, sorted by client.
-    pub(crate) fn share(&self) -> Vec<(ClientKey, Arc<ClientResults>)> {
-        self.clients.iter().map(|(key, client)| (*key, Arc::clone(client))).collect()
+    pub(crate) fn share(&self) -> PagedMap<ClientKey, Arc<ClientResults>> {
+        self.clients.clone()
     }
 
     /// Estimated length of all allocations.
@@ -369,7 +369,7 @@ impl StoredResults {
     }
 
     fn client_mut(&mut self, digest: &mut Digest, key: ClientKey) -> &mut ClientResults {
-        let client = self.clients.entry(key).or_insert_with(|| {
+        let client = self.clients.get_or_insert_with(key, || {
             let client = ClientResults::default();
             digest.add(client.digest_term(key));
             Arc::new(client)

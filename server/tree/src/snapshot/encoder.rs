@@ -3,15 +3,17 @@
 //! It also sums up the digest of what it encodes, which shows whether the memory still holds what the txns put there.
 
 use alloc::sync::Arc;
-use alloc::vec::{self, Vec};
+use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Acl, Zxid, codec};
+use quorate_types::{Acl, SessionId, Zxid, codec};
 
 use super::CHUNK_BYTES_MAX;
 use super::record::{self, Header, Kind};
 use crate::acl_table::content_hash;
 use crate::digest::{self, Digest, PathHash};
+use crate::paged_map::PagedMap;
+use crate::sessions::SessionState;
 use crate::stored_results::{ClientKey, ClientResults};
 use crate::{GradualMap, Session, Tree, ViewId, Walk, sessions, takeover};
 
@@ -21,10 +23,9 @@ pub struct SnapshotEncoder {
     header: Header,
     view: ViewId,
     state: EncoderState,
-    /// Copied at the beginning, because there are few.
-    sessions: vec::IntoIter<Session>,
-    /// Copied at the beginning, except for the results, which are shared with the tree.
-    clients: vec::IntoIter<(ClientKey, Arc<ClientResults>)>,
+    /// Those that are still to be encoded.
+    sessions: PagedMap<SessionId, SessionState>,
+    clients: PagedMap<ClientKey, Arc<ClientResults>>,
     walk: Walk,
     /// The number and the hash of each encoded ACL.
     acls: GradualMap<Acl, (u32, u128)>,
@@ -70,16 +71,14 @@ impl SnapshotEncoder {
             record::put(&mut buffer, Kind::Takeover, |out| codec::takeover::put_takeover(out, takeover));
         }
         let walk = tree.walk(view, "/").expect("the root always exists");
-        let sessions: Vec<_> = tree.sessions().collect();
-        let (sessions, clients) = (sessions.into_iter(), tree.results.share().into_iter());
         // The map is never iterated over, so its seed has no effect on the output.
         let acls = GradualMap::new(tree.hash_seed);
         SnapshotEncoder {
             header,
             view,
             state: EncoderState::Sessions,
-            sessions,
-            clients,
+            sessions: tree.sessions.share(),
+            clients: tree.results.share(),
             walk,
             acls,
             open_acl_hash: content_hash(&Acl::OPEN),
@@ -128,15 +127,15 @@ impl SnapshotEncoder {
     fn put_next(&mut self, tree: &Tree) -> bool {
         let out = &mut self.buffer;
         match &mut self.state {
-            EncoderState::Sessions => match self.sessions.next() {
-                Some(session) => {
+            EncoderState::Sessions => match self.sessions.pop_first() {
+                Some((_, SessionState { session, .. })) => {
                     record::put(out, Kind::Session, |out| record::put_session(out, &session));
                     let Session { id, timeout_ms, secret, tenant, ephemerals: _ } = session;
                     self.unread.subtract(sessions::digest_term(id, timeout_ms, secret, tenant));
                 }
                 None => self.state = EncoderState::Clients,
             },
-            EncoderState::Clients => match self.clients.next() {
+            EncoderState::Clients => match self.clients.pop_first() {
                 Some((key, client)) => {
                     record::put(out, Kind::Client, |out| record::put_client(out, &key, client.forgotten_through));
                     self.unread.subtract(client.digest_term(key));

@@ -201,8 +201,8 @@ fn digest_from_scratch(tree: &Tree) -> u128 {
     for session in tree.sessions() {
         digest.add(sessions::digest_term(session.id, session.timeout_ms, session.secret, session.tenant));
     }
-    for (key, client) in tree.results.share() {
-        scratch.results.add_client(&mut digest, key, (*client).clone());
+    for (&key, client) in tree.results.share().iter() {
+        scratch.results.add_client(&mut digest, key, (**client).clone());
     }
     let mut open = vec![(crate::znode::ZnodeId::ROOT, "/".to_string())];
     while let Some((id, path)) = open.pop() {

@@ -185,8 +185,8 @@ fn callers_without_a_session_share_a_limit() {
         assert!(is_known || found == RequestLookup::New, "requests beyond the limit count as new");
     }
     let (mut loaded, mut loaded_digest) = (StoredResults::default(), Digest::default());
-    for (key, client) in results.share() {
-        loaded.add_client(&mut loaded_digest, key, (*client).clone());
+    for (&key, client) in results.share().iter() {
+        loaded.add_client(&mut loaded_digest, key, (**client).clone());
     }
     assert_eq!(loaded_digest, digest);
     assert_eq!((loaded.len(), loaded.allocated_bytes()), (results.len(), results.allocated_bytes()));
