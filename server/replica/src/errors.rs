@@ -32,7 +32,7 @@ pub(crate) fn outcome_unknown() -> Error {
 }
 
 pub(crate) fn snapshot_full() -> Error {
-    let detail = "the leader has no memory for further changes until its snapshot is written; try again";
+    let detail = "a server has no memory for further changes until its snapshot is written; try again";
     Error::new(Code::Throttled, detail).with_retry_after_ms(crate::limits::TICK_MS as u32)
 }
 

@@ -379,7 +379,8 @@ fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {
 }
 
 fn read_pressure(reader: &mut Reader) -> Result<Pressure, DecodeError> {
-    Ok(if read_flag(reader)? { Pressure::High } else { Pressure::Low })
+    let all = [Pressure::Low, Pressure::High, Pressure::Full];
+    all.get(usize::from(reader.u8()?)).copied().ok_or(DecodeError::Invalid("pressure"))
 }
 
 fn read_flag(reader: &mut Reader) -> Result<bool, DecodeError> {

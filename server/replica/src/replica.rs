@@ -389,17 +389,9 @@ impl Replica {
         }
     }
 
-    /// Whether a snapshot has used up its share of the memory, in spite of [`SnapshotPressure`].
-    pub(crate) fn has_full_snapshot(&self) -> bool {
-        self.snapshots.pinned_bytes(&self.cx.tree) > self.memory.spare.share_bytes
-    }
-
-    /// Passes the last report of the disk on. A learner with a full snapshot acknowledges nothing, so that its leader
-    /// sends no more.
+    /// Passes the last report of the disk on, unless the pressure of a snapshot withholds it.
     fn report_sync(&mut self) {
-        let must_wait = self.installation.is_none()
-            && matches!(self.cx.agreement.zab.role(), Role::Following | Role::Observing)
-            && self.has_full_snapshot();
+        let must_wait = self.installation.is_none() && self.pressure.withholds(&self.cx);
         if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
             self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
             self.snapshots.finish_if_logged(&mut self.cx);

@@ -20,7 +20,6 @@ use crate::messages::encode_request;
 use crate::replica::Replica;
 use crate::restores::epoch_to_exceed;
 use crate::sessions::{SessionUse, secret_for_operator};
-use crate::snapshot_pressure::Pressure;
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::work_budget::updates_of;
@@ -236,8 +235,7 @@ impl Replica {
         {
             takeover::check_write(update, &request.caller, &self.cx)?;
             self.memory.check(update, self.cx.config.memory_limit, &self.cx.tree)?;
-            // It cannot wait here, because all later writes would wait behind it.
-            if self.has_full_snapshot() && Pressure::stopping(update, &self.cx.tree).is_some() {
+            if self.pressure.refuses(update, &self.cx) {
                 return Err(snapshot_full());
             }
             timeline::check_backup(update, &self.cx.tree)?;

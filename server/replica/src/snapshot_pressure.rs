@@ -5,12 +5,13 @@
 //! its pressure to the leader, and the leader announces the highest one to all learners.
 //!
 //! That is no guarantee: a write waits only as long as its client would, and servers of older releases let none wait.
-//! So a leader whose share is used up refuses these writes, and such a learner acts as if its disk were slow.
+//! So once the share of a voter is used up, the leader refuses these writes. A learner for which the leader does not do
+//! that acts as if its disk were slow.
 
 use alloc::collections::BTreeMap;
 
 use quorate_tree::Tree;
-use quorate_types::{Features, Op, OutboxId, Request, Role, Tag, Update, WriteOp};
+use quorate_types::{Features, Op, OutboxId, Request, Role, ServerId, Tag, Update, WriteOp};
 
 use crate::context::Context;
 use crate::limits::{SMALL_VALUE_BYTES_MAX, TICK_MS, WAITING_BYTES_MAX};
@@ -36,6 +37,8 @@ pub(crate) enum Pressure {
     Low,
     /// Also those that change any persistent znode. Locks need none of them.
     High,
+    /// The same writes wait, and the leader refuses them.
+    Full,
 }
 
 impl Pressure {
@@ -64,7 +67,7 @@ pub(crate) struct SnapshotPressure {
     /// That of this server's snapshot, and since when it has any.
     own: Option<(Pressure, u64)>,
     /// By [`Pressure`]: until when the last such report counts.
-    reported_until_ms: [u64; 2],
+    reported_until_ms: [u64; 3],
     /// What this server has told others in this tick.
     told: Option<Pressure>,
     /// Until when the deferred writes of ordered outboxes wait.
@@ -84,9 +87,10 @@ impl SnapshotPressure {
 
     /// Half of the share is left for the writes that are under way, and for those that can wait no longer.
     pub(crate) fn measure(&mut self, pinned_bytes: usize, share_bytes: usize, cx: &mut Context) {
-        let pressure = if pinned_bytes > share_bytes / 2 { Pressure::High } else { Pressure::Low };
+        let thresholds = [(Pressure::Full, 1), (Pressure::High, 2), (Pressure::Low, 4)];
+        let exceeded = thresholds.into_iter().find(|(_, divisor)| pinned_bytes > share_bytes / divisor);
         let since_ms = self.own.map_or(cx.now_ms(), |(_, since_ms)| since_ms);
-        self.own = (pinned_bytes > share_bytes / 4).then_some((pressure, since_ms));
+        self.own = exceeded.map(|(pressure, _)| (pressure, since_ms));
         self.tell_others(cx);
     }
 
@@ -96,25 +100,39 @@ impl SnapshotPressure {
 
     fn current(&self, cx: &Context) -> Option<Pressure> {
         let is_reported = |pressure: &Pressure| cx.now_ms() < self.reported_until_ms[*pressure as usize];
-        [Pressure::High, Pressure::Low].into_iter().find(is_reported).max(self.own.map(|(pressure, _)| pressure))
+        let reported = [Pressure::Full, Pressure::High, Pressure::Low].into_iter().find(is_reported);
+        reported.max(self.own.map(|(pressure, _)| pressure))
+    }
+
+    /// Whether a leader refuses an update. It cannot wait there, because all later writes would wait behind it.
+    pub(crate) fn refuses(&self, update: &Update, cx: &Context) -> bool {
+        self.current(cx) == Some(Pressure::Full) && Pressure::stopping(update, &cx.tree).is_some()
+    }
+
+    /// Whether this server has to withhold its acknowledgements, as the only way to make its leader send less.
+    pub(crate) fn withholds(&self, cx: &Context) -> bool {
+        matches!(self.own, Some((Pressure::Full, _)))
+            && matches!(cx.agreement.zab.role(), Role::Following | Role::Observing)
+            && self.for_leader(cx).is_none()
     }
 
     /// An observer reports nothing, because no write needs its acknowledgement.
+    fn for_leader(&self, cx: &Context) -> Option<Pressure> {
+        let (own, since_ms) = self.own?;
+        let is_heard = cx.agreement.zab.role() == Role::Following && knows(cx.agreement.leader(), cx);
+        (is_heard && cx.now_ms() < since_ms + REPORTING_MS_MAX).then_some(own)
+    }
+
     fn tell_others(&mut self, cx: &mut Context) {
         let Some(current) = self.current(cx).filter(|current| Some(*current) > self.told) else { return };
         self.told = Some(current);
-        let knows = |server, cx: &Context| cx.agreement.zab.features_of(server).contains(Features::SNAPSHOT_PRESSURE);
         if cx.agreement.is_established_leader() {
             for server in cx.agreement.zab.members().into_keys() {
                 if let Some(connection) = cx.agreement.zab.connection_with(server).filter(|_| knows(server, cx)) {
                     cx.agreement.send_to_learner(connection, &ToLearner::Pressure(current));
                 }
             }
-        } else if let Some((own, since_ms)) = self.own
-            && cx.now_ms() < since_ms + REPORTING_MS_MAX
-            && cx.agreement.zab.role() == Role::Following
-            && knows(cx.agreement.leader(), cx)
-        {
+        } else if let Some(own) = self.for_leader(cx) {
             cx.agreement.send_to_leader(&ToLeader::Pressure(own));
         }
     }
@@ -172,6 +190,10 @@ impl SnapshotPressure {
             is_waiting && has_pressure
         });
     }
+}
+
+fn knows(server: ServerId, cx: &Context) -> bool {
+    cx.agreement.zab.features_of(server).contains(Features::SNAPSHOT_PRESSURE)
 }
 
 fn end_of_wait_ms(outbox: OutboxId, request: &Request, cx: &Context) -> u64 {

@@ -115,18 +115,17 @@ fn share_holds_against_writes_that_do_not_wait() {
         tags.into_iter().for_each(|tag| assert_eq!(code(world.take_answer(leader, tag)), None));
         let excess = world.hold(leader, overwrite(8));
         world.advance(5_000);
-        if pressed == leader {
-            assert_eq!(code(world.take_answer(leader, excess)), Some(Code::Throttled));
-            world.write(leader, create("/contender", 1));
-            world.write(follower, create("/rival", 1));
+        assert_eq!(code(world.take_answer(leader, excess)), Some(Code::Throttled));
+        world.write(leader, create("/contender", 1));
+        world.write(follower, create("/rival", 1));
+        if pressed == follower {
+            // Now its disk counts as broken, and the leader no longer refuses writes for it.
+            world.advance(15_000);
+            world.hold(leader, overwrite(9));
         }
-        assert_eq!(world.take_answer(leader, excess), None);
         assert!(world.servers[&pressed].replica.footprint().old_versions < 9 * VALUE_BYTES);
         world.relieve(pressed);
-        match pressed == leader {
-            true => world.write(leader, overwrite(8)),
-            false => assert_eq!(code(world.take_answer(leader, excess)), None),
-        }
+        world.write(leader, overwrite(8));
     }
 }
 
