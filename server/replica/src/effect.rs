@@ -104,6 +104,8 @@ pub enum DiskOp {
     Readmit {
         token: u64,
     },
+    /// Record whose word the state rests on, before any later operation takes effect. Has no answer.
+    CopiedFrom(Option<ServerId>),
     /// Replace all data by the received snapshot and an empty log after it.
     Install {
         token: u64,
@@ -135,7 +137,7 @@ impl DiskOp {
             | DiskOp::Truncate { token, .. }
             | DiskOp::Readmit { token }
             | DiskOp::Install { token, .. } => Some(*token),
-            DiskOp::Read { .. } | DiskOp::Purge { .. } => None,
+            DiskOp::CopiedFrom(_) | DiskOp::Read { .. } | DiskOp::Purge { .. } => None,
         }
     }
 }

@@ -31,7 +31,7 @@ use self::reload::Reload;
 use crate::agreement::Serving;
 use crate::config::Config;
 use crate::context::Context;
-use crate::effect::Halted;
+use crate::effect::{DiskOp, Halted};
 use crate::limits::{CHECKED_BYTES_PER_MS, SNAPSHOT_SLICE_BYTES};
 use crate::messages::ToLeader;
 
@@ -133,6 +133,11 @@ impl Integrity {
 
     pub(crate) fn on_snapshot_fetched(&mut self, from: ServerId, zxid: Zxid) {
         self.copied = Some(Copied { from, zxid });
+    }
+
+    /// Otherwise a restart would turn a copy into a witness for its source.
+    pub(crate) fn save_source(&self, cx: &mut Context) {
+        cx.effects.disk.push(DiskOp::CopiedFrom(self.copied.map(|copied| copied.from)));
     }
 
     /// The view of a reading in progress has ended with the state.
@@ -244,7 +249,9 @@ impl Integrity {
     }
 
     fn judge_sound(&mut self, digest: u128, readings: &Readings, configs: &Configs, cx: &mut Context) {
-        self.copied.take_if(|copied| reading::is_confirmed(*copied, digest, readings, configs));
+        if self.copied.take_if(|copied| reading::is_confirmed(*copied, digest, readings, configs)).is_some() {
+            self.save_source(cx);
+        }
         let dissents = |server: &ServerId| match readings.get(server) {
             Some(Reading::Sound { digest: other, .. }) => *other != digest,
             Some(Reading::Unsound) | None => self.dissenters.contains(server),

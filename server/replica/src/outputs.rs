@@ -44,6 +44,7 @@ impl Replica {
             Output::InstallSnapshot { token, base } => {
                 self.replace_state(base.zxid, Tree::discard_content);
                 self.installation = Some(Installation::new(base.zxid));
+                self.integrity.save_source(&mut self.cx);
                 self.submit(token, DiskOp::Install { token, base });
             }
             Output::ReadLog { token, after, bytes_max } => {

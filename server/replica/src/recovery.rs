@@ -5,7 +5,7 @@ use bytes::Bytes;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use quorate_tree::Tree;
-use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, Zxid};
+use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, ServerId, Zxid};
 use quorate_zab::{Configs, DurableState, Promise, SnapshotBase, VotingStatus, Zab};
 
 use crate::config::Config;
@@ -27,6 +27,8 @@ pub struct RecoveredState {
     pub commit: Zxid,
     /// The zxid before the first record in the log.
     pub log_start: Zxid,
+    /// See [`crate::DiskOp::CopiedFrom`].
+    pub copied_from: Option<ServerId>,
 }
 
 impl RecoveredState {
@@ -40,6 +42,7 @@ impl RecoveredState {
             base: SnapshotBase { position: LogPosition::default(), epochs: Vec::new(), configs: Bytes::new() },
             commit: Zxid::ZERO,
             log_start: Zxid::ZERO,
+            copied_from: None,
         }
     }
 }
@@ -163,7 +166,7 @@ impl Recovery {
     /// Starts the replica after all records were pushed.
     #[must_use]
     pub fn finish(self, now: Now) -> Replica {
-        let RecoveredState { promise, voting_status, may_bootstrap, base, commit, log_start } = self.state;
+        let RecoveredState { promise, voting_status, may_bootstrap, base, commit, log_start, copied_from } = self.state;
         let me = self.config.server;
         let founding = self.config.founding.clone();
         let is_quorum = match self.log.configs() {
@@ -190,6 +193,10 @@ impl Recovery {
             WatchConfig { hash_seed: self.config.hash_seed, ..WatchConfig::default() },
         );
         let mut replica = Replica::new(self.config, zab, self.tree, snapshot_zxid, watches);
+        if let Some(source) = copied_from {
+            // The copy may be older than this snapshot, but a later zxid only makes others trust it less.
+            replica.integrity.on_snapshot_fetched(source, snapshot_zxid);
+        }
         replica.start(self.replayed_records, self.replayed_bytes, now);
         replica
     }

@@ -53,6 +53,8 @@ pub struct Meta {
     pub accepted_leader: Option<ServerId>,
     /// Decides whether the server counts in quorums.
     pub completeness: Completeness,
+    /// The server whose state this one has copied, until another server has confirmed that state.
+    pub copied_from: Option<ServerId>,
     /// The current generation of log and snapshots.
     pub generation: u64,
     /// The sequence of a batch: all batches of this generation's log up to this one are durable. With it, recovery
@@ -243,7 +245,7 @@ fn encode_slot(meta: &Meta, sequence: u64) -> [u8; SECTORS_PER_SLOT * SECTOR_BYT
             .u8(meta.server_id.0)
             .u8(meta.accepted_leader.map_or(0, |leader| leader.0))
             .u8(meta.completeness as u8)
-            .u8(0)
+            .u8(meta.copied_from.map_or(0, |source| source.0))
             .u64(meta.generation)
             .u64(meta.durable_batch)
             .u64(meta.salt.0);
@@ -304,13 +306,14 @@ fn decode_sector(sector: &[u8]) -> Result<Option<(u64, Meta)>, MetaError> {
         3 => Completeness::New,
         _ => return Ok(None),
     };
-    fields.u8();
+    let source = fields.u8();
     let meta = Meta {
         cluster_id,
         server_id,
         accepted_epoch,
         accepted_leader: (leader != 0).then_some(ServerId(leader)),
         completeness,
+        copied_from: (source != 0).then_some(ServerId(source)),
         generation: fields.u64(),
         durable_batch: fields.u64(),
         salt: Salt(fields.u64()),
@@ -331,6 +334,7 @@ mod tests {
             accepted_epoch: Epoch(epoch),
             accepted_leader: epoch.is_multiple_of(2).then_some(ServerId(2)),
             completeness: [Completeness::Incomplete, Completeness::Complete, Completeness::New][epoch as usize % 3],
+            copied_from: epoch.is_multiple_of(3).then_some(ServerId(1)),
             generation: 4,
             durable_batch: 99,
             salt: Salt(u64::MAX - 1),

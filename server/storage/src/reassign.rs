@@ -44,6 +44,7 @@ impl<D: Disk> Storage<D> {
             completeness: Completeness::Complete,
             generation: found.meta.generation + 1,
             durable_batch: 0,
+            copied_from: None,
             salt: found.meta.salt,
         };
         dir.create_generation(meta.generation)?;
@@ -94,6 +95,7 @@ impl<D: Disk> Storage<D> {
             completeness,
             generation: generation + 1,
             durable_batch: 0,
+            copied_from: None,
             salt,
         };
         let dir = storage.log.dir().clone();

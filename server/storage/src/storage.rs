@@ -358,6 +358,7 @@ pub(crate) fn first_meta(
         completeness,
         generation,
         durable_batch: 0,
+        copied_from: None,
         salt,
     }
 }

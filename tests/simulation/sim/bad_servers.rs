@@ -258,13 +258,18 @@ fn undecidable_difference(seed: u64) -> World {
     world
 }
 
-/// The third server returns, but has only the word of the wrong leader. The sound follower keeps its data.
+/// The third server returns, but has only the word of the wrong leader, also after a restart. The sound follower keeps
+/// its data.
 fn copy_of_wrong_leader(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
     let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
     world.crash(copy);
     world.flip_key(wrong, true);
     world.start_from_copy(copy);
+    if seed % 2 == 1 {
+        world.crash(copy);
+        world.start(copy);
+    }
     world.expect_no_repair();
     world.expect_reported_difference();
     world.set(KEY, 20);
@@ -297,6 +302,10 @@ fn confirmed_copy(seed: u64) -> World {
     world.crash(copy);
     world.start_from_copy(copy);
     world.advance_by(FOUND_MS * 1000);
+    if seed % 2 == 1 {
+        world.crash(copy);
+        world.start(copy);
+    }
     world.crash(wrong);
     world.start(wrong);
     world.flip_key(wrong, true);

@@ -109,6 +109,7 @@ const DEPOSED_LEADER_MUTATIONS: &[(&str, &str)] =
 const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
     ("amnesiac-outvotes", "a server gives up its data to a quorum that cannot elect a leader"),
     ("common-failure-forgotten", "a poll that reaches no other server refutes a common failure"),
+    ("copy-forgotten-at-start", "a restart turns a copy into a witness"),
     ("copy-never-confirmed", "a copy is no witness even after a poll has confirmed it"),
     ("copy-outvotes", "a copy of a disputed state counts as a second witness"),
     ("difference-ignored", "a learner ignores that its digest is not the leader's"),

@@ -280,6 +280,7 @@ impl<D: Disk> LogWork<D> {
                 self.write_meta(|meta| Meta { accepted_epoch: *accepted_epoch, accepted_leader, ..meta })?;
             }
             DiskOp::Readmit { .. } => self.write_meta(|meta| Meta { completeness: Completeness::Complete, ..meta })?,
+            DiskOp::CopiedFrom(source) => self.write_meta(|meta| Meta { copied_from: *source, ..meta })?,
             DiskOp::Truncate { after, .. } => self.log.truncate_after(*after)?,
             DiskOp::Install { base, .. } => {
                 let info = self.received.as_ref().filter(|info| info.position.zxid == base.zxid);

@@ -122,8 +122,8 @@ pub fn recover<D: Disk>(
     let at_snapshot = base.position.zxid;
     // Records before the snapshot are read, too: they rebuild the history from which watches resume.
     let mut after = log.start_before(at_snapshot, config.history_bytes as u64).zxid;
-    let log_start = log.start().zxid;
-    let state = RecoveredState { promise, voting_status, may_bootstrap, base, commit: found.commit, log_start };
+    let (log_start, commit, copied_from) = (log.start().zxid, found.commit, found.meta.copied_from);
+    let state = RecoveredState { promise, voting_status, may_bootstrap, base, commit, log_start, copied_from };
     let mut recovery = Recovery::new(config, state, tree);
     // The zxid is zero if no digest is known.
     let mut hinted = Some(found.digest).filter(|(zxid, _)| *zxid != Zxid::ZERO);

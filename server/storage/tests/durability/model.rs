@@ -46,6 +46,7 @@ impl Model {
             completeness: Completeness::Complete,
             generation: 1,
             durable_batch: 0,
+            copied_from: None,
             salt: SALT,
         };
         Model {

@@ -105,7 +105,11 @@ impl EnsembleHistory {
                 copy.log = self.committed[..=index].to_vec();
                 copy.acked = copy.acked.min(base.zxid);
             }
-            DiskOp::Promise { .. } | DiskOp::Readmit { .. } | DiskOp::Read { .. } | DiskOp::Purge { .. } => {}
+            DiskOp::Promise { .. }
+            | DiskOp::Readmit { .. }
+            | DiskOp::CopiedFrom(_)
+            | DiskOp::Read { .. }
+            | DiskOp::Purge { .. } => {}
         }
         false
     }
@@ -241,7 +245,11 @@ impl EnsembleHistory {
             DiskOp::Append { frame, .. } => copy.durable = frame.zxid(),
             DiskOp::Truncate { after, .. } => copy.durable = copy.durable.min(*after),
             DiskOp::Install { base, .. } => copy.durable = base.zxid,
-            DiskOp::Promise { .. } | DiskOp::Readmit { .. } | DiskOp::Read { .. } | DiskOp::Purge { .. } => {}
+            DiskOp::Promise { .. }
+            | DiskOp::Readmit { .. }
+            | DiskOp::CopiedFrom(_)
+            | DiskOp::Read { .. }
+            | DiskOp::Purge { .. } => {}
         }
         self.mark_held(id, completeness);
     }

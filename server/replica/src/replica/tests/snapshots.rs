@@ -25,7 +25,7 @@ impl Server {
         let mut tree = Box::new(Tree::new(1));
         tree.advance(base.zxid);
         self.step(Input::Disk(DiskInput::SnapshotLoaded(LoadedState(tree))));
-        assert_eq!(self.submitted, [DiskOp::Install { token: u64::MAX, base }]);
+        assert_eq!(self.submitted, [DiskOp::CopiedFrom(None), DiskOp::Install { token: u64::MAX, base }]);
         self.replica.run(self.now, |replica| replica.handle_output(Output::Restored(base)));
         self.flush();
     }
