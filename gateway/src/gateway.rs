@@ -186,12 +186,6 @@ impl Gateway {
         timeline.map_or(Cow::Borrowed(&self.client), |id| Cow::Owned(self.client.of_timeline(id)))
     }
 
-    /// A server may let a large write wait for memory. It gets a call of its own, so that the locks and small writes of
-    /// other clients do not wait behind it on their Channel.
-    pub(crate) fn for_write(self, is_large: bool) -> Gateway {
-        if is_large { Gateway { client: self.client.unary(), ..self } } else { self }
-    }
-
     /// Rejects a change if the gateway is read-only.
     pub(crate) fn check_writable(&self) -> Result<(), Problem> {
         let detail = "`http_read_only` is set: make changes with the command line, or through another gateway";

@@ -43,7 +43,7 @@ pub(crate) use self::dialer::Dialer;
 
 /// Maximum size of a decoded message. A page of children or data has at most 1 MiB, and a server puts several replies
 /// into one message.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
+const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Time after which the client leaves a server that looks for a leader. Elections are shorter, so the server is
 /// probably partitioned from the others.
@@ -227,6 +227,11 @@ impl ConnectionManager {
         }
         let dialer = Dialer::clone(&self.dialer).require_token_support(true);
         Some(ConnectionManager::new(Arc::new(dialer), Arc::clone(&self.observed)))
+    }
+
+    /// Whether the calls are those of a gateway, and so do not depend on each other.
+    pub(crate) fn is_of_gateway(&self) -> bool {
+        self.dialer.in_process.is_some() || self.dialer.intake.get().is_some()
     }
 
     /// Records that several callers use the connections of this manager and its siblings.

@@ -102,9 +102,13 @@ impl Core {
         self.channel_connections.first()
     }
 
+    pub(crate) fn is_gateway(&self) -> bool {
+        self.call_connections().is_of_gateway()
+    }
+
     pub(crate) fn new_channels(&self) -> ClientChannels {
         let (local_reads, keep_alives) = (OnceLock::new(), OnceLock::new());
-        ClientChannels { reads: self.new_channel(), local_reads, keep_alives, writes: self.new_channel() }
+        ClientChannels { reads: self.new_channel(), local_reads, keep_alives, writes: self.new_channel().for_writes() }
     }
 
     pub(crate) fn new_channel(&self) -> Channel {

@@ -261,7 +261,6 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let condition = Condition::parse(&parts.headers, parameters.version, current)?;
     let options = options::parse_write(&gateway.config, &parts.headers)?;
     let SentBody { znode, permit } = SentBody::read(&gateway, &parts.headers, body, &path).await?;
-    let gateway = gateway.for_write(permit.is_some());
     if znode.acl.is_some() && !matches!(condition, Condition::None | Condition::Absent) {
         return Err(Problem::bad_arguments("acl is only for a new znode, but the condition requires an existing one"));
     }
@@ -377,7 +376,6 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
     let options = options::parse_write(&gateway.config, &parts.headers)?;
     let SentBody { znode: SentZnode { data, acl }, permit } =
         SentBody::read(&gateway, &parts.headers, body, &path).await?;
-    let gateway = gateway.for_write(permit.is_some());
     let content = ResponseContent::of(&parts.headers, &data);
     let call = gateway.client.create(&*path, data).mode(mode).options(options);
     let call = if let Some(acl) = acl { call.acl(acl) } else { call };

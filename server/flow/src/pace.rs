@@ -9,6 +9,9 @@ pub const STALL_MS: u64 = 4_000;
 /// Fewer bytes are no sign of life, so that a peer cannot keep a message for days with a byte now and then.
 const LIFE_BYTES_MIN: u64 = 1024;
 
+/// The time of the slowest client for what a gateway reads ahead: the window of a stream, and one message.
+const AHEAD_MS_MAX: u64 = 2 * 1024 * 1024 * STALL_MS / PROGRESS_BYTES;
+
 /// What an account counts for one direction by itself, without a lock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Traffic {
@@ -20,6 +23,8 @@ pub struct Traffic {
     pub floor_bytes: usize,
     /// The peer is a gateway. It pauses while its client takes a large value, and notices a dead client itself.
     pub is_relayed: bool,
+    /// The peer takes much at once for a client of its own, so it may pause for as long as that client may need.
+    pub reads_ahead: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +38,7 @@ pub(crate) struct Pace {
     was_its_turn: bool,
     pub(crate) silent_ms: u64,
     stalled_ms: u64,
+    ahead_ms: u64,
 }
 
 impl Pace {
@@ -40,6 +46,10 @@ impl Pace {
     pub(crate) fn observe(&mut self, traffic: Traffic, is_its_turn: bool, elapsed_ms: u64) {
         let Traffic { moved_bytes, owed_bytes, .. } = traffic;
         let step_bytes = moved_bytes - self.moved_bytes;
+        if traffic.reads_ahead {
+            let earned_ms = step_bytes * STALL_MS / PROGRESS_BYTES;
+            self.ahead_ms = (self.ahead_ms.saturating_sub(elapsed_ms) + earned_ms).min(AHEAD_MS_MAX);
+        }
         self.is_behind = step_bytes < self.owed_bytes as u64;
         let is_to_blame = self.is_behind && self.was_its_turn && is_its_turn;
         self.silent_ms += elapsed_ms;
@@ -54,6 +64,6 @@ impl Pace {
     }
 
     pub(crate) fn is_stalled(&self) -> bool {
-        self.stalled_ms > STALL_MS
+        self.stalled_ms > STALL_MS && self.ahead_ms == 0
     }
 }

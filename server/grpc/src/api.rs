@@ -337,7 +337,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Service {
         let request = request.map(|body| DrainOnDrop::new(body, version));
         Box::pin(async move {
             if request.headers().contains_key(&RELAYED) {
-                stream_task::relay(&router.connection);
+                stream_task::relay(&router.connection, request.uri().path());
             }
             Ok(router.serve(request).await)
         })

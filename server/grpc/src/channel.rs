@@ -3,6 +3,9 @@
 //!
 //! The replica replies in the order of the operations, so a queue is sufficient to match replies with operations. An
 //! operation that is rejected here enters the same queue, and gets its error after the replies to earlier operations.
+//!
+//! An unordered Channel carries the writes of a gateway. Each is answered as soon as a unary call would be. It takes no
+//! reads, because only order lets the replica hold back their replies for a slow client.
 
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
@@ -10,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::v1;
-use quorate_replica::Delivery;
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
+use quorate_replica::{Delivery, Order};
 use quorate_runtime::clock::Clock;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::poll_sender::Outgoing;
@@ -40,11 +43,11 @@ const PENDING_MAX: usize = WAITING_PER_OUTBOX_MAX - LIST_ELEMENTS_MAX;
 
 pub(super) struct Channel {
     call: Call,
+    order: Order,
     attach_state: AttachState,
     /// Operations without a response, in order.
-    pending: VecDeque<PendingOperation>,
-    /// Number of operations with a response, which is also the tag of the first pending operation.
-    answered: u64,
+    pending: VecDeque<(Tag, PendingOperation)>,
+    next_tag: u64,
     /// Spans of the pending operations whose traces are sampled, in the same order.
     spans: VecDeque<(Tag, Span)>,
     watches: WatchTracker,
@@ -80,17 +83,18 @@ enum PendingOperation {
 }
 
 impl Channel {
-    pub(super) fn new(call: Call, handles: &Handles) -> Channel {
+    pub(super) fn new(call: Call, order: Order, handles: &Handles) -> Channel {
         // The session of a Channel comes from its first message, not from the metadata.
         let call = Call { session: None, ..call };
         Channel {
             call,
+            order,
             clock: handles.clock,
             slow_ms: handles.slow_ms,
             stage_times: Arc::clone(&handles.stage_times),
             attach_state: AttachState::First,
             pending: VecDeque::new(),
-            answered: 0,
+            next_tag: 0,
             spans: VecDeque::new(),
             watches: WatchTracker::default(),
             items: Vec::new(),
@@ -103,6 +107,9 @@ impl Channel {
             self.attach_state = AttachState::Open;
             return Ok(());
         };
+        if self.order == Order::None {
+            return Err(Refusal::bad("attach", "an unordered Channel has no session"));
+        }
         let credential = options::credential(&session).map_err(|refusal| refusal.within("attach"))?;
         let parsed = ParsedRequest::new(LocalOp::AttachSession { exclusive: true }, None);
         let request = Call { session: Some(credential), ..self.call.clone() }.build_request(parsed)?;
@@ -125,6 +132,9 @@ impl Channel {
         let deadline_ms =
             if timeout_ms == 0 { u64::MAX } else { self.clock.deadline_ms(Duration::from_millis(timeout_ms.into())) };
         let parsed = match operation {
+            Some(other) if self.order == Order::None && !is_write(&other) => {
+                Err(Refusal::bad("operation", "an unordered Channel takes only writes"))
+            }
             Some(Operation::Get(get)) => convert::get(get),
             Some(Operation::SetData(set)) => convert::set_data(set),
             Some(Operation::Create(create)) => convert::create(create),
@@ -152,10 +162,9 @@ impl Channel {
         match parsed.and_then(|parsed| self.call.build_request(parsed)) {
             Ok(mut request) => {
                 request.deadline_ms = request.deadline_ms.min(deadline_ms);
-                let tag = Tag(self.answered + self.pending.len() as u64);
                 let (context, logged_op) = (ReplyContext::of(&request.op), LoggedOp::of(&request.op));
                 let (idempotency, received_ms) = (Idempotency::of(&request), published.now_ms());
-                self.pending.push_back(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
+                let tag = self.queue(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
                 self.spans.extend(span.map(|span| (tag, span)));
                 outgoing.push((tag, request));
             }
@@ -182,19 +191,28 @@ impl Channel {
         }
     }
 
+    fn queue(&mut self, operation: PendingOperation) -> Tag {
+        let tag = Tag(self.next_tag);
+        self.next_tag += 1;
+        self.pending.push_back((tag, operation));
+        tag
+    }
+
     /// Queues the error for an operation that is rejected here.
     fn refuse(&mut self, error: v1::ChannelItem) {
-        self.pending.push_back(PendingOperation::Refused(error));
+        if self.order == Order::None {
+            return self.items.push(error);
+        }
+        self.queue(PendingOperation::Refused(error));
         self.flush_refused();
     }
 
     /// Adds errors to the next response, up to the first operation that still waits for its reply.
     fn flush_refused(&mut self) {
-        while let Some(PendingOperation::Refused(_)) = self.pending.front() {
-            if let Some(PendingOperation::Refused(error)) = self.pending.pop_front() {
+        while let Some((_, PendingOperation::Refused(_))) = self.pending.front() {
+            if let Some((_, PendingOperation::Refused(error))) = self.pending.pop_front() {
                 self.items.push(error);
             }
-            self.answered += 1;
         }
     }
 
@@ -213,16 +231,13 @@ impl Channel {
             }
             return ControlFlow::Continue(());
         }
-        match (tag.0 == self.answered, self.pending.pop_front()) {
+        match (self.order == Order::None || tag.0 == self.unanswered().start, take(&mut self.pending, tag)) {
             (true, Some(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms })) => {
-                self.answered += 1;
                 let took_ms = published.now_ms().saturating_sub(received_ms);
                 if took_ms >= self.slow_ms {
                     logged_op.log_slow("channel", Duration::from_millis(took_ms), zxid, &response);
                 }
-                if self.spans.front().is_some_and(|(span_tag, _)| *span_tag == tag)
-                    && let Some((_, span)) = self.spans.pop_front()
-                {
+                if let Some(span) = take(&mut self.spans, tag) {
                     span.end("channel", logged_op.op(), zxid, &response, &self.stage_times);
                 }
                 self.items.push(reply_item(id, zxid, response, &context, idempotency));
@@ -254,6 +269,8 @@ impl Channel {
 impl StreamHandler for Channel {
     type In = v1::ChannelRequest;
     type Out = v1::ChannelResponse;
+
+    const CARRIES_CALLS: bool = true;
 
     fn take_token(message: &mut v1::ChannelRequest) -> Option<String> {
         message.token.take()
@@ -326,7 +343,7 @@ impl StreamHandler for Channel {
     }
 
     fn pending_idempotency(&self) -> Idempotency {
-        let pending = self.pending.iter().filter_map(|pending| match pending {
+        let pending = self.pending.iter().filter_map(|(_, pending)| match pending {
             PendingOperation::Sent { idempotency, .. } => Some(*idempotency),
             PendingOperation::Refused(_) => None,
         });
@@ -335,7 +352,7 @@ impl StreamHandler for Channel {
 
     fn unanswered(&self) -> Range<u64> {
         let kept = if let AttachState::Attaching(operations) = &self.attach_state { operations.len() } else { 0 };
-        self.answered..self.answered + (self.pending.len() + kept) as u64
+        self.pending.front().map_or(self.next_tag, |(tag, _)| tag.0)..self.next_tag + kept as u64
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::ChannelResponse> {
@@ -349,6 +366,18 @@ impl StreamHandler for Channel {
     fn is_finished(&self) -> bool {
         !matches!(self.attach_state, AttachState::Attaching(_)) && self.pending.is_empty() && self.watches.is_empty()
     }
+}
+
+fn is_write(operation: &v1::channel_operation::Operation) -> bool {
+    use v1::channel_operation::Operation::{Close, Create, Delete, Multi, Open, SetAcl, SetData};
+    matches!(operation, Close(_) | Create(_) | Delete(_) | Multi(_) | Open(_) | SetAcl(_) | SetData(_))
+}
+
+/// Removes an entry from a queue that is sorted by tag. It is nearly always the first.
+fn take<T>(queue: &mut VecDeque<(Tag, T)>, tag: Tag) -> Option<T> {
+    let is_first = queue.front()?.0 == tag;
+    let at = if is_first { 0 } else { queue.binary_search_by_key(&tag, |(tag, _)| *tag).ok()? };
+    queue.remove(at).map(|(_, entry)| entry)
 }
 
 fn item(item: v1::channel_item::Item) -> v1::ChannelItem {

@@ -58,6 +58,9 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
     /// Whether the stream ends when the caller's token expires or is refused. Otherwise the stream outlives the token.
     const ENDS_WITH_TOKEN: bool = true;
 
+    /// Whether each request is a call with one reply, so that a gateway can use the stream for many callers.
+    const CARRIES_CALLS: bool = false;
+
     /// Takes the newer token out of a message of the client; `None` for a message without one. The message is handled
     /// afterwards.
     fn take_token(_: &mut Self::In) -> Option<String> {
@@ -152,9 +155,9 @@ impl<H: StreamHandler> Exchange<H> {
         match &mut link {
             Link::Network(link) => {
                 let account = receiver.bind(&stream_task::stream_of(&router.connection));
-                link.account.insert(account).set_relayed(stream_task::is_relayed());
+                stream_task::describe_reader(link.account.insert(account));
             }
-            Link::Local(_) if order == Order::None => _ = receiver.bind(&router.connection),
+            Link::Local(_) if !H::CARRIES_CALLS => _ = receiver.bind(&router.connection),
             // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
             Link::Local(_) => {}
         }

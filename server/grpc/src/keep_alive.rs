@@ -75,6 +75,8 @@ impl StreamHandler for KeepAlive {
     type In = v1::KeepAliveRequest;
     type Out = v1::KeepAliveResponse;
 
+    const CARRIES_CALLS: bool = true;
+
     const PURPOSE: Purpose = Purpose::Session;
 
     fn take_token(message: &mut v1::KeepAliveRequest) -> Option<String> {

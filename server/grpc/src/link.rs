@@ -56,7 +56,7 @@ impl NetworkLink {
         self.account.get_or_insert_with(|| {
             let stream = stream_task::stream_of(&self.network.connection);
             let account = self.network.flow.open(stream.peer(), move |_| stream.abort());
-            account.set_relayed(stream_task::is_relayed());
+            stream_task::describe_reader(&account);
             self.tenant.iter().for_each(|tenant| account.enter_tenant(tenant));
             account
         })

@@ -221,7 +221,7 @@ pub(super) struct IncomingCall<'a> {
     pub(super) link: Link,
     deadline_ms: u64,
     credentials: Credentials,
-    headers: HeaderMap,
+    pub(super) headers: HeaderMap,
     body: IncomingBody,
 }
 
@@ -335,7 +335,7 @@ impl IncomingCall<'_> {
         // depend on each other, so they are refused one by one. Other operations are delayed, because later ones may
         // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another
         // server.
-        let refuses_excess = order == Order::Fifo && self.headers.contains_key(FORWARDED);
+        let refuses_excess = H::CARRIES_CALLS && self.headers.contains_key(FORWARDED);
         // The server's own gateway has Channels on each thread, and limits them itself. If they counted, the number of
         // cores would decide how many streams are left for a tenant.
         let is_counted = !refuses_excess || router.connection.peer().is_some();

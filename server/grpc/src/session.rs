@@ -25,7 +25,8 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
         "KeepAlive" => call.exchange(Order::Fifo, KeepAlive::new),
         "Channel" => {
             let handles = &call.router.handles;
-            call.exchange(Order::Fifo, |call| Channel::new(call, handles))
+            let order = if call.headers.contains_key("quorate-unordered") { Order::None } else { Order::Fifo };
+            call.exchange(order, |call| Channel::new(call, order, handles))
         }
         _ => return None,
     })

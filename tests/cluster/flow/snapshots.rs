@@ -86,3 +86,36 @@ async fn lock_passes_a_large_write_that_waits_for_a_snapshot() {
         tokio::join!(writes, back_up(source));
     }
 }
+
+#[tokio::test]
+async fn http_write_passes_a_small_one_that_waits_for_a_snapshot() {
+    for api in [Api::Http1, Api::Gateway] {
+        // With one thread, both clients share a Channel.
+        let arguments = arguments(128, "--threads 0");
+        let options = EnsembleOptions { voters: 1, arguments, allows_faults: true, ..Default::default() };
+        let ensemble = Ensemble::start_with(options);
+        let (server, value) = (ensemble.server(ensemble.leader().await), text(100));
+        let stage = Stage::new(server, None).await;
+        let (paths, mut peers) = (stage.fill(60, LARGE_BYTES).await, stage.peers(2, &[api], Link::Fast).await);
+        let [first, second] = &mut peers[..] else { unreachable!() };
+        server.faults().hang(FileKinds::SNAPSHOTS);
+        let writes = async {
+            wait::until("the snapshot", async || server.faults().counts().hung > 0).await;
+            let mzxid = async |path: &str| stage.client.get(path).await.unwrap().stat.mzxid;
+            for path in paths.iter().rev() {
+                let mut write = pin!(first.write(path, &value));
+                if let Ok(result) = tokio::time::timeout(WAITING / 2, &mut write).await {
+                    result.unwrap();
+                    continue;
+                }
+                second.write("/large", &value).await.unwrap();
+                write.await.unwrap();
+                if mzxid("/large").await < mzxid(path).await {
+                    return server.faults().repair_disk();
+                }
+            }
+            panic!("no write over {api:?} has passed a waiting one");
+        };
+        tokio::join!(writes, back_up(server));
+    }
+}

@@ -4,6 +4,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use http::Method;
 use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::{channel_item, channel_reply};
@@ -145,4 +146,23 @@ async fn library_keeps_its_session_while_its_write_waits() {
     drop(crawling);
     write.await.unwrap();
     stage.client.keep_alive_once(session.credential()).await.unwrap();
+}
+
+#[tokio::test]
+async fn small_writes_at_a_gateway_pass_large_ones_that_wait_for_room() {
+    let (server, value) = (start(128, ""), text(LARGE_BYTES));
+    let (stage, rest) = (Stage::new(&server, None).await, server.rest());
+    let crawling = stage.spawn_writers(TOO_MANY, &[Api::Http1], CRAWLING).await;
+    wait_for_shortage(&rest).await;
+    let (gateway, data) = (stage.gateway.rest(), str::from_utf8(&value).unwrap());
+    let multi = format!(r#"{{"operations":[{{"op":"set","path":"/large","data":"{data}"}}]}}"#);
+    let multi = gateway.send(Method::POST, "/v1/multi", &[("content-type", "application/json")], multi);
+    let mut multi = Box::pin(multi);
+    timeout(Duration::from_secs(1), &mut multi).await.expect_err("the multi waits");
+    // More than the window of request ids in which the multi is the oldest.
+    let mut writers = stage.peers(300, &[Api::Gateway], Link::Fast).await;
+    all(&mut writers, async |peer| peer.write("/large", &text(100)).await).await;
+    drop(crawling);
+    assert_eq!(multi.await.unwrap().status, 200);
+    writers[0].read("/large", &value).await.unwrap();
 }

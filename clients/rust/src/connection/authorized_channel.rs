@@ -48,6 +48,8 @@ pub struct AuthorizedChannel {
     forwarded_for: Option<HeaderValue>,
     response_check: ResponseCheck,
     pub(super) intake: Option<Arc<dyn Intake>>,
+    /// Lets the server answer the writes of a Channel in any order.
+    pub(crate) is_unordered: bool,
 }
 
 impl AuthorizedChannel {
@@ -61,7 +63,16 @@ impl AuthorizedChannel {
     ) -> AuthorizedChannel {
         let forwarded_for = credentials.last_sender.lock().and_then(|address| address.to_string().try_into().ok());
         let is_forwarding = credentials.is_forwarding;
-        AuthorizedChannel { channel, token, tenant, is_forwarding, forwarded_for, response_check, intake }
+        AuthorizedChannel {
+            channel,
+            token,
+            tenant,
+            is_forwarding,
+            forwarded_for,
+            response_check,
+            intake,
+            is_unordered: false,
+        }
     }
 
     pub(crate) fn is_in_process(&self) -> bool {
@@ -86,6 +97,9 @@ impl Service<Request<Body>> for AuthorizedChannel {
         if self.intake.is_some() {
             // So a server bears with a thin client of the gateway, and does not close the connection of all for one.
             request.headers_mut().insert("quorate-relayed", HeaderValue::from_static("1"));
+        }
+        if self.is_unordered {
+            request.headers_mut().insert("quorate-unordered", HeaderValue::from_static("1"));
         }
         if let Some(token) = &self.token {
             request.headers_mut().insert(AUTHORIZATION, token.authorization());

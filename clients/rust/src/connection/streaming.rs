@@ -69,11 +69,7 @@ pub(crate) fn unary<Q: Message + 'static, R: Message + Default + 'static>(
     timeout: Duration,
     request: Q,
 ) -> impl Future<Output = Result<R, Status>> + use<Q, R> {
-    open(channel, path, Some(timeout), stream::iter([request])).and_then(|mut responses| async move {
-        let response = responses.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
-        responses.message::<()>().await?;
-        Ok(response)
-    })
+    open(channel, path, Some(timeout), stream::iter([request])).and_then(Responses::single)
 }
 
 fn send(
@@ -118,6 +114,13 @@ impl Responses {
     /// Whether the server has sent more of the message since this [`Responses::progress`], or had to wait for us.
     pub(crate) fn is_arriving_since(&self, progress: Option<usize>) -> bool {
         progress.is_none() || progress != self.progress()
+    }
+
+    /// Receives the only message of a call, and its status.
+    pub(crate) async fn single<M: Message + Default + 'static>(mut self) -> Result<M, Status> {
+        let response = self.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
+        self.message::<()>().await?;
+        Ok(response)
     }
 
     /// Returns `None` after the last message.

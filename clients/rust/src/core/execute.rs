@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
+use crate::transport::channel::may_wait_for_room;
 use crate::transport::operation::{self, WireOperation};
 use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error};
 use crate::transport::{CallTransport, unary};
@@ -93,7 +94,8 @@ impl Client {
         let (request_id, is_repeatable) = match operation::options_mut(&mut operation) {
             Some(slot) => {
                 *slot = wire_options;
-                let request_id = self.request_ids().filter(|_| needs_request_id).map(RequestIdGuard::new);
+                let new_guard = if self.core.is_gateway() { RequestIdGuard::with_spares } else { RequestIdGuard::new };
+                let request_id = self.request_ids().filter(|_| needs_request_id).map(new_guard);
                 let is_repeatable = !is_write || has_own_request_id || request_id.is_some();
                 (request_id, is_repeatable)
             }
@@ -165,6 +167,9 @@ impl Client {
     async fn attempt(&self, mut request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
         match &self.transport {
             CallTransport::Unary => self.attempt_unary_boxed(request, in_doubt).await,
+            CallTransport::Channels(_) if self.core.is_gateway() && may_wait_for_room(&request.operation) => {
+                self.attempt_unary_boxed(request, in_doubt).await
+            }
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 let channel = if request.is_write {

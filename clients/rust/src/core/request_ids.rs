@@ -1,7 +1,7 @@
 //! `RequestIds`: generates the request ids of a client's writes, so that a write that is sent twice takes effect once.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 use bytes::Bytes;
@@ -16,6 +16,9 @@ use crate::transport::operation::{self, WireOperation};
 /// write in this span can be sent again: its result is still stored.
 const WINDOW_MAX: usize = 256;
 
+/// One write that waits fills its window. A gateway then goes on under another client id, up to this many times.
+const SPARES_MAX: u8 = 64;
+
 /// A request id has the random id of the client (empty within a session) and a sequence number. It also has the
 /// sequence number up to which all writes are finished, so that the servers can delete the results of those writes.
 #[derive(Debug)]
@@ -28,6 +31,7 @@ pub(crate) struct RequestIds {
     permits: Option<Semaphore>,
     /// Wakers of Channels whose next write needs a permit.
     waiting_channels: Mutex<Vec<Waker>>,
+    spare: OnceLock<Option<Arc<RequestIds>>>,
 }
 
 impl RequestIds {
@@ -45,7 +49,8 @@ impl RequestIds {
     }
 
     fn new(client_id: Bytes, permits: Option<Semaphore>) -> Arc<RequestIds> {
-        Arc::new(RequestIds { client_id, window: Mutex::default(), permits, waiting_channels: Mutex::default() })
+        let (window, waiting_channels, spare) = Default::default();
+        Arc::new(RequestIds { client_id, window, permits, waiting_channels, spare })
     }
 
     /// Sequence number of the newest write; 0 before the first.
@@ -106,18 +111,36 @@ pub(crate) struct RequestIdGuard {
     sequence: u64,
     /// Whether a failed attempt with this id may have been applied.
     maybe_applied: bool,
+    spares_left: u8,
 }
 
 impl RequestIdGuard {
     /// Returns the guard of a write that was not sent yet.
     pub(crate) fn new(ids: &Arc<RequestIds>) -> RequestIdGuard {
-        RequestIdGuard { ids: Arc::clone(ids), sequence: 0, maybe_applied: false }
+        RequestIdGuard { ids: Arc::clone(ids), sequence: 0, maybe_applied: false, spares_left: 0 }
+    }
+
+    /// For a write that must not wait for unrelated ones.
+    pub(crate) fn with_spares(ids: &Arc<RequestIds>) -> RequestIdGuard {
+        RequestIdGuard { ids: Arc::clone(ids), sequence: 0, maybe_applied: false, spares_left: SPARES_MAX }
+    }
+
+    /// Takes a permit of the first window that has one, unless that is the last window that this write may use.
+    fn take_permit_or_move_on(&mut self) -> bool {
+        while let Some(permits) = self.ids.permits.as_ref().filter(|_| self.spares_left > 0) {
+            if permits.try_acquire().map(SemaphorePermit::forget).is_ok() {
+                return true;
+            }
+            let Some(spare) = self.ids.spare.get_or_init(RequestIds::for_client).clone() else { break };
+            (self.ids, self.spares_left) = (spare, self.spares_left - 1);
+        }
+        false
     }
 
     /// Generates an id at once, for a session's write that its Channel does not carry.
     pub(crate) fn begin_in_session(ids: &Arc<RequestIds>) -> (RequestIdGuard, RequestId) {
         let (sequence, acknowledged_through) = ids.window.lock().begin();
-        let guard = RequestIdGuard { ids: Arc::clone(ids), sequence, maybe_applied: false };
+        let guard = RequestIdGuard { ids: Arc::clone(ids), sequence, maybe_applied: false, spares_left: 0 };
         (guard, RequestId { client_id: Bytes::new(), sequence, acknowledged_through })
     }
 
@@ -130,7 +153,7 @@ impl RequestIdGuard {
     /// and wakes `waker` when there is space.
     pub(crate) fn try_add_to(&mut self, operation: &mut WireOperation, waker: &Waker) -> bool {
         if !self.has_id() {
-            if !self.ids.try_take_permit(waker) {
+            if !self.take_permit_or_move_on() && !self.ids.try_take_permit(waker) {
                 return false;
             }
             self.generate(operation);
@@ -141,7 +164,9 @@ impl RequestIdGuard {
     /// Does the same as [`RequestIdGuard::try_add_to`], but waits until the window has space.
     pub(crate) async fn add_to(&mut self, operation: &mut WireOperation) {
         if !self.has_id() {
-            if let Some(permits) = &self.ids.permits {
+            if !self.take_permit_or_move_on()
+                && let Some(permits) = &self.ids.permits
+            {
                 permits.acquire().await.expect("the semaphore is never closed").forget();
             }
             self.generate(operation);
@@ -156,7 +181,7 @@ impl RequestIdGuard {
         if self.maybe_applied || !self.has_id() || self.ids.permits.is_none() {
             return None;
         }
-        let next = RequestIdGuard::new(&self.ids);
+        let next = RequestIdGuard { ids: Arc::clone(&self.ids), sequence: 0, ..*self };
         Some(std::mem::replace(self, next))
     }
 
@@ -286,6 +311,18 @@ mod tests {
         waiting.await;
         let (_, next) = begin(&ids).expect("the window has space");
         assert_eq!((next.sequence, next.acknowledged_through), (258, 256));
+    }
+
+    #[test]
+    fn write_with_spares_passes_a_full_window_and_keeps_its_id() {
+        let ids = RequestIds::for_client().unwrap();
+        let full: Vec<_> = (0..WINDOW_MAX).map(|_| begin(&ids)).collect();
+        let mut guard = RequestIdGuard::with_spares(&ids);
+        let mut operation = WireOperation::Delete(v1::DeleteRequest::default());
+        assert!(guard.try_add_to(&mut operation, Waker::noop()) && guard.ids.client_id != ids.client_id);
+        let first = operation.clone();
+        drop((full, guard.record_failure(true)));
+        assert!(guard.try_add_to(&mut operation, Waker::noop()) && operation == first);
     }
 
     #[test]

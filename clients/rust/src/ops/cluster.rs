@@ -5,15 +5,11 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use quorate_proto::v1;
 use tokio::time::Instant;
-use tonic::{Request, Response};
 
 use super::status::Status;
-use crate::connection::MESSAGE_BYTES_MAX;
-use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming::unary;
 use crate::core::Core;
 use crate::{Caller, Client, Digest, Error, MemberSpec, Members, Reconfigured, WhoAmI};
-
-type Service = v1::cluster_service_client::ClusterServiceClient<AuthorizedChannel>;
 
 impl Client {
     /// Reads the role, state and resources of the connected server.
@@ -246,18 +242,14 @@ async fn call<O: wire::ClusterOperation>(
     let deadline = core.deadline(timeout);
     let connection = core.connection(deadline).await?;
     let call = |channel| {
-        let mut request = Request::new(operation.clone().into_request());
-        request.set_timeout(deadline.saturating_duration_since(Instant::now()));
-        let call = async move {
-            let mut service = Service::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            O::call(&mut service, request).await
-        };
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let call = unary(channel, O::PATH, remaining, operation.clone().into_request());
         core.await_reply(deadline, &connection, call)
     };
     let reply = core.call_with_token(deadline, &connection, call).await;
     let reply =
         reply.map_err(|error| if O::WRITES { error.of_sent_write().without_unsafe_retry_delay() } else { error });
-    let response = reply?.into_inner();
+    let response = reply?;
     core.call_connections().record_header(&connection, O::header(&response));
     Ok(response)
 }
@@ -314,27 +306,19 @@ pub struct GetCaller;
 
 /// Seals the operations, since their conversion to the protocol is not part of the API.
 mod wire {
-    use std::future::Future;
-
+    use prost::Message;
     use quorate_proto::v1;
-    use tonic::{Request, Response, Status};
-
-    use super::Service;
 
     pub trait ClusterOperation: Clone + Send + Sync + 'static {
-        type Request: Send;
-        type Response: Send;
+        type Request: Message + 'static;
+        type Response: Message + Default + 'static;
         type Output: Send;
 
         /// Whether the operation changes the ensemble.
         const WRITES: bool;
+        const PATH: &str;
 
         fn into_request(self) -> Self::Request;
-
-        fn call(
-            client: &mut Service,
-            request: Request<Self::Request>,
-        ) -> impl Future<Output = Result<Response<Self::Response>, Status>> + Send;
 
         fn header(response: &Self::Response) -> Option<&v1::ReplyHeader>;
 
@@ -348,16 +332,10 @@ impl wire::ClusterOperation for GetStatus {
     type Output = Status;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/Status";
 
     fn into_request(self) -> v1::StatusRequest {
         v1::StatusRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::StatusRequest>,
-    ) -> Result<Response<v1::StatusResponse>, tonic::Status> {
-        client.status(request).await
     }
 
     fn header(response: &v1::StatusResponse) -> Option<&v1::ReplyHeader> {
@@ -375,16 +353,10 @@ impl wire::ClusterOperation for GetQuotaEnforcement {
     type Output = Option<bool>;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/Status";
 
     fn into_request(self) -> v1::StatusRequest {
         v1::StatusRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::StatusRequest>,
-    ) -> Result<Response<v1::StatusResponse>, tonic::Status> {
-        client.status(request).await
     }
 
     fn header(response: &v1::StatusResponse) -> Option<&v1::ReplyHeader> {
@@ -402,16 +374,10 @@ impl wire::ClusterOperation for GetMembers {
     type Output = Members;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/Members";
 
     fn into_request(self) -> v1::MembersRequest {
         v1::MembersRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::MembersRequest>,
-    ) -> Result<Response<v1::MembersResponse>, tonic::Status> {
-        client.members(request).await
     }
 
     fn header(response: &v1::MembersResponse) -> Option<&v1::ReplyHeader> {
@@ -429,6 +395,7 @@ impl wire::ClusterOperation for Reconfigure {
     type Output = Reconfigured;
 
     const WRITES: bool = true;
+    const PATH: &str = "/quorate.v1.ClusterService/Reconfigure";
 
     fn into_request(self) -> v1::ReconfigureRequest {
         use v1::reconfigure_request::Change;
@@ -437,13 +404,6 @@ impl wire::ClusterOperation for Reconfigure {
             None => Change::Steps(v1::MemberSteps { add: self.add, remove_ids: self.remove }),
         };
         v1::ReconfigureRequest { change: Some(change), version: self.version }
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::ReconfigureRequest>,
-    ) -> Result<Response<v1::ReconfigureResponse>, tonic::Status> {
-        client.reconfigure(request).await
     }
 
     fn header(response: &v1::ReconfigureResponse) -> Option<&v1::ReplyHeader> {
@@ -461,16 +421,10 @@ impl wire::ClusterOperation for TransferLeadership {
     type Output = u32;
 
     const WRITES: bool = true;
+    const PATH: &str = "/quorate.v1.ClusterService/TransferLeadership";
 
     fn into_request(self) -> v1::TransferLeadershipRequest {
         v1::TransferLeadershipRequest { server_id: self.0 }
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::TransferLeadershipRequest>,
-    ) -> Result<Response<v1::TransferLeadershipResponse>, tonic::Status> {
-        client.transfer_leadership(request).await
     }
 
     fn header(response: &v1::TransferLeadershipResponse) -> Option<&v1::ReplyHeader> {
@@ -488,16 +442,10 @@ impl wire::ClusterOperation for ListProviders {
     type Output = Vec<v1::Provider>;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/ListProviders";
 
     fn into_request(self) -> v1::ListProvidersRequest {
         v1::ListProvidersRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::ListProvidersRequest>,
-    ) -> Result<Response<v1::ListProvidersResponse>, tonic::Status> {
-        client.list_providers(request).await
     }
 
     fn header(_: &v1::ListProvidersResponse) -> Option<&v1::ReplyHeader> {
@@ -515,16 +463,10 @@ impl wire::ClusterOperation for GetDigest {
     type Output = Digest;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/Digest";
 
     fn into_request(self) -> v1::DigestRequest {
         v1::DigestRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::DigestRequest>,
-    ) -> Result<Response<v1::DigestResponse>, tonic::Status> {
-        client.digest(request).await
     }
 
     fn header(response: &v1::DigestResponse) -> Option<&v1::ReplyHeader> {
@@ -542,16 +484,10 @@ impl wire::ClusterOperation for GetIdentities {
     type Output = WhoAmI;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/WhoAmI";
 
     fn into_request(self) -> v1::WhoAmIRequest {
         v1::WhoAmIRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::WhoAmIRequest>,
-    ) -> Result<Response<v1::WhoAmIResponse>, tonic::Status> {
-        client.who_am_i(request).await
     }
 
     fn header(response: &v1::WhoAmIResponse) -> Option<&v1::ReplyHeader> {
@@ -569,16 +505,10 @@ impl wire::ClusterOperation for GetCaller {
     type Output = Caller;
 
     const WRITES: bool = false;
+    const PATH: &str = "/quorate.v1.ClusterService/WhoAmI";
 
     fn into_request(self) -> v1::WhoAmIRequest {
         v1::WhoAmIRequest {}
-    }
-
-    async fn call(
-        client: &mut Service,
-        request: Request<v1::WhoAmIRequest>,
-    ) -> Result<Response<v1::WhoAmIResponse>, tonic::Status> {
-        client.who_am_i(request).await
     }
 
     fn header(response: &v1::WhoAmIResponse) -> Option<&v1::ReplyHeader> {

@@ -7,8 +7,8 @@ use quorate_proto::v1;
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
 use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming::unary;
 use crate::transport::operation::raise_min_zxid;
-use crate::transport::unary::{request, znode_service};
 
 impl Client {
     /// Has a server try each action at a path without changing anything, and say why it is allowed or not. Needs no
@@ -39,7 +39,8 @@ impl RpcOperation for ExplainAccess {
 
     async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let response = znode_service(channel).explain_access(request(self.0, timeout)).await?.into_inner();
+        let response: v1::ExplainAccessResponse =
+            unary(channel, "/quorate.v1.ZnodeService/ExplainAccess", timeout, self.0).await?;
         Ok((response.header, response))
     }
 }

@@ -3,15 +3,12 @@
 use std::time::Duration;
 
 use quorate_proto::v1;
-use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
-use quorate_proto::v1::monitor_service_client::MonitorServiceClient;
 use tonic::Code;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::MESSAGE_BYTES_MAX;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::transport::unary::request;
+use crate::connection::streaming::unary;
 
 impl Client {
     /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`. If
@@ -33,7 +30,7 @@ impl RpcOperation for v1::GetLoadRequest {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let response = MonitorServiceClient::new(channel).get_load(request(self, timeout)).await?.into_inner();
+        let response: v1::GetLoadResponse = unary(channel, "/quorate.v1.MonitorService/GetLoad", timeout, self).await?;
         Ok((response.header, response))
     }
 }
@@ -44,13 +41,12 @@ impl RpcOperation for v1::ListServersRequest {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let mut service = MonitorServiceClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let response = match service.list_servers(request(self, timeout)).await {
+        let response = match unary(channel.clone(), "/quorate.v1.MonitorService/ListServers", timeout, self).await {
             Err(refused) if refused.code() == Code::Unimplemented => {
-                let status = ClusterServiceClient::new(channel).status(request(v1::StatusRequest {}, timeout)).await?;
-                without_figures(status.into_inner())
+                let status = unary(channel, "/quorate.v1.ClusterService/Status", timeout, v1::StatusRequest {});
+                without_figures(status.await?)
             }
-            response => response?.into_inner(),
+            response => response?,
         };
         Ok((response.status.as_ref().and_then(|status| status.header), response))
     }

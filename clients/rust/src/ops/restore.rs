@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
 use quorate_proto::v1;
-use v1::cluster_service_client::ClusterServiceClient;
 use v1::restore_request::Part;
 
+use crate::connection::streaming::{self, Responses};
 use crate::core::{Core, TIMEOUT_MAX};
 use crate::reply::header::Header;
 use crate::{Client, Error};
@@ -120,9 +120,10 @@ async fn send(
     let start_deadline = deadline.min(core.deadline(None));
     let connection = core.connection(start_deadline).await?;
     // The pieces can be read only once, so there is no second attempt with a newer token.
-    let mut service = ClusterServiceClient::new(core.authorize(start_deadline, &connection).await?);
-    let reply = core.await_reply(deadline, &connection, service.restore(requests)).await;
-    let response = reply.map_err(|error| error.of_sent_write().without_unsafe_retry_delay())?.into_inner();
+    let channel = core.authorize(start_deadline, &connection).await?;
+    let call = streaming::open(channel, "/quorate.v1.ClusterService/Restore", None, requests);
+    let reply = core.await_reply(deadline, &connection, call.and_then(Responses::single::<v1::RestoreResponse>)).await;
+    let response = reply.map_err(|error| error.of_sent_write().without_unsafe_retry_delay())?;
     core.call_connections().record_header(&connection, response.header.as_ref());
     Ok(response)
 }

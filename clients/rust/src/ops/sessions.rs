@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::transport::unary::{request, session_service};
+use crate::connection::streaming::unary;
 
 impl Client {
     /// Lists a page of the open sessions, sorted by id. Needs the scope `cluster:read`; in a tenant, `tenant:admin`.
@@ -108,7 +108,8 @@ impl RpcOperation for ListSessions {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<SessionPage> {
-        let response = session_service(channel).list_sessions(request(self.0, timeout)).await?.into_inner();
+        let response: v1::ListSessionsResponse =
+            unary(channel, "/quorate.v1.SessionService/ListSessions", timeout, self.0).await?;
         let sessions = response.sessions.into_iter().map(listed_session).collect();
         Ok((response.header, SessionPage { sessions, more: response.more, total: response.total }))
     }
@@ -120,7 +121,9 @@ impl RpcOperation for EndSession {
     const WRITES: bool = true;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        Ok((session_service(channel).end_session(request(self.0, timeout)).await?.into_inner().header, ()))
+        let response: v1::EndSessionResponse =
+            unary(channel, "/quorate.v1.SessionService/EndSession", timeout, self.0).await?;
+        Ok((response.header, ()))
     }
 }
 

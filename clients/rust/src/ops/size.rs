@@ -6,8 +6,8 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming::unary;
 use crate::transport::operation::raise_min_zxid;
-use crate::transport::unary::{request, znode_service};
 use crate::{CallOptions, Client};
 
 /// How many times the usual time limit a measurement gets. Ten million znodes take seconds on an idle server, and a
@@ -96,7 +96,7 @@ impl RpcOperation for GetSize {
     async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<SubtreeSize> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
         let v1::GetSizeResponse { header, total, unreadable, biggest } =
-            znode_service(channel).get_size(request(self.0, timeout)).await?.into_inner();
+            unary(channel, "/quorate.v1.ZnodeService/GetSize", timeout, self.0).await?;
         let child = |v1::ChildSize { path, size, mostly_in }| ChildSize {
             path: client.root.to_client(path),
             size: Size::from_wire(size),

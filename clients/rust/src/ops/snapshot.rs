@@ -6,19 +6,19 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
 use futures_util::future::BoxFuture;
+use futures_util::{Stream, stream};
+use parking_lot::Mutex;
 use quorate_proto::v1;
-use v1::cluster_service_client::ClusterServiceClient;
 use v1::snapshot_response::Part;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::Connection;
 use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::streaming::{self, Responses, unary};
 use crate::core::Core;
 use crate::reply::header::Header;
 use crate::transport::operation::raise_min_zxid;
-use crate::transport::unary::request;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// Default time limit until the metadata arrives. Before that, the server writes the snapshot to its disk.
@@ -57,8 +57,9 @@ impl RpcOperation for v1::ReportBackupRequest {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        let response = ClusterServiceClient::new(channel).report_backup(request(self, timeout)).await?;
-        Ok((response.into_inner().header, ()))
+        let response: v1::ReportBackupResponse =
+            unary(channel, "/quorate.v1.ClusterService/ReportBackup", timeout, self).await?;
+        Ok((response.header, ()))
     }
 }
 
@@ -119,15 +120,16 @@ async fn open(
     core: &Core,
     mut request: v1::SnapshotRequest,
     timeout: Duration,
-) -> Result<(Arc<Connection>, v1::SnapshotHead, tonic::Streaming<v1::SnapshotResponse>), Error> {
+) -> Result<(Arc<Connection>, v1::SnapshotHead, Mutex<Responses>), Error> {
     let deadline = core.deadline(Some(timeout));
     let connection = core.connection(deadline).await?;
     raise_min_zxid(&mut request.options, core.observed.min_zxid());
     let start = |channel: AuthorizedChannel| {
-        let request = request.clone();
+        let call =
+            streaming::open(channel, "/quorate.v1.ClusterService/Snapshot", None, stream::iter([request.clone()]));
         let start = async move {
-            let mut stream = ClusterServiceClient::new(channel).snapshot(request).await?.into_inner();
-            Ok((stream.message().await?, stream))
+            let mut stream = call.await?;
+            Ok((stream.message::<v1::SnapshotResponse>().await?, Mutex::new(stream)))
         };
         core.await_reply(deadline, &connection, start)
     };
@@ -151,7 +153,8 @@ pub struct Snapshot {
     pub digest: Bytes,
     /// Number of znodes, including the built-in ones.
     pub znodes: u64,
-    stream: tonic::Streaming<v1::SnapshotResponse>,
+    /// Never locked: it makes this stream `Sync`.
+    stream: Mutex<Responses>,
     received_bytes: u64,
     has_ended: bool,
 }
@@ -183,7 +186,7 @@ impl Stream for Snapshot {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        let next = match ready!(Pin::new(&mut self.stream).poll_next(context)) {
+        let next = match ready!(self.stream.get_mut().poll_message::<v1::SnapshotResponse>(context)).transpose() {
             Some(Ok(message)) => self.process_part(message.part),
             Some(Err(status)) => Some(Err(status.into())),
             None => {

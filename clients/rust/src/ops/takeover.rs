@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use quorate_proto::v1;
-use quorate_proto::v1::takeover_service_client::TakeoverServiceClient;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::transport::unary::request;
+use crate::connection::streaming::unary;
 
 impl Client {
     /// Reads the phase of the takeover, and what stands in its way. Needs the scope `cluster:read`.
@@ -44,7 +43,8 @@ impl RpcOperation for v1::GetTakeoverRequest {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response = TakeoverServiceClient::new(channel).get_takeover(request(self, timeout)).await?.into_inner();
+        let response: v1::GetTakeoverResponse =
+            unary(channel, "/quorate.v1.TakeoverService/GetTakeover", timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }
@@ -56,7 +56,8 @@ impl RpcOperation for v1::TakeOverRequest {
     const WRITES: bool = true;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let response = TakeoverServiceClient::new(channel).take_over(request(self, timeout)).await?.into_inner();
+        let response: v1::TakeOverResponse =
+            unary(channel, "/quorate.v1.TakeoverService/TakeOver", timeout, self).await?;
         Ok((response.header, (response.takeover.unwrap_or_default(), Duration::from_millis(response.paused_ms))))
     }
 }
@@ -67,8 +68,8 @@ impl RpcOperation for v1::ReturnToZooKeeperRequest {
     const WRITES: bool = true;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response =
-            TakeoverServiceClient::new(channel).return_to_zoo_keeper(request(self, timeout)).await?.into_inner();
+        let response: v1::ReturnToZooKeeperResponse =
+            unary(channel, "/quorate.v1.TakeoverService/ReturnToZooKeeper", timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }
@@ -79,7 +80,8 @@ impl RpcOperation for v1::EndTakeoverRequest {
     const WRITES: bool = true;
 
     async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response = TakeoverServiceClient::new(channel).end_takeover(request(self, timeout)).await?.into_inner();
+        let response: v1::EndTakeoverResponse =
+            unary(channel, "/quorate.v1.TakeoverService/EndTakeover", timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }

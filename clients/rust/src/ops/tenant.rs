@@ -7,12 +7,9 @@ use quorate_proto::v1;
 
 use self::wire::TenantOperation;
 use super::rpc::{self, Reply};
-use crate::connection::MESSAGE_BYTES_MAX;
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::transport::unary::request;
+use crate::connection::streaming::unary;
 use crate::{Client, Error, Tenant, TenantLimits, TenantPage};
-
-type Service = v1::tenant_service_client::TenantServiceClient<AuthorizedChannel>;
 
 impl Client {
     /// Creates a tenant with an empty root.
@@ -162,9 +159,7 @@ impl<O: TenantOperation> TenantCall<O> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let call = |channel, remaining| {
-            self.operation.clone().call(Service::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX), remaining)
-        };
+        let call = |channel, remaining| self.operation.clone().call(channel, remaining);
         rpc::send(&self.client.core, self.timeout, O::WRITES, call).await
     }
 }
@@ -206,7 +201,7 @@ pub struct RevokeTokens(v1::RevokeTokensRequest);
 mod wire {
     use std::time::Duration;
 
-    use super::{Reply, Service};
+    use super::{AuthorizedChannel, Reply};
 
     pub trait TenantOperation: Clone + Send + Sync + 'static {
         type Output: Send;
@@ -214,7 +209,11 @@ mod wire {
         /// Whether the operation changes tenants or revokes tokens.
         const WRITES: bool;
 
-        fn call(self, service: Service, timeout: Duration) -> impl Future<Output = Reply<Self::Output>> + Send;
+        fn call(
+            self,
+            channel: AuthorizedChannel,
+            timeout: Duration,
+        ) -> impl Future<Output = Reply<Self::Output>> + Send;
     }
 }
 
@@ -223,8 +222,9 @@ impl TenantOperation for CreateTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<Tenant> {
-        let response = service.create_tenant(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
+        let response: v1::CreateTenantResponse =
+            unary(channel, "/quorate.v1.TenantService/CreateTenant", timeout, self.0).await?;
         let mut tenant = Tenant::from(response.tenant.unwrap_or_default());
         tenant.warning = Some(response.warning).filter(|warning| !warning.is_empty());
         Ok((response.header, tenant))
@@ -236,8 +236,9 @@ impl TenantOperation for GetTenant {
 
     const WRITES: bool = false;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<Tenant> {
-        let response = service.get_tenant(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
+        let response: v1::GetTenantResponse =
+            unary(channel, "/quorate.v1.TenantService/GetTenant", timeout, self.0).await?;
         Ok((response.header, response.tenant.unwrap_or_default().into()))
     }
 }
@@ -247,8 +248,9 @@ impl TenantOperation for ListTenants {
 
     const WRITES: bool = false;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<TenantPage> {
-        let response = service.list_tenants(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<TenantPage> {
+        let response: v1::ListTenantsResponse =
+            unary(channel, "/quorate.v1.TenantService/ListTenants", timeout, self.0).await?;
         let tenants = response.tenants.into_iter().map(Tenant::from).collect();
         Ok((response.header, TenantPage { tenants, more: response.more }))
     }
@@ -259,8 +261,9 @@ impl TenantOperation for UpdateTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<Tenant> {
-        let response = service.update_tenant(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
+        let response: v1::UpdateTenantResponse =
+            unary(channel, "/quorate.v1.TenantService/UpdateTenant", timeout, self.0).await?;
         Ok((response.header, response.tenant.unwrap_or_default().into()))
     }
 }
@@ -270,8 +273,9 @@ impl TenantOperation for DeleteTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<()> {
-        let response = service.delete_tenant(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
+        let response: v1::DeleteTenantResponse =
+            unary(channel, "/quorate.v1.TenantService/DeleteTenant", timeout, self.0).await?;
         Ok((response.header, ()))
     }
 }
@@ -281,8 +285,9 @@ impl TenantOperation for RevokeTokens {
 
     const WRITES: bool = true;
 
-    async fn call(self, mut service: Service, timeout: Duration) -> Reply<()> {
-        let response = service.revoke_tokens(request(self.0, timeout)).await?.into_inner();
+    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
+        let response: v1::RevokeTokensResponse =
+            unary(channel, "/quorate.v1.TenantService/RevokeTokens", timeout, self.0).await?;
         Ok((response.header, ()))
     }
 }

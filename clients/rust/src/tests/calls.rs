@@ -600,3 +600,24 @@ async fn client_with_own_connections_reads_the_writes_of_the_other() {
     assert_eq!(read.options.and_then(|options| options.min_zxid), Some(v1::ZxidBound { cluster_id: CLUSTER_ID, zxid }));
     assert!(!std::sync::Arc::ptr_eq(client.core.call_connections(), other.core.call_connections()));
 }
+
+#[tokio::test]
+async fn calls_in_the_process_are_not_encoded() {
+    let builder = FakeEnsemble::default().builder().in_process(|request| {
+        assert!(request.extensions().get::<quorate_proto::handover::Handover>().is_some(), "{}", request.uri());
+        std::future::ready(tonic::Status::invalid_argument("handed over").into_http()).boxed()
+    });
+    let opened = FakeEnsemble::default().client().open_session(Duration::from_secs(10)).await.unwrap();
+    let (client, session) = (builder.build(), opened.credential().clone());
+    let hold = crate::Hold { path: "/a".into(), session, sequence: 1, owns_session: false };
+    for error in [
+        client.renew_lock(&hold).await.err(),
+        client.release_lock(&hold).await.err(),
+        client.snapshot().await.err(),
+        client.status().await.err(),
+        client.load(1).await.err(),
+        client.create_tenant("shop").await.err(),
+    ] {
+        assert!(error.unwrap().message().contains("handed over"));
+    }
+}

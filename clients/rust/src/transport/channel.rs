@@ -25,6 +25,7 @@ use tokio::task::AbortHandle;
 pub(crate) use self::shared::{Attachment, StallTimeout};
 use self::shared::{Shared, StreamTaskGuard};
 use self::state::CallId;
+pub(crate) use self::state::may_wait_for_room;
 use self::tasks::{expire_calls, run_stream_task};
 use crate::connection::ConnectionManager;
 use crate::core::observed_state::ObservedState;
@@ -51,6 +52,13 @@ impl Channel {
         let shared =
             Shared::new(connections, observed, credentials, attachment, outstanding_max, fail_fast, stall_timeout);
         Channel { shared: Arc::new(shared), tasks: Mutex::default() }
+    }
+
+    /// The writes of a gateway are unordered, so that one that waits at the server delays no other.
+    pub(crate) fn for_writes(mut self) -> Channel {
+        let shared = Arc::get_mut(&mut self.shared).expect("the tasks have not started");
+        shared.is_unordered = shared.connections.is_of_gateway();
+        self
     }
 
     /// Makes a call. Calls are sent in the order in which they were first polled.

@@ -8,28 +8,11 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
 use prost::Message;
 use quorate_proto::v1;
-use tonic::{Request, Status};
-use v1::session_service_client::SessionServiceClient;
-use v1::znode_service_client::ZnodeServiceClient;
+use tonic::Status;
 
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX, streaming};
+use crate::connection::{Connection, ConnectionManager, streaming};
 use crate::transport::operation::{self, WireOperation, WireReply};
-
-pub(crate) fn znode_service(channel: AuthorizedChannel) -> ZnodeServiceClient<AuthorizedChannel> {
-    ZnodeServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
-}
-
-pub(crate) fn session_service(channel: AuthorizedChannel) -> SessionServiceClient<AuthorizedChannel> {
-    SessionServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
-}
-
-/// Returns the request for a call with a time limit.
-pub(crate) fn request<M>(message: M, timeout: Duration) -> Request<M> {
-    let mut request = Request::new(message);
-    request.set_timeout(timeout);
-    request
-}
 
 /// Sends an operation on `channel`, which belongs to `connection`, and records the header of the reply. Returns the
 /// zxid in the header, and the reply.

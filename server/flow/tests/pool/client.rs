@@ -87,7 +87,7 @@ impl Client {
             moved_bytes: self.moved_bytes,
             owed_bytes: message.map_or(0, |message| message.rest_bytes),
             floor_bytes: message.filter(|message| message.room.is_none()).map_or(0, |message| message.bytes),
-            is_relayed: false,
+            ..Traffic::default()
         }
     }
 

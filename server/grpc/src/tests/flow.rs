@@ -13,7 +13,8 @@ use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_proto::{framing, v1};
-use quorate_types::{Reply, Stat, Zxid};
+use quorate_replica::Delivery;
+use quorate_types::{Acl, NodeKind, Reply, Stat, TreeNode, Zxid};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -234,5 +235,54 @@ async fn small_replies_do_not_add_up_to_one_that_waits() {
     }
     for _ in 0..3 {
         timeout(SECOND, responses.message()).await.unwrap().unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn relayed_tree_may_pause_for_as_long_as_a_thin_client_needs() {
+    let (mut driver, client) = MockDriver::remote().await;
+    let mut request = tonic::Request::new(v1::StreamTreeRequest { path: "/a".into(), ..Default::default() });
+    request.metadata_mut().insert("quorate-relayed", 1.into());
+    let mut znodes = ZnodeServiceClient::new(client);
+    let (responses, (outbox, _)) = tokio::join!(znodes.stream_tree(request), driver.opened());
+    let (mut responses, tag) = (responses.unwrap().into_inner(), driver.batch().await[0].0);
+    let deliver = |value| {
+        let (stat, kind) = (Stat::default(), NodeKind::Ttl { ttl_ms: 5 });
+        let nodes = vec![TreeNode { path: "/a".into(), stat, data: Some(value), acl: Acl::OPEN, kind }];
+        outbox.deliver([Delivery::Tree { tag, zxid: Zxid(5), nodes }]);
+    };
+    deliver(large());
+    responses.message().await.unwrap().unwrap();
+    let value = large();
+    deliver(value.clone());
+    for (pause, is_reset) in [(100 * SECOND, false), (500 * SECOND, true)] {
+        sleep(pause).await;
+        let _all = take_all_room(&driver, Direction::Leaving);
+        driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
+        assert_eq!(value.is_unique(), is_reset);
+    }
+}
+
+#[tokio::test]
+async fn unordered_channel_answers_writes_in_any_order_and_refuses_reads() {
+    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let mut request = tonic::Request::new(stream);
+    request.metadata_mut().insert("quorate-unordered", 1.into());
+    let mut responses = SessionServiceClient::new(client).channel(request).await.unwrap().into_inner();
+    let (outbox, _) = driver.opened().await;
+    let write = Operation::Create(v1::CreateRequest { data: None, ..create() });
+    let operations = (0..).zip([write.clone(), write, Operation::Get(get())].map(Some));
+    let operations = operations.map(|(id, operation)| v1::ChannelOperation { id, timeout_ms: 0, operation }).collect();
+    requests.send(v1::ChannelRequest { operations, ..Default::default() });
+    let mut next_id = async || match responses.message().await.unwrap().unwrap().items.remove(0).item {
+        Some(v1::channel_item::Item::Reply(reply)) => reply.id,
+        other => panic!("{other:?}"),
+    };
+    let batch = driver.batch().await;
+    assert_eq!(batch.len(), 2);
+    assert_eq!(next_id().await, 2);
+    for at in [1, 0] {
+        outbox.reply(batch[at].0, Zxid(6), Ok(created()));
+        assert_eq!(next_id().await, at as u64);
     }
 }

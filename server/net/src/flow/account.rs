@@ -37,6 +37,7 @@ pub(super) struct Counters {
     owed: AtomicUsize,
     pub(super) floor: AtomicUsize,
     is_relayed: AtomicBool,
+    reads_ahead: AtomicBool,
 }
 
 /// Bytes that only wait for the peer: to be taken, or to be sent. Time counts against a peer only while it owes some.
@@ -67,6 +68,11 @@ impl Account {
     /// A gateway that reads for a client of its own is closed only in a shortage.
     pub fn set_relayed(&self, is_relayed: bool) {
         self.counters(Direction::Leaving).is_relayed.store(is_relayed, Relaxed);
+    }
+
+    /// See [`Traffic::reads_ahead`].
+    pub fn set_reads_ahead(&self, reads_ahead: bool) {
+        self.counters(Direction::Leaving).reads_ahead.store(reads_ahead, Relaxed);
     }
 
     /// Notes bytes that the peer has sent or taken.
@@ -101,12 +107,13 @@ impl Drop for Registration {
 
 impl Peer {
     pub(super) fn traffic(&self, direction: Direction) -> Traffic {
-        let Counters { moved, owed, floor, is_relayed } = &self.counters[direction as usize];
+        let Counters { moved, owed, floor, is_relayed, reads_ahead } = &self.counters[direction as usize];
         Traffic {
             moved_bytes: moved.load(Relaxed),
             owed_bytes: owed.load(Relaxed),
             floor_bytes: floor.load(Relaxed),
             is_relayed: is_relayed.load(Relaxed),
+            reads_ahead: reads_ahead.load(Relaxed),
         }
     }
 

@@ -184,7 +184,7 @@ impl AcquireLock {
             attempts = attempts.lasting(lease, wait);
         }
         let wait_until = Instant::now() + wait;
-        let acquired = attempts.send_on_channel(|channel, remaining| {
+        let acquired = attempts.send(|channel, remaining| {
             // A wait above the limit is refused however long the connection has taken.
             let wait_ms = millis(if wait > WAIT_MAX { wait } else { wait_until - Instant::now() });
             let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());

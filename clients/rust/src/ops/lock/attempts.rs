@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_proto::v1::lock_service_client::LockServiceClient;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, ConnectionManager, MESSAGE_BYTES_MAX};
+use crate::connection::{Connection, ConnectionManager};
 use crate::core::execute::wait_before_retry;
 use crate::credentials::token::Token;
 use crate::ops::rpc::Reply;
@@ -54,16 +53,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// `call` gets the time until the deadline.
-    pub(super) fn send<T, C: Future<Output = Reply<T>>>(
-        self,
-        call: impl Fn(LockServiceClient<AuthorizedChannel>, Duration) -> C,
-    ) -> impl Future<Output = Result<Answered<T>, Error>> {
-        let service = |channel| LockServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        self.send_on_channel(move |channel, remaining| call(service(channel), remaining))
-    }
-
-    /// For a call that waits for long, and has to be smaller than one of the generated client.
-    pub(super) async fn send_on_channel<T, C: Future<Output = Reply<T>>>(
+    pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
         self,
         call: impl Fn(AuthorizedChannel, Duration) -> C,
     ) -> Result<Answered<T>, Error> {

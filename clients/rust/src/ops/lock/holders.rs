@@ -140,7 +140,7 @@ impl ObserveLock {
         }
         let message = &v1::ObserveRequest { path: self.path.clone(), options };
         let attempts = Attempts::new(&self.client, Effect::None, self.options.timeout).lasting(lease, Duration::ZERO);
-        let opened = attempts.send_on_channel(|channel, _| async move {
+        let opened = attempts.send(|channel, _| async move {
             let mut stream = streaming::open(channel, PATH, None, stream::iter([message.clone()])).await?;
             let first = next_message(&mut stream).await?;
             Ok((first.header, (stream, first)))

@@ -50,6 +50,7 @@ pub(super) struct Shared {
     pub(super) work_available: Notify,
     /// Wakes the timeout task when a call has an earlier deadline than the others.
     pub(super) deadline_changed: Notify,
+    pub(super) is_unordered: bool,
 }
 
 /// Owned by the stream task. When the task ends, this wakes all waiting calls, so that one of them starts the tasks
@@ -75,6 +76,7 @@ impl Shared {
             fail_fast,
             stall_timeout,
             has_tasks: AtomicBool::new(false),
+            is_unordered: false,
             work_available: Notify::new(),
             deadline_changed: Notify::new(),
         }

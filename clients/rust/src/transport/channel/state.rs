@@ -37,6 +37,11 @@ const EXPIRY_INTERVAL_PER_CALL: Duration = Duration::from_nanos(500);
 /// reply finds no other call.
 pub(super) type CallId = DefaultKey;
 
+/// Whether the server may leave this operation unread, and with it the rest of its stream.
+pub(crate) fn may_wait_for_room(operation: &WireOperation) -> bool {
+    operation.encoded_len() + ENVELOPE_BYTES > BATCH_BYTES_MAX
+}
+
 /// Whether this is the request by which the client keeps the attached session alive. At most one is in flight. It
 /// overtakes waiting calls and does not count as a call in flight: under load, calls can wait for longer than the
 /// session's timeout.

@@ -131,9 +131,10 @@ enum StreamEnd {
 async fn run_stream(
     shared: &Arc<Shared>,
     connection: &Arc<Connection>,
-    channel: AuthorizedChannel,
+    mut channel: AuthorizedChannel,
     has_received: &mut bool,
 ) -> StreamEnd {
+    channel.is_unordered = shared.is_unordered;
     let first_token = channel.token().cloned();
     let mut newest_token = first_token.clone();
     let stream = shared.update(State::begin_stream);

@@ -94,7 +94,7 @@ impl<'a> UnaryCalls<'a> {
         let deadline = Instant::now() + Duration::from_millis(call.timeout_ms.into());
         let is_write = operation::changes_znodes(&operation);
         let is_keep_alive = is_keep_alive(&operation);
-        let is_ordered = is_write || self.shared.attachment.is_some() && !is_keep_alive;
+        let is_ordered = is_write && !self.shared.is_unordered || self.shared.attachment.is_some() && !is_keep_alive;
         let _turn = if is_ordered { Some(self.turn.lock().await) } else { None };
         if Instant::now() >= deadline {
             return Ok((call.id, Err(no_reply_error())));
