@@ -39,7 +39,7 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     }
 }
 
-/// A check copies the lists of clients and sessions in one turn, so each result gets a client of its own.
+/// The beginning of a check takes time for each page of clients, so each result gets a client of its own.
 async fn add_clients(client: &Client, results: u128) {
     let add = |number: u128| async move {
         let id = RequestId { client_id: number.to_le_bytes().to_vec().into(), sequence: 1, acknowledged_through: 0 };
