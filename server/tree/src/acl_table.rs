@@ -37,6 +37,8 @@ pub(crate) struct AclTable {
     memory: usize,
     /// Number of ACLs that protect a subtree.
     protecting: usize,
+    /// Number of ACLs with an entry of the scheme `ip`.
+    naming_addresses: usize,
 }
 
 impl AclTable {
@@ -44,7 +46,7 @@ impl AclTable {
         let mut slots = GradualSlab::default();
         slots.insert(Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1 });
         let hasher = FixedState::with_seed(hash_seed);
-        AclTable { slots, by_content: GradualTable::default(), hasher, memory: 0, protecting: 0 }
+        AclTable { slots, by_content: GradualTable::default(), hasher, memory: 0, protecting: 0, naming_addresses: 0 }
     }
 
     pub(crate) fn acl(&self, id: AclId) -> &Acl {
@@ -73,6 +75,7 @@ impl AclTable {
         }
         self.memory += memory_of(acl);
         self.protecting += usize::from(acl.protects_subtree());
+        self.naming_addresses += usize::from(names_address(acl));
         let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1 };
         let id = AclId(slots.insert(slot));
         self.by_content.insert(hash, id, |id| hasher.hash_one(&slots[id.0].acl));
@@ -99,6 +102,7 @@ impl AclTable {
             assert!(removed.is_some(), "ACL {} is not in the index by content", id.0);
             self.memory -= memory_of(&acl);
             self.protecting -= usize::from(acl.protects_subtree());
+            self.naming_addresses -= usize::from(names_address(&acl));
         }
     }
 
@@ -111,6 +115,10 @@ impl AclTable {
         self.protecting > 0
     }
 
+    pub(crate) fn any_names_address(&self) -> bool {
+        self.naming_addresses > 0
+    }
+
     /// Estimated memory of all ACLs.
     pub(crate) fn memory(&self) -> usize {
         self.memory
@@ -121,6 +129,10 @@ impl AclTable {
         let slot = &self.slots[id.0];
         memory_of(&slot.acl) as u32 / slot.references
     }
+}
+
+fn names_address(acl: &Acl) -> bool {
+    acl.restricted().is_some_and(|entries| entries.iter().any(|entry| entry.scheme == "ip"))
 }
 
 /// Estimated memory of an ACL in the table; 0 for the open one.

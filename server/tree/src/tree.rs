@@ -490,6 +490,12 @@ impl Tree {
         self.acls.any_protects_subtree()
     }
 
+    /// Whether any znode has an ACL entry of the scheme `ip`.
+    #[must_use]
+    pub fn has_ip_acls(&self) -> bool {
+        self.acls.any_names_address()
+    }
+
     /// Number of distinct ACLs.
     #[must_use]
     pub fn acl_count(&self) -> usize {

@@ -23,6 +23,10 @@ const EXPIRY_DELAY_MS: u64 = 10_000;
 /// Maximum number of ids in a text.
 const LISTED_MAX: usize = 10;
 
+const IP_ACLS: &str = "znodes have ACLs of the scheme ip, and ZooKeeper gives every relayed client the access of \
+                       Quorate's address: before you lead clients through Quorate, replace these entries, or let only \
+                       clients that may have this access reach Quorate";
+
 #[derive(Debug, Default)]
 pub(super) struct Readiness {
     /// Each report with the time of its arrival.
@@ -94,7 +98,7 @@ impl Readiness {
 
     pub(super) fn status(&self, takeover: &Takeover, cx: &Context) -> TakeoverStatus {
         let is_following = takeover.phase == Phase::Following;
-        TakeoverStatus {
+        let mut status = TakeoverStatus {
             takeover: takeover.clone(),
             source: self.source(cx),
             znodes: cx.tree.znode_count() as u64,
@@ -103,7 +107,13 @@ impl Readiness {
             relays: if is_following { self.working_relays(cx).collect() } else { Vec::new() },
             obstacles: if is_following { self.obstacles(&Switch::default(), takeover, cx) } else { Vec::new() },
             paused_ms: 0,
+        };
+        // These ACLs stand in the way of relaying. They never delay the switch, which makes them work again.
+        let awaits_clients = status.bypassing > 0 || status.relays.iter().all(|relays| relays.connections == 0);
+        if is_following && awaits_clients && cx.tree.has_ip_acls() {
+            status.obstacles.insert(0, IP_ACLS.into());
         }
+        status
     }
 
     /// Why the switch must not begin, each with what to do.
