@@ -21,7 +21,9 @@ type Cached[T any] struct {
 // Cache follows the data of a znode, which decode converts to a value. It returns when it has a valid value, or an
 // error if the znode does not exist, has invalid data, or may not be read by the caller.
 //
-//	limit, err := quorate.Cache(ctx, client, "/config/limit", strconv.Atoi)
+//	limit, err := quorate.Cache(ctx, client, "/config/limit", func(text string) (int, error) {
+//		return strconv.Atoi(strings.TrimSpace(text))
+//	})
 func Cache[T any](ctx context.Context, client *Client, path string,
 	decode func(string) (T, error)) (*Cached[T], error) {
 	c := &Cached[T]{path: path, decode: decode}
@@ -59,13 +61,20 @@ func (c *Cached[T]) Err() error {
 // value.
 func (c *Cached[T]) Changed() <-chan struct{} { return c.copied.Changed() }
 
-// Health tells whether the value is current.
+// Health tells whether the value is current, and whether the present data is valid.
 func (c *Cached[T]) Health() *Health { return c.copied.health }
 
 // Close ends the updates.
 func (c *Cached[T]) Close() error { return c.copied.Close() }
 
 func (c *Cached[T]) refresh() {
+	c.load()
+	if c.copied.Err() == nil {
+		c.copied.health.setInvalid(c.Err())
+	}
+}
+
+func (c *Cached[T]) load() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err = c.copied.Err(); c.err != nil {

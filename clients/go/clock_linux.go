@@ -1,20 +1,5 @@
 package quorate
 
-import (
-	"time"
+import "golang.org/x/sys/unix"
 
-	"golang.org/x/sys/unix"
-)
-
-// suspended returns the total time during which the machine was suspended since it booted. Go's clock stops meanwhile,
-// but the timeouts of sessions do not.
-func suspended() time.Duration {
-	var monotonic, withSuspension unix.Timespec
-	// BOOTTIME is read last, so the result may be too large, but not too small: a session may be lost too early, but
-	// not too late.
-	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &monotonic) != nil ||
-		unix.ClockGettime(unix.CLOCK_BOOTTIME, &withSuspension) != nil {
-		return 0
-	}
-	return time.Duration(withSuspension.Nano() - monotonic.Nano())
-}
+const awakeClock, totalClock = unix.CLOCK_MONOTONIC, unix.CLOCK_BOOTTIME

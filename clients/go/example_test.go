@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log"
 	"strconv"
+	"strings"
 
 	quorate "github.com/quorate/quorate/clients/go"
 )
@@ -43,7 +44,9 @@ func ExampleClient_Update() {
 }
 
 func ExampleCache() {
-	limit, err := quorate.Cache(ctx, client, "/config/limit", strconv.Atoi)
+	limit, err := quorate.Cache(ctx, client, "/config/limit", func(text string) (int, error) {
+		return strconv.Atoi(strings.TrimSpace(text))
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -39,8 +39,9 @@ type Health struct {
 	// doubt is why the present watch cannot confirm the consumer, although it delivers.
 	doubt *Error
 
-	mu    sync.Mutex
-	stale *Stale
+	mu      sync.Mutex
+	stale   *Stale
+	invalid error
 	// changed is closed at the next change of stale, and at the end.
 	changed chan struct{}
 	// err is the latest one since the last confirmation.
@@ -67,6 +68,24 @@ func (h *Health) Stale() *Stale {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.stale
+}
+
+// Invalid tells why a [Cached] keeps its last valid value: it cannot decode the present data, or the znode is missing.
+// That does not make it stale, because all its readers would become unready at once.
+func (h *Health) Invalid() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.invalid
+}
+
+func (h *Health) setInvalid(err error) {
+	h.mu.Lock()
+	h.invalid = err
+	h.mu.Unlock()
+	// At the start, the caller gets the error. Its text often contains the data.
+	if err != nil && h.hasWorked {
+		h.log.Warn("invalid value, keeping the last one", "reason", reasonOf(err))
+	}
 }
 
 // next returns the result of Stale, and a channel that is closed when its reason changes.

@@ -5,9 +5,11 @@
 
 mod beliefs;
 mod consumers;
+mod cuts;
 mod front;
 mod holders;
 mod locks;
+mod lost_replies;
 mod old_data;
 mod stage;
 mod workers;
@@ -58,6 +60,7 @@ enum Misfortune {
     NoQuorum { seconds: u64 },
     RollingRestart,
     RestoredBackup,
+    InvalidValue,
 }
 
 const REFUSALS: [Misfortune; 7] =
@@ -106,10 +109,11 @@ impl Misfortune {
                 }
             }
             RestoredBackup => stage.go_back_in_time().await,
+            InvalidValue => stage.spoil_value().await,
         }
         match self {
             SilentProxy | HangingServer => Some(TOLD_OF_SILENCE),
-            NoQuorum { seconds: ..15 } | RollingRestart | RestoredBackup => None,
+            NoQuorum { seconds: ..15 } | RollingRestart | RestoredBackup | InvalidValue => None,
             _ => Some(TOLD),
         }
     }
@@ -125,7 +129,7 @@ impl Misfortune {
             CutOff => stage.ensemble.network().heal(),
             HangingServer => stage.ensemble.server(Stage::SERVER).resume(),
             NoQuorum { .. } => Stage::OTHERS.into_iter().for_each(|id| stage.ensemble.restart(id)),
-            RollingRestart | RestoredBackup => {}
+            RollingRestart | RestoredBackup | InvalidValue => {}
         }
     }
 
@@ -248,7 +252,7 @@ async fn contender_of_lock_service_can_leave_when_it_is_locked_out() {
 
 #[tokio::test]
 async fn strict_consumers_are_current_or_told() {
-    check(1, None, &[LockedOut, ReplacedKey, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
+    check(1, None, &[InvalidValue, LockedOut, ReplacedKey, ProxyWithoutRoute, NoQuorum { seconds: 15 }]).await;
 }
 
 #[tokio::test]
@@ -257,7 +261,7 @@ async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     report::note(&format!("misfortunes: QUORATE_SEED={seed}"));
     let (mut all, mut rng) =
-        ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat(), Rng::new(seed));
+        ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup, InvalidValue]].concat(), Rng::new(seed));
     all.sort_by_cached_key(|_| rng.next_u64());
     check(1, None, &all).await;
 }

@@ -38,7 +38,7 @@ public class Example {
       var services = client.services("/services");
       try (var registration = services.register("search", "host-7", "10.0.0.7:80");
           var search = services.follow("search");
-          var cached = client.cache("/config/limit", Integer::parseInt)) {
+          var cached = client.cache("/config/limit", text -> Integer.parseInt(text.strip()))) {
         System.out.println(search.pick().orElseThrow().text() + " with limit " + cached.value());
       }
 

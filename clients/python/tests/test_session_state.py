@@ -1,5 +1,10 @@
 """The states of a session, which depend on the time of the last keep-alive."""
 
+import runpy
+import sys
+from time import CLOCK_MONOTONIC_RAW
+from types import SimpleNamespace
+
 import pytest
 
 from quorate_client import QuorateError, session_state
@@ -12,6 +17,18 @@ def clock(monkeypatch):
     time = [100.0]
     monkeypatch.setattr(session_state, "now", lambda: time[0])
     return time
+
+
+def test_session_is_lost_when_a_mac_wakes(monkeypatch):
+    clocks = {CLOCK_MONOTONIC_RAW: 100.0}
+    mac = SimpleNamespace(CLOCK_MONOTONIC_RAW=CLOCK_MONOTONIC_RAW, clock_gettime=clocks.get, monotonic=lambda: 100.0)
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", "darwin")
+        patch.setitem(sys.modules, "time", mac)
+        state = runpy.run_path(session_state.__file__)["SessionState"](6, sent_at=100)
+    assert state.state == "CONNECTED"
+    clocks[CLOCK_MONOTONIC_RAW] += 60
+    assert state.state == "LOST"
 
 
 def test_session_is_lost_before_it_can_expire(clock):

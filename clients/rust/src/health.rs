@@ -35,19 +35,33 @@ pub struct Stale {
 
 /// Tells whether a watch, a cache, a followed leader or a registration is current.
 #[derive(Clone, Debug)]
-pub struct Health(watch::Receiver<Option<Stale>>);
+pub struct Health {
+    stale: watch::Receiver<Option<Stale>>,
+    invalid: Option<watch::Receiver<Option<Error>>>,
+}
 
 impl Health {
     /// `None` while the consumer is current.
     #[must_use]
     pub fn stale(&self) -> Option<Stale> {
-        self.0.borrow().clone()
+        self.stale.borrow().clone()
     }
 
     /// The result of [`Health::stale`], as a watch channel.
     #[must_use]
     pub fn states(&self) -> watch::Receiver<Option<Stale>> {
-        self.0.clone()
+        self.stale.clone()
+    }
+
+    /// Why a [`crate::recipes::Configuration`] cannot decode the present data, and keeps its last valid value. That
+    /// does not make it stale, because all its readers would become unready at once.
+    #[must_use]
+    pub fn invalid(&self) -> Option<Error> {
+        self.invalid.as_ref()?.borrow().clone()
+    }
+
+    pub(crate) fn with_invalid(self, invalid: watch::Receiver<Option<Error>>) -> Health {
+        Health { invalid: Some(invalid), ..self }
     }
 }
 
@@ -93,7 +107,7 @@ impl Upkeep {
     }
 
     pub(crate) fn health(&self) -> Health {
-        Health(self.stale.subscribe())
+        Health { stale: self.stale.subscribe(), invalid: None }
     }
 
     /// A confirmation is due within this time.

@@ -3,6 +3,7 @@
 pub(crate) mod clock;
 mod connection_state;
 mod handle;
+mod roll_call;
 pub(crate) mod session_state;
 
 use std::ops::Deref;

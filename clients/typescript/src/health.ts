@@ -17,6 +17,8 @@ export interface Stale {
 export interface Health {
   /** Undefined while it is current. */
   readonly stale: Stale | undefined;
+  /** Why a cache cannot decode the present data, and keeps its last valid value. That does not make it stale. */
+  readonly invalid?: unknown;
   /** Yields `stale`, and each later value until the consumer ends. A slow caller gets only the latest. */
   states(): AsyncGenerator<Stale | undefined, void, undefined>;
 }
@@ -52,6 +54,7 @@ export class Upkeep implements Health {
   #timer?: ReturnType<typeof setTimeout>;
   #recoveredAt = Infinity;
   #failures = 0;
+  invalid?: unknown;
   hasWorked = false;
   /** Why the present watch cannot confirm the consumer, although it delivers. */
   doubt?: QuorateError;

@@ -106,7 +106,10 @@ async function consume({ kind, path }: Consume): Promise<void> {
         }
         break;
       case "cache":
-        for await (const { value } of reported(await client.cache(path)).changes()) show(value);
+        for await (const { value, health } of reported(await client.cache(path, { decode: Number })).changes()) {
+          show(value?.toString());
+          write({ path, invalid: health.invalid !== undefined });
+        }
         break;
       case "leader":
         for await (const leader of reported(client.followLeader(path))) show(leader?.text);

@@ -16,6 +16,8 @@ pub(super) struct Belief {
     /// Empty for a registration.
     pub(super) shows: String,
     pub(super) is_current: bool,
+    /// Whether its health says that it cannot decode the data.
+    pub(super) is_invalid: bool,
     pub(super) has_worked: bool,
     pub(super) has_ended: bool,
     /// Whether it was stale since it last showed the truth.
@@ -47,7 +49,9 @@ impl Belief {
                 (self.was_alarmed, self.reason) = (true, log.to_owned());
                 self.message += log;
             }
+            Some(log) if log.contains(&self.path) && log.contains("invalid") => self.message += log,
             _ if line["path"] != self.path => {}
+            _ if line["invalid"].is_boolean() => self.is_invalid = line["invalid"] == true,
             _ if line.get("shows").is_some() => self.shows = line["shows"].as_str().unwrap_or_default().to_owned(),
             _ => {
                 self.message += line["message"].as_str().unwrap_or_default();
@@ -109,7 +113,7 @@ impl Beliefs {
                 assert!(
                     !belief.has_ended
                         || !belief.has_worked
-                        || matches!(belief.kind, "watch" | "lock" | "worker" | "reader"),
+                        || matches!(belief.kind, "watch" | "lock" | "worker" | "reader" | "idler"),
                     "it has given up: {belief:?}"
                 );
             }

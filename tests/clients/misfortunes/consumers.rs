@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use quorate_client::recipes::{CachedNode, Lock, PersistentEphemeral, Services};
+use quorate_client::recipes::{Configuration, Lock, PersistentEphemeral, Services};
 use quorate_client::{Client, Error, Health, WatchEvent};
 use quorate_tests::harness::RestClient;
 use serde_json::{Value, json};
@@ -65,17 +65,18 @@ impl Reporter {
                 }
             }
             "cache" => {
-                let cache = CachedNode::start(client, &self.path);
+                let cache = Configuration::<i64>::start(client, &self.path);
                 self.report(&cache.health());
                 cache.ready().await?;
-                let mut states = cache.states();
+                let mut states = cache.settings();
                 states.mark_changed();
                 while states.changed().await.is_ok() {
-                    self.write("shows", cache.get().map(|znode| text(znode.data.clone())));
+                    self.write("shows", cache.get().map(|value| value.to_string()));
+                    self.write("invalid", cache.health().invalid().is_some());
                 }
             }
             "discovery" => {
-                let instances = Services::new(client, "/app").follow("discovery");
+                let instances = Services::new(client, "/app").follow(self.path.strip_prefix("/app/").unwrap());
                 self.report(&instances.health());
                 instances.ready().await?;
                 let mut states = instances.states();
@@ -97,13 +98,20 @@ impl Reporter {
                 self.write("ended", error.reason_name());
                 sleep(Duration::from_secs(15)).await;
             }
-            "worker" | "reader" => {
+            "worker" | "reader" | "idler" => {
                 let seconds = self.path.split('/').nth(1).unwrap().parse().unwrap();
                 let session = client.open_session(Duration::from_secs(seconds)).await?;
                 let guard = Lock::new(&session, &self.path).acquire().await?;
                 self.write("shows", "held");
                 if self.kind == "reader" {
                     session.acquire_lock("/busy").wait(Duration::MAX).await?;
+                }
+                if self.kind == "idler" {
+                    while client.exists(guard.fence().path()).await?.stat.is_some() {
+                        sleep(Duration::from_millis(200)).await;
+                    }
+                    sleep(Duration::from_secs(7)).await;
+                    self.write("shows", guard.is_held().then_some("held"));
                 }
                 while guard.is_held() {
                     sleep(Duration::from_millis(50)).await;

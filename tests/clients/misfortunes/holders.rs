@@ -14,6 +14,7 @@ use quorate_tests::harness::{
 use tokio::time::{Instant, sleep};
 
 use super::front::{Front, Mode};
+use super::stage::Stage;
 use super::workers::Workers;
 use super::{CURRENT, within};
 
@@ -39,12 +40,21 @@ async fn strict_handover_is_cheap_and_holder_notices_its_deletion_and_value_of_l
         workers.add(number % Workers::SOURCES, "worker", &format!("/300/{number}"));
         workers.all_get_their_locks().await;
     }
+    // In Go and TypeScript, each lock has a watch.
+    for source in (0..Workers::SOURCES).filter(|at| !matches!(Stage::PROGRAMS.get(*at), Some(&("go" | "typescript")))) {
+        workers.add(source, "idler", &format!("/300/idle-{source}"));
+    }
+    workers.all_get_their_locks().await;
     for worker in &workers.beliefs.all {
         operator.set(&worker.path, "value").await.unwrap();
         let znode = operator.children(&worker.path).await.unwrap().children.remove(0).name;
         operator.delete(format!("{}/{znode}", worker.path)).await.unwrap();
     }
     within("the loss is noticed", CURRENT, workers.beliefs.wait("the loss", |it| it.has_ended)).await;
+    for idler in workers.beliefs.all.iter().filter(|it| it.kind == "idler") {
+        let what = format!("{} first asks 7 s after the deletion, and still has its lock", idler.owner);
+        strict::at_most(&what, idler.shows == "held", false);
+    }
     let held = operator.acquire_lock("/new/lock").await.unwrap();
     operator.set("/new", "value").await.unwrap();
     operator.release_lock(&held.hold).await.unwrap();

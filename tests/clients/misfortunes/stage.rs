@@ -224,6 +224,12 @@ impl Stage {
         self.operator.get("/app/instances").consistency(Consistency::Linearizable).await.unwrap().stat
     }
 
+    /// Waits until a server has all acknowledged writes.
+    pub(super) async fn catch_up(&self, id: u8) {
+        let rest = self.ensemble.server(id).rest().with_token(&root_token(&self.issuer));
+        assert_eq!(rest.get("/v1/stats/app?consistency=linearizable").await.unwrap().status, 200);
+    }
+
     pub(super) fn set_front(&self, mode: Mode) {
         self.front.mode.send_replace(mode);
     }
@@ -249,6 +255,20 @@ impl Stage {
         self.all_are_current().await;
         self.run(&["restore", "--yes", &file]);
         self.truth -= 2;
+    }
+
+    /// Gives the caches of the libraries data that is no number, and then a number as `echo` writes it.
+    pub(super) async fn spoil_value(&mut self) {
+        let decodes = |it: &Belief| it.kind == "cache" && !matches!(it.owner, "gateway" | "command");
+        self.operator.set("/app/cache", "a secret").await.unwrap();
+        // The log of the Rust library is not among the lines.
+        let has_told = |it: &Belief| it.is_invalid && (it.owner == "rust" || it.message.contains("invalid"));
+        self.beliefs.wait("a report of invalid data", |it| !decodes(it) || has_told(it)).await;
+        let is_ready = |it: &Belief| it.is_current && it.shows == self.truth.to_string();
+        self.beliefs.assert("the last valid value", |it| !decodes(it) || is_ready(it));
+        self.beliefs.assert("no data in the log", |it| !decodes(it) || !it.message.contains("a secret"));
+        self.operator.set("/app/cache", "200\n").await.unwrap();
+        self.beliefs.wait("a valid value", |it| !decodes(it) || !it.is_invalid && it.shows == "200").await;
     }
 
     /// Runs a command as the operator.

@@ -75,7 +75,9 @@ func (c *contender) consume(ctx context.Context, kind, path string) error {
 			}
 		}
 	case "cache":
-		cached, err := quorate.Cache(ctx, c.client, path, strconv.Atoi)
+		cached, err := quorate.Cache(ctx, c.client, path, func(text string) (int, error) {
+			return strconv.Atoi(strings.TrimSpace(text))
+		})
 		if err != nil {
 			return err
 		}
@@ -83,6 +85,7 @@ func (c *contender) consume(ctx context.Context, kind, path string) error {
 		for {
 			changed := cached.Changed()
 			show(strconv.Itoa(cached.Value()))
+			c.write(map[string]any{"path": path, "invalid": cached.Health().Invalid() != nil})
 			<-changed
 		}
 	case "discovery":

@@ -34,6 +34,11 @@ class Health(Blocking[aio.Health]):
         """`None` while it is current."""
         return self._core.stale
 
+    @property
+    def invalid(self) -> Exception | None:
+        """Why a cache cannot decode the present data, and keeps its last valid value. That does not make it stale."""
+        return self._core.invalid
+
 
 class Leaders(Blocking[aio.Leaders]):
     __doc__ = aio.Leaders.__doc__

@@ -48,6 +48,8 @@ class Health:
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime
         self._stale: Stale | None = Stale(_unconfirmed(), time.time())
+        self.invalid: Exception | None = None
+        """Why a cache cannot decode the present data, and keeps its last valid value. That does not make it stale."""
         self._has_ended = False
         self._changed = Signal()
 

@@ -18,6 +18,7 @@ from quorate_client.messages import Message, enum_name
 from quorate_client.recipes.election import work_until_lost
 from quorate_client.recipes.lock import Contender, Lock, acquire
 from quorate_client.recipes.reader import Reader
+from quorate_client.recipes.roll_call import RollCall
 from quorate_client.resource import Opening
 from quorate_client.retry import Attempts
 from quorate_client.session_state import SessionState, State, now
@@ -109,6 +110,7 @@ class Session(Znodes):
         self._changed = Signal()
         self._lock = threading.RLock()  # a signal handler can close the session while its thread does
         self._closing: Future[None] | None = None
+        self._roll_call = RollCall(self)
         self._keeper = self.runtime.spawn(self._stay_alive())
         calls.context.sessions.add(self)
 
@@ -253,6 +255,7 @@ class Session(Znodes):
                         self._state.on_break()
                         self._changed.notify()
         finally:
+            self._roll_call.stop()
             self._end(QuorateError("CLOSED", "the session is not kept alive any more: open another one"))
 
     async def _on_reply(self, stream: Stream, sent_at: float, interval: float) -> None:

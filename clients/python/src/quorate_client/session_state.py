@@ -21,10 +21,15 @@ State: TypeAlias = Literal["CONNECTED", "SUSPENDED", "RECONNECTED", "LOST"]
 
 
 if sys.platform == "linux":
+    CLOCK = time.CLOCK_BOOTTIME
+elif sys.platform == "darwin":
+    CLOCK = time.CLOCK_MONOTONIC_RAW  # `mach_continuous_time`, while `time.monotonic` is `mach_absolute_time`
+
+if sys.platform == "linux" or sys.platform == "darwin":
 
     def now() -> float:
         """Returns the time in seconds, by a clock that includes the time during which the machine is suspended."""
-        return time.clock_gettime(time.CLOCK_BOOTTIME)
+        return time.clock_gettime(CLOCK)
 
 else:
     now = time.monotonic

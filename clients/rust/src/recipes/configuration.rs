@@ -47,6 +47,7 @@ pub struct Configuration<T> {
     atomic: Atomic<T>,
     node: Arc<CachedNode>,
     setting: watch::Receiver<Option<Setting<T>>>,
+    health: Health,
     _task: Task,
 }
 
@@ -60,8 +61,10 @@ impl<T: Value> Configuration<T> {
         let path = path.into();
         let (sender, setting) = watch::channel(None);
         let node = Arc::new(CachedNode::start(client, path.clone()));
-        let task = Task::spawn(follow(Arc::clone(&node), path.clone(), sender));
-        Configuration { atomic: Atomic::new(client, path), node, setting, _task: task }
+        let invalid = watch::Sender::new(None);
+        let health = node.health().with_invalid(invalid.subscribe());
+        let task = Task::spawn(follow(Arc::clone(&node), path.clone(), sender, invalid));
+        Configuration { atomic: Atomic::new(client, path), node, setting, health, _task: task }
     }
 
     /// Returns the newest valid value, if any.
@@ -70,10 +73,10 @@ impl<T: Value> Configuration<T> {
         self.setting.borrow().as_ref().and_then(|setting| setting.value.clone())
     }
 
-    /// Whether the value is current.
+    /// Whether the value is current, and whether the present data is valid.
     #[must_use]
     pub fn health(&self) -> Health {
-        self.node.health()
+        self.health.clone()
     }
 
     /// State of the value, as a watch channel; `None` before the first state has arrived.
@@ -103,7 +106,12 @@ impl<T: Value> Configuration<T> {
     }
 }
 
-async fn follow<T: Value>(node: Arc<CachedNode>, path: String, setting: watch::Sender<Option<Setting<T>>>) {
+async fn follow<T: Value>(
+    node: Arc<CachedNode>,
+    path: String,
+    setting: watch::Sender<Option<Setting<T>>>,
+    invalid: watch::Sender<Option<Error>>,
+) {
     let mut states = node.states();
     let mut shown = None;
     loop {
@@ -120,13 +128,17 @@ async fn follow<T: Value>(node: Arc<CachedNode>, path: String, setting: watch::S
         } else if state != CacheState::Filling && shown != Some(mzxid) {
             shown = Some(mzxid);
             let read = znode.map(|znode| T::from_data(znode.data.as_deref().unwrap_or_default())).transpose();
-            setting.send_replace(Some(match read {
+            let next = match read {
                 Ok(value) => Setting { value: value.map(Arc::new), problem: None },
                 Err(problem) => {
+                    // Without the problem, which often contains the data.
+                    tracing::warn!(path, "invalid value, keeping the last one");
                     let problem = Some(Error::new(Reason::BadArguments, format!("{path}: {problem}")));
                     Setting { value: last_valid, problem }
                 }
-            }));
+            };
+            invalid.send_replace(next.problem.clone());
+            setting.send_replace(Some(next));
         }
         if states.changed().await.is_err() {
             return;

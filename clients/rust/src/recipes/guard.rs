@@ -16,24 +16,16 @@ use crate::{Error, Reason};
 /// Time after which a guard begins to watch its znode. Many are released sooner, and need no watch.
 const WATCH_DELAY: Duration = Duration::from_millis(20);
 
-/// Streams are limited, so only this many guards of a process watch their znodes unasked. The others look for theirs
-/// when they are checked, at most once in [`LOOK_INTERVAL`].
+/// Streams are limited, so only this many guards of a process watch their znodes unasked. The others rely on the
+/// roll call of their session.
 static WATCHES: Semaphore = Semaphore::const_new(32);
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
-
-/// How the owner of a guard asks about its loss.
-#[derive(Debug, Default)]
-struct Interest {
-    checks: Notify,
-    waits: Notify,
-}
 
 /// A held lock, permit or leadership. [`Guard::release`] releases it, and so does dropping the guard.
 ///
 /// The guard is **lost** when the session ends, when the ensemble was not reached for the session's timeout, or when
 /// the guard's znode is deleted. Then another session may hold the same lock. [`Guard::is_held`], [`Guard::lost`] and
-/// [`Guard::run`] measure the timeout with this process's clock. On Linux the clock includes the time during which the
-/// machine is suspended, and the loss is reported within 100 ms after a resume. But if a process is suspended right
+/// [`Guard::run`] measure the timeout with this process's clock. On Linux and macOS it includes the time during which
+/// the machine is suspended, and the loss is reported within 100 ms after a resume. But if a process is suspended right
 /// after a check, it does not notice the loss in time. So exclusive work needs more than the guard:
 ///
 /// - for znodes, [`Fence::check`] in the same multi;
@@ -46,7 +38,8 @@ pub struct Guard {
     entry: QueueEntry,
     /// Why the znode is not being watched.
     failure: watch::Receiver<Option<Error>>,
-    interest: Arc<Interest>,
+    /// Notified when the owner waits for the loss.
+    interest: Arc<Notify>,
 }
 
 impl Guard {
@@ -84,13 +77,12 @@ impl Guard {
 
     pub(super) fn ensure_held(&self) -> Result<(), Error> {
         self.contender.queue.session.ensure_alive()?;
-        self.interest.checks.notify_one();
         self.failure.borrow().clone().filter(is_loss).map_or(Ok(()), Err)
     }
 
     /// Returns when the guard is lost, with the reason.
     pub async fn lost(&self) -> Error {
-        self.interest.waits.notify_one();
+        self.interest.notify_one();
         let mut failure = self.failure.clone();
         tokio::select! {
             biased;
@@ -127,37 +119,44 @@ fn is_loss(error: &Error) -> bool {
     matches!(error.reason(), Reason::NoNode | Reason::NoAuth)
 }
 
-async fn is_missing(session: &SessionHandle, path: &str) -> bool {
-    session.client.exists(path).await.is_ok_and(|found| found.stat.is_none())
+fn deleted() -> Error {
+    Error::new(Reason::NoNode, "the guard's znode was deleted")
 }
 
-/// Returns when the znode is gone. A proxy may lack the route for watches alone, while the session lives on.
+/// Returns the loss, if a read shows it.
+async fn look(session: &SessionHandle, path: &str) -> Option<Error> {
+    match session.client.exists(path).await {
+        Ok(found) => found.stat.is_none().then(deleted),
+        Err(error) => Some(error).filter(is_loss),
+    }
+}
+
+/// Returns when the znode is gone. A proxy or a quota may refuse watches alone, while the session lives on.
 async fn watch_or_look(session: &SessionHandle, path: &str) -> Result<(), Error> {
     match wait_until_gone(&session.client, path).await {
-        Err(error) if error.reason() == Reason::Unimplemented && is_missing(session, path).await => Ok(()),
+        Err(error) if matches!(error.reason(), Reason::Unimplemented | Reason::QuotaExceeded) => {
+            Err(look(session, path).await.unwrap_or(error))
+        }
         watched => watched,
     }
 }
 
-async fn watch_znode(session: &SessionHandle, path: &str, interest: &Interest, failure: &watch::Sender<Option<Error>>) {
+async fn watch_znode(session: &SessionHandle, path: &str, interest: &Notify, failure: &watch::Sender<Option<Error>>) {
     tokio::time::sleep(WATCH_DELAY).await;
     let permit = WATCHES.try_acquire();
-    if permit.is_err() {
-        let missed = async {
-            interest.checks.notified().await;
-            while !is_missing(session, path).await {
-                tokio::join!(tokio::time::sleep(LOOK_INTERVAL), interest.checks.notified());
-            }
-        };
+    while permit.is_err() {
         tokio::select! {
-            () = interest.waits.notified() => {}
-            () = missed => {}
+            () = interest.notified() => break,
+            () = session.roll_call.missed(&session.client, path) => {}
+        }
+        if let Some(loss) = look(session, path).await {
+            failure.send_replace(Some(loss));
+            return;
         }
     }
     let mut retries = Retry::default();
     loop {
-        let error = retry_without_route(|| watch_or_look(session, path)).await.err();
-        let error = error.unwrap_or_else(|| Error::new(Reason::NoNode, "the guard's znode was deleted"));
+        let error = retry_without_route(|| watch_or_look(session, path)).await.err().unwrap_or_else(deleted);
         failure.send_replace(Some(error.clone()));
         if is_loss(&error) || session.has_ended() {
             return;

@@ -1,11 +1,13 @@
 //! `SessionHandle`: a reference to a session for recipes. It does not keep the session open.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::session::clock::{self, sleep_until};
+use crate::session::roll_call::RollCall;
 use crate::transport::SessionTransport;
 use crate::{Client, Error, Reason, SessionState};
 
@@ -14,6 +16,7 @@ pub(crate) struct SessionHandle {
     /// Client of the session.
     pub(crate) client: Client,
     pub(crate) session_id: u64,
+    pub(crate) roll_call: Arc<RollCall>,
     pub(super) state: watch::Receiver<SessionState>,
     /// The session is alive at least until this time, unless its owner closes it.
     pub(super) alive_until: watch::Receiver<Instant>,
@@ -23,7 +26,13 @@ impl SessionHandle {
     /// `transport` is that of the client.
     pub(crate) fn new(client: Client, transport: &SessionTransport) -> SessionHandle {
         let (state, alive_until) = (transport.state.clone(), transport.alive_until.clone());
-        SessionHandle { client, session_id: transport.credential.session_id, state, alive_until }
+        SessionHandle {
+            client,
+            session_id: transport.credential.session_id,
+            roll_call: Arc::default(),
+            state,
+            alive_until,
+        }
     }
 
     /// Returns an error if the session has ended, or may have expired.

@@ -39,7 +39,6 @@ export class Cache<T = string> {
   #znodes: Znodes = new Map();
   #value?: T;
   #decoded?: Znode;
-  #problem?: unknown;
   #refusal?: unknown;
 
   /** @internal */
@@ -70,7 +69,7 @@ export class Cache<T = string> {
 
   /** Why the present data is invalid, or why the servers refuse to update the cache. */
   get problem(): unknown {
-    return this.#refusal ?? this.#problem;
+    return this.#refusal ?? this.#upkeep.invalid;
   }
 
   /** Yields the cache at once, and again after each change. */
@@ -119,14 +118,14 @@ export class Cache<T = string> {
   #decode(znode: Znode | undefined): void {
     if (znode === this.#decoded) return;
     this.#decoded = znode;
-    this.#problem = undefined;
+    this.#upkeep.invalid = undefined;
     try {
       this.#value = znode && this.#valueOf(znode);
     } catch (error) {
-      this.#problem = error;
+      this.#upkeep.invalid = error;
       // Without the message of the error, which often contains the data.
       const name = error instanceof Error ? error.name : typeof error;
-      this.core.logger?.warn(`invalid data in ${this.path}, keeping the last value: ${name}`);
+      (this.core.logger ?? console).warn(`invalid data in ${this.path}, keeping the last value: ${name}`);
     }
   }
 

@@ -158,10 +158,13 @@ class CachedValue(Cache, Generic[T]):
 
     def __init__(self, calls: Calls, path: str, decode: Callable[[bytes], T]) -> None:
         self._value: T | None = None
-        self.problem: Exception | None = None
-        """Why `decode` rejects the present data. `value` is then the last valid one."""
         self._decode = decode
         super().__init__(calls, path, "NODE")
+
+    @property
+    def problem(self) -> Exception | None:
+        """The same as `health.invalid`."""
+        return self.health.invalid
 
     @property
     def value(self) -> T | None:
@@ -176,11 +179,11 @@ class CachedValue(Cache, Generic[T]):
         znode = next(iter(self._znodes.values()), None)
         try:
             self._value = None if znode is None else self._decode(znode.data or b"")
-            self.problem = None
+            self.health.invalid = None
         except Exception as problem:
             # Without the text of the error, which often contains the data.
             log.warning("cached value is invalid path=%s error=%s", znode and znode.path, type(problem).__name__)
-            self.problem = problem
+            self.health.invalid = problem
 
 
 class CachedZnodes(Cache, Mapping[str, Znode]):

@@ -6,7 +6,6 @@ Each contender is an ephemeral sequential znode in a directory. It waits for the
 from __future__ import annotations
 
 import logging
-import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import WeakSet
@@ -37,10 +36,7 @@ WATCH_DELAY = 0.02
 """Time in seconds after which a lock begins to watch its znode. Many are released sooner, and need no watch."""
 
 WATCHES_MAX = 32
-"""Streams and threads are limited, so only this many locks of a process watch their znodes unasked."""
-
-LOOK_INTERVAL = 5.0
-"""The other locks look for their znodes when they are checked, at most once in this many seconds."""
+"""Streams and threads are limited, so only this many locks of a process watch their znodes unasked: see `RollCall`."""
 
 watching_locks: WeakSet[Lock] = WeakSet()
 
@@ -87,9 +83,10 @@ class Lock(Resource):
         self._revoked: Future[QuorateError] = Future()
         self._failure: Future[QuorateError] = Future()  # of the present attempt to watch the znode
         self._watching: Task[None] | None = None
-        self._next_look = 0.0
         if len(watching_locks) < WATCHES_MAX:
             self._start_watching()
+        else:
+            session._roll_call.add(path, self._look)
 
     def _start_watching(self) -> None:
         if self._watching is None and not self._is_released:
@@ -98,6 +95,7 @@ class Lock(Resource):
 
     def _stop_watching(self) -> None:
         watching_locks.discard(self)
+        self._session._roll_call.remove(self.path)
         if self._watching is not None:
             self._watching.cancel()
 
@@ -108,15 +106,20 @@ class Lock(Resource):
         self._stop_watching()
 
     async def _look(self) -> None:
-        with suppress(QuorateError):
-            self._is_gone |= await self._session.exists(self.path) is None
+        try:
+            is_gone = await self._session.exists(self.path) is None
+        except QuorateError as error:
+            is_gone = error.reason == "NO_AUTH"
+        if is_gone:
+            self._is_gone = True
+            self._session._roll_call.remove(self.path)
 
     async def _watch_or_look(self) -> None:
-        """Returns when the znode is gone. A proxy may lack the route for watches alone, while the session lives on."""
+        """Returns when the znode is gone. A proxy or a quota may refuse watches alone, while the session lives on."""
         try:
             await wait_until_gone(self._session, self.path)
         except QuorateError as error:
-            if error.reason == "UNIMPLEMENTED":
+            if error.reason in ("UNIMPLEMENTED", "QUOTA_EXCEEDED"):
                 await self._look()
             if not self._is_gone:
                 raise
@@ -133,7 +136,7 @@ class Lock(Resource):
             except QuorateError as refusal:
                 error = refusal
             # A holder that may not see its znode cannot count on it.
-            self._is_gone = error.reason in ("NO_NODE", "NO_AUTH")
+            self._is_gone |= error.reason in ("NO_NODE", "NO_AUTH")
             self._failure.set_result(error)
             failures += 1
             wait = retry.REJECTED.random_wait(failures)
@@ -141,13 +144,6 @@ class Lock(Resource):
     @property
     def is_held(self) -> bool:
         """Whether the lock is neither released nor lost, as far as this client knows. Never waits."""
-        if self._watching is None and not self._is_released and time.monotonic() >= self._next_look:
-            look = self._look()
-            try:
-                self._session.runtime.spawn(look)
-                self._next_look = time.monotonic() + LOOK_INTERVAL
-            except RuntimeError:  # outside of the event loop
-                look.close()
         return not (self._is_released or self._is_gone or self._revoked.is_done) and self._session.state != "LOST"
 
     async def wait_until_lost(self) -> QuorateError:

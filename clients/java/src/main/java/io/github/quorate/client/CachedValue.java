@@ -25,6 +25,7 @@ public final class CachedValue<T> implements AutoCloseable {
   private final Listeners<Optional<T>> listeners;
   private @Nullable CacheWatch watch;
   private volatile Optional<T> value = Optional.empty();
+  private volatile Optional<RuntimeException> invalid = Optional.empty();
 
   /** Whether the znode exists, according to the last event. */
   private boolean exists;
@@ -61,7 +62,9 @@ public final class CachedValue<T> implements AutoCloseable {
                 QuorateException.of(
                     new Failure(
                         Reason.NO_NODE,
-                        "the znode does not exist, or never had a valid value",
+                        invalid.isPresent()
+                            ? "the znode has invalid data: see health().invalid()"
+                            : "the znode does not exist",
                         /* name= */ null,
                         path,
                         /* zxid= */ 0,
@@ -104,6 +107,7 @@ public final class CachedValue<T> implements AutoCloseable {
     try {
       change(Optional.of(decode.apply(text)));
     } catch (RuntimeException e) {
+      invalid = Optional.of(e);
       // Without the message of the exception, which often contains the data.
       log.warn(
           "invalid value, keeping the last one path={} error={}", path, e.getClass().getName());
@@ -112,12 +116,30 @@ public final class CachedValue<T> implements AutoCloseable {
 
   private void change(Optional<T> next) {
     value = next;
+    invalid = Optional.empty();
     listeners.publish(next);
   }
 
-  /** Tells whether the copy is current. */
+  /** Tells whether the copy is current, and whether the present data is valid. */
   public Health health() {
-    return Objects.requireNonNull(watch).health();
+    return new ValueHealth(Objects.requireNonNull(watch).health(), this);
+  }
+
+  private record ValueHealth(Health ofWatch, CachedValue<?> cached) implements Health {
+    @Override
+    public Optional<Stale> stale() {
+      return ofWatch.stale();
+    }
+
+    @Override
+    public Optional<RuntimeException> invalid() {
+      return cached.invalid;
+    }
+
+    @Override
+    public void onChange(Consumer<Optional<Stale>> listener) {
+      ofWatch.onChange(listener);
+    }
   }
 
   /** Ends the updates. */

@@ -17,6 +17,14 @@ public interface Health {
   /** Is empty while the consumer is current. */
   Optional<Stale> stale();
 
+  /**
+   * Tells why a {@link CachedValue} cannot decode the present data, and keeps its last valid value.
+   * That does not make it stale, because all its readers would become unready at once.
+   */
+  default Optional<RuntimeException> invalid() {
+    return Optional.empty();
+  }
+
   /** Calls a listener with {@link #stale}, and then with each change, one after the other. */
   void onChange(Consumer<Optional<Stale>> listener);
 }

@@ -6,6 +6,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,11 +32,9 @@ public final class Lock implements AutoCloseable {
 
   /**
    * Streams are limited, so only this many locks of a process watch their znodes unasked. The
-   * others look for theirs when they are checked, at most once in {@link #LOOK_INTERVAL}.
+   * others rely on the {@link RollCall} of their session.
    */
   private static final Semaphore WATCHES = new Semaphore(32);
-
-  private static final Duration LOOK_INTERVAL = Duration.ofSeconds(5);
 
   private final Session session;
   private final Runnable leaveInBackground;
@@ -46,8 +45,8 @@ public final class Lock implements AutoCloseable {
   private @Nullable CompletableFuture<QuorateException> lost;
   private boolean isReleased;
   private volatile boolean isGone;
+  private boolean awaitsRollCall;
   private int watches;
-  private long nextLook = System.nanoTime() + WATCH_DELAY.toNanos();
 
   Lock(
       Session session,
@@ -70,18 +69,35 @@ public final class Lock implements AutoCloseable {
   }
 
   private synchronized void watchIfHeld() {
-    if (!isReleased && !isGone && !sessionLoss.isDone() && WATCHES.tryAcquire()) {
-      watch().whenComplete((done, failure) -> WATCHES.release());
+    if (isReleased || isGone || sessionLoss.isDone()) {
+      return;
     }
+    if (WATCHES.tryAcquire()) {
+      watch().whenComplete((done, failure) -> WATCHES.release());
+    } else if (!awaitsRollCall) {
+      awaitsRollCall = true;
+      session
+          .rollCall()
+          .next(session)
+          .thenAcceptAsync(this::onRollCall, session.transport().executor());
+    }
+  }
+
+  private synchronized void onRollCall(Predicate<String> isMissed) {
+    awaitsRollCall = false;
+    if (!isReleased && isMissed.test(path)) {
+      look();
+    }
+    watchIfHeld();
   }
 
   private void look() {
     session
         .async()
         .exists(path)
-        .thenAccept(
-            stat -> {
-              if (stat.isEmpty()) {
+        .whenComplete(
+            (stat, failure) -> {
+              if (failure == null ? stat.isEmpty() : failure instanceof NoAuthException) {
                 isGone = true;
               }
             });
@@ -100,6 +116,8 @@ public final class Lock implements AutoCloseable {
           if (failure == null || failure instanceof NoAuthException) {
             isGone = true;
           } else if (failure instanceof QuorateException) {
+            // A proxy or a quota may refuse watches alone, while the session lives on.
+            look();
             watchAfter(pause);
           }
         });
@@ -135,12 +153,6 @@ public final class Lock implements AutoCloseable {
 
   /** Whether the lock is neither released nor lost, as far as this client knows. Never waits. */
   public synchronized boolean isHeld() {
-    if ((deletion == null || deletion.isDone())
-        && !isReleased
-        && System.nanoTime() - nextLook >= 0) {
-      nextLook = System.nanoTime() + LOOK_INTERVAL.toNanos();
-      look();
-    }
     return !isReleased
         && !isGone
         && session.state() != ConnectionState.LOST
@@ -173,7 +185,6 @@ public final class Lock implements AutoCloseable {
                 loss.complete(reason(null));
               } else if (reason.reason() == Reason.UNIMPLEMENTED) {
                 // Every server has watches, so a proxy has lost its route, perhaps for them alone.
-                look();
                 CompletableFuture.anyOf(sessionLoss)
                     .completeOnTimeout(
                         null, retries.waitAfter(reason).toNanos(), TimeUnit.NANOSECONDS)

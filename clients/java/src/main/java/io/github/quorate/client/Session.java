@@ -39,6 +39,7 @@ public final class Session implements ZnodeOperations, AutoCloseable {
   private final SessionKeeper keeper;
   private final Consumer<Session> onClose;
   private final Listeners<ConnectionState> listeners;
+  private final RollCall rollCall = new RollCall();
   private @Nullable CompletableFuture<Void> closing;
 
   private Session(Calls opener, OpenResponse opened, long openedAt, Consumer<Session> onClose) {
@@ -220,6 +221,10 @@ public final class Session implements ZnodeOperations, AutoCloseable {
 
   Transport transport() {
     return calls.transport();
+  }
+
+  RollCall rollCall() {
+    return rollCall;
   }
 
   /** Returns a future that fails when the session is lost. */

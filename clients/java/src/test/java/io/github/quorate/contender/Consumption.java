@@ -25,12 +25,19 @@ record Consumption(String path, Consumer<JsonObject> output) {
     try {
       switch (kind) {
         case "lock" -> hold(client);
-        case "worker", "reader" -> {
+        case "worker", "reader", "idler" -> {
           var session = client.openSession(Duration.ofSeconds(Long.parseLong(names[1])));
           var lock = session.lock(path);
           write("shows", "held");
           if (kind.equals("reader")) {
             session.sharedLock("/busy").close();
+          }
+          if (kind.equals("idler")) {
+            while (client.exists(lock.path()).isPresent()) {
+              LockSupport.parkNanos(200_000_000);
+            }
+            new CompletableFuture<>().completeOnTimeout(true, 7, TimeUnit.SECONDS).join();
+            write("shows", lock.isHeld() ? "held" : null);
           }
           while (lock.isHeld()) {
             LockSupport.parkNanos(50_000_000);
@@ -52,14 +59,14 @@ record Consumption(String path, Consumer<JsonObject> output) {
           leaders.forEach(leader -> write("shows", leader.map(Leader::text).orElse(null)));
         }
         case "cache" -> {
-          var cached = client.cache(path, text -> text);
+          var cached = client.cache(path, text -> Integer.parseInt(text.strip()));
           report(cached.health());
-          poll(() -> cached.find().orElse(""));
+          poll(() -> cached.find().map(String::valueOf).orElse(""), cached.health());
         }
         case "discovery" -> {
           var instances = services.follow(names[2]);
           report(instances.health());
-          poll(() -> String.valueOf(instances.all().size()));
+          poll(() -> String.valueOf(instances.all().size()), instances.health());
         }
         case "registration" -> report(services.register(names[2], names[3], "").health());
         default -> throw new IllegalArgumentException("unknown consumer " + kind);
@@ -87,13 +94,21 @@ record Consumption(String path, Consumer<JsonObject> output) {
         stale -> write("stale", stale.map(it -> it.failure().reason().name()).orElse(null)));
   }
 
-  private void poll(Supplier<String> read) {
+  private void poll(Supplier<String> read, Health health) {
+    boolean isInvalid = false;
     String shown = "";
     while (true) {
       String now = read.get();
       if (!now.equals(shown)) {
         write("shows", now);
         shown = now;
+      }
+      if (health.invalid().isPresent() != isInvalid) {
+        isInvalid = !isInvalid;
+        var line = new JsonObject();
+        line.addProperty("path", path);
+        line.addProperty("invalid", isInvalid);
+        output.accept(line);
       }
       LockSupport.parkNanos(50_000_000);
     }

@@ -7,8 +7,8 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /**
- * The clock of sessions, in nanoseconds. On Linux it includes the time during which the machine is
- * suspended, as the clocks of the servers do; {@link System#nanoTime} stops meanwhile.
+ * The clock of sessions, in nanoseconds. On Linux and macOS it includes the time during which the
+ * machine is suspended, as the clocks of the servers do; {@link System#nanoTime} stops meanwhile.
  */
 public final class SessionClock implements LongSupplier {
   /** The uptime of the machine in seconds, with two decimals, and another number. */
@@ -17,19 +17,26 @@ public final class SessionClock implements LongSupplier {
   /** Maximum error of the difference between two uptimes. */
   private static final long PRECISION_NANOS = Duration.ofMillis(20).toNanos();
 
+  private static final boolean IS_MAC = System.getProperty("os.name", "").startsWith("Mac");
+
   private static final SessionClock SYSTEM =
-      new SessionClock(System::nanoTime, SessionClock::readUptime);
+      new SessionClock(
+          System::nanoTime, IS_MAC ? SessionClock::readWallClock : SessionClock::readUptime);
 
   private final LongSupplier monotonic;
   private final LongSupplier uptime;
   private final long firstUptime;
-  private final long offset;
-  private volatile long suspended;
+
+  /** How far the uptime was last seen ahead of the monotonic clock. */
+  private long offset;
+
+  private long suspended;
 
   /**
    * Creates a clock.
    *
-   * @param uptime includes suspensions; 0 if unknown
+   * @param uptime includes suspensions; 0 if unknown. Only its leaps forward count, so it may be
+   *     set back
    */
   SessionClock(LongSupplier monotonic, LongSupplier uptime) {
     this.monotonic = monotonic;
@@ -45,18 +52,24 @@ public final class SessionClock implements LongSupplier {
 
   /** Returns the present time, to be compared only with other times of this clock. */
   @Override
-  public long getAsLong() {
+  public synchronized long getAsLong() {
     long before = monotonic.getAsLong();
     long total = firstUptime == 0 ? 0 : uptime.getAsLong();
     long now = monotonic.getAsLong();
     // If the thread paused between the readings, their difference says nothing.
     if (total != 0 && now - before < PRECISION_NANOS) {
-      long measured = total - now - offset;
-      if (Math.abs(measured - suspended) > PRECISION_NANOS) {
-        suspended = measured;
+      long leap = total - now - offset;
+      if (Math.abs(leap) > PRECISION_NANOS) {
+        offset += leap;
+        suspended += Math.max(leap, 0);
       }
     }
     return now + suspended;
+  }
+
+  /** No other clock of Java continues while a Mac sleeps. */
+  private static long readWallClock() {
+    return Duration.ofMillis(System.currentTimeMillis()).toNanos();
   }
 
   private static long readUptime() {

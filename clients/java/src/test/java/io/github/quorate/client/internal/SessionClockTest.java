@@ -23,6 +23,17 @@ class SessionClockTest {
   }
 
   @Test
+  void wallClockThatIsSetBackGivesNoTimeAndHidesNoLaterSleep() {
+    var clock = new SessionClock(() -> monotonic, () -> uptime);
+    long began = clock.getAsLong();
+    monotonic += SECOND;
+    uptime -= 7 * SECOND;
+    assertEquals(SECOND, clock.getAsLong() - began);
+    uptime += 3 * SECOND;
+    assertEquals(4 * SECOND, clock.getAsLong() - began);
+  }
+
+  @Test
   void clockWithoutAnUptimeIsMonotonic() {
     uptime = 0;
     var clock = new SessionClock(() -> monotonic, () -> uptime);
