@@ -47,6 +47,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	link, startedAt := c.pool.calls, time.Now()
 	link.recordCall(connection, startedAt)
 	call.requireObservedState(c.observed)
+	call.stateDoubt()
 	stalledAt := startedAt.Add(c.stallTimeout)
 	if call.isInDoubt && proto.Size(call.request) > sharedCallBytesMax {
 		stalledAt = startedAt.Add(largeWritePatience * c.stallTimeout)

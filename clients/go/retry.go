@@ -28,6 +28,17 @@ type call struct {
 	// isInDoubt is set when an attempt at a write may have taken effect. No later error ends the doubt: servers do not
 	// store refusals, so a delayed attempt can take effect after another one was refused.
 	isInDoubt bool
+	// writeOptions are those in the request of a write; nil for other calls. beganMs is the start of the write by the
+	// wall clock, which goes on while the machine is suspended.
+	writeOptions *quoratepb.RequestOptions
+	beganMs      int64
+}
+
+// stateDoubt tells the server for how long a write without a session may have been applied.
+func (c *call) stateDoubt() {
+	if c.isInDoubt && c.writeOptions != nil && c.writeOptions.Session == nil {
+		c.writeOptions.InDoubtMs = uint64(max(time.Now().UnixMilli()-c.beganMs, 1))
+	}
 }
 
 // recordFailure records the error of an attempt, and sets its MaybeApplied if the call is in doubt.

@@ -24,6 +24,7 @@
 //! | `acl_changes` | who gains and loses access by `protect`, `access` and `import` |
 //! | `load` | who sees which paths and clients in `quorate top` |
 //! | `neighbours` | a tenant that fills its limits, or has many znodes expire, does not harm another |
+//! | `evicted_results` | repeated writes in a tenant whose results have reached their limit |
 //! | `new_member` | a server joins an ensemble that requires tokens and certificates |
 //! | `secrets` | which texts in logs, metrics, traces and errors the harness detects as secrets |
 
@@ -31,6 +32,7 @@ mod access;
 mod acl_changes;
 mod claims;
 mod commands;
+mod evicted_results;
 mod grpc;
 mod guards;
 pub(crate) mod issuer;
@@ -46,6 +48,7 @@ mod proxies;
 mod quick_start;
 mod rest;
 mod restarts;
+mod restored_tenant;
 mod rights;
 mod rights_model;
 mod secrets;

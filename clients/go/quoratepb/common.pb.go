@@ -540,7 +540,11 @@ type RequestOptions struct {
 	// fails with ZXID_UNKNOWN. If absent, the zxids are taken to be from the present timeline.
 	TimelineId *uint64 `protobuf:"fixed64,6,opt,name=timeline_id,json=timelineId,proto3,oneof" json:"timeline_id,omitempty"`
 	// Set by an HTTP gateway: the address of its client. Only MonitorService.GetLoad shows it; it grants nothing.
-	ForwardedFor  *IpAddress `protobuf:"bytes,7,opt,name=forwarded_for,json=forwardedFor,proto3,oneof" json:"forwarded_for,omitempty"`
+	ForwardedFor *IpAddress `protobuf:"bytes,7,opt,name=forwarded_for,json=forwardedFor,proto3,oneof" json:"forwarded_for,omitempty"`
+	// For a repeated write without a session, of which an earlier attempt may have been applied: the time since the first
+	// attempt was sent, at least 1. Otherwise 0. If the ensemble may have deleted the result of such an attempt, the
+	// write fails with REQUEST_ID_FORGOTTEN and is not applied again.
+	InDoubtMs     uint64 `protobuf:"varint,8,opt,name=in_doubt_ms,json=inDoubtMs,proto3" json:"in_doubt_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,6 +626,13 @@ func (x *RequestOptions) GetForwardedFor() *IpAddress {
 		return x.ForwardedFor
 	}
 	return nil
+}
+
+func (x *RequestOptions) GetInDoubtMs() uint64 {
+	if x != nil {
+		return x.InDoubtMs
+	}
+	return 0
 }
 
 // An IPv6 address, or an IPv4 address that is mapped to one.
@@ -741,8 +752,8 @@ func (x *ZxidBound) GetZxid() uint64 {
 //
 // All clients without a session share space for 100,000 results (at most 32 MiB). At full load, less than a second of
 // writes fills this space. If the result of a write was deleted for lack of this space, the repeated write is applied
-// again. So make writes that must not be applied twice, such as sequential creates, in a session: its results do not
-// need this space. Clients without a session are distinguished only by their identities and `client_id`.
+// again, unless it has `in_doubt_ms`. The results of sessions do not need this space. Clients without a session are
+// distinguished only by their identities and `client_id`.
 type RequestId struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without a session: 16 random bytes that distinguish this client from others with the same identity. Empty in a
@@ -1222,7 +1233,7 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\x04zxid\x18\x05 \x01(\x04R\x04zxid\x12\x1f\n" +
 	"\vtimeline_id\x18\x06 \x01(\x06R\n" +
 	"timelineId\x12!\n" +
-	"\funnamed_zxid\x18\a \x01(\x04R\vunnamedZxid\"\xce\x03\n" +
+	"\funnamed_zxid\x18\a \x01(\x04R\vunnamedZxid\"\xee\x03\n" +
 	"\x0eRequestOptions\x125\n" +
 	"\bmin_zxid\x18\x01 \x01(\v2\x15.quorate.v1.ZxidBoundH\x00R\aminZxid\x88\x01\x01\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x129\n" +
@@ -1232,7 +1243,8 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12$\n" +
 	"\vtimeline_id\x18\x06 \x01(\x06H\x03R\n" +
 	"timelineId\x88\x01\x01\x12?\n" +
-	"\rforwarded_for\x18\a \x01(\v2\x15.quorate.v1.IpAddressH\x04R\fforwardedFor\x88\x01\x01B\v\n" +
+	"\rforwarded_for\x18\a \x01(\v2\x15.quorate.v1.IpAddressH\x04R\fforwardedFor\x88\x01\x01\x12\x1e\n" +
+	"\vin_doubt_ms\x18\b \x01(\x04R\tinDoubtMsB\v\n" +
 	"\t_min_zxidB\r\n" +
 	"\v_request_idB\n" +
 	"\n" +

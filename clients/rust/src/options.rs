@@ -51,6 +51,7 @@ impl CallOptions {
             traceparent: trace.as_ref().map(TraceContext::to_string).unwrap_or_default(),
             timeline_id: None,
             forwarded_for: None,
+            in_doubt_ms: 0,
         })
     }
 }

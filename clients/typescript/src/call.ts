@@ -55,6 +55,8 @@ export class Call implements Caller, Alarm, Follower {
   readonly deadline: number;
   ringsAt = Infinity;
   position = -1;
+  /** By the wall clock, which goes on while the machine is suspended. */
+  readonly #beganAt = Date.now();
   #hasEnded = false;
   #requestId?: RequestId;
   /** Ends the wait for a request id; undefined unless the call waits for one. */
@@ -143,7 +145,9 @@ export class Call implements Caller, Alarm, Follower {
     const { consistency, minZxid, requestId = this.#requestId, session } = this.plan.options;
     const needsBound = this.kind !== "write" && consistency !== Consistency.LOCAL && !minZxid;
     this.#bound = needsBound ? this.core.freshness.newest : undefined;
-    return { consistency, minZxid: minZxid ?? this.#bound, requestId, session };
+    const isInDoubt = requestId && !session && this.#retries?.isInDoubt;
+    const inDoubtMs = isInDoubt ? Math.max(Date.now() - this.#beganAt, 1) : undefined;
+    return { consistency, minZxid: minZxid ?? this.#bound, requestId, session, inDoubtMs };
   }
 
   /** Continues with the result of a promise, unless the call has ended meanwhile. */

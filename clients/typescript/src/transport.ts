@@ -45,6 +45,7 @@ export interface SentOptions {
   consistency?: Consistency;
   minZxid?: { clusterId: bigint; zxid: bigint };
   requestId?: RequestId;
+  inDoubtMs?: number;
   session?: SessionCredential;
 }
 

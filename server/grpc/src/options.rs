@@ -1,7 +1,9 @@
 //! `Call`: what the requests of a call have in common, and the conversion of `RequestOptions`.
 
 use std::net::{IpAddr, Ipv6Addr};
+use std::num::NonZeroI64;
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use quorate_auth::VerifiedToken;
 use quorate_proto::v1;
@@ -82,6 +84,7 @@ impl Call {
             timeline: TimelineClaim::AssumedCurrent,
             consistency: Consistency::Session,
             request_id: None,
+            in_doubt_since_ms: None,
             deadline_ms: self.deadline_ms,
         };
         let forwarded_for = forwarded_for(options.as_ref()).or(self.forwarded_for);
@@ -129,6 +132,7 @@ impl Call {
             traceparent,
             timeline_id,
             forwarded_for: _,
+            in_doubt_ms,
         } = options;
         if let Some(session) = session {
             request.session = Some(credential(&session).map_err(|refusal| refusal.within("session"))?);
@@ -162,6 +166,10 @@ impl Call {
         request.request_id = request_id
             .map(|id| request_id_of(&id, is_in_session).map_err(|refusal| refusal.within("request_id")))
             .transpose()?;
+        if in_doubt_ms > 0 {
+            let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+            request.in_doubt_since_ms = NonZeroI64::new(now_ms.saturating_sub_unsigned(in_doubt_ms).max(1));
+        }
         Ok(())
     }
 }

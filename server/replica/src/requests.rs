@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use quorate_tree::{Prepared, check_scope};
 use quorate_types::{
-    Caller, Code, Error, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
+    Caller, Code, Error, Features, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
     TakeoverRequest, Update, Zxid,
 };
 
@@ -151,7 +151,7 @@ impl Replica {
 
     /// Forwards a local client's write to the leader. If this server follows no leader, decides the write, or holds it
     /// until that is possible. The pipeline already waits for the reply.
-    fn handle_write(&mut self, outbox: OutboxId, tag: Tag, request: Request<Proposal>) {
+    fn handle_write(&mut self, outbox: OutboxId, tag: Tag, mut request: Request<Proposal>) {
         let requester = Requester::Local(outbox, tag);
         if !timeline::is_write_current(&request, &self.cx.tree) {
             return self.cx.answer(outbox, tag, Err(other_timeline()));
@@ -166,6 +166,8 @@ impl Replica {
         if let Err(error) = supported.and_then(|()| writes::check_leader(&request, &self.cx)) {
             return self.cx.answer(outbox, tag, Err(error));
         }
+        let zab = &self.cx.agreement.zab;
+        request.in_doubt_since_ms.take_if(|_| !zab.features_of(self.cx.agreement.leader()).contains(Features::DOUBTS));
         // A write that cannot be forwarded keeps its entries, because the next leader may know them.
         let adapted = protection::for_older_leader(&request, &self.cx);
         let remaining_ms = match request.deadline_ms {

@@ -39,6 +39,7 @@ pub(crate) fn prepare(
             caller: &request.caller,
             session: request.session.map_or(SessionId::NONE, |(id, _)| id),
             request_id: request.request_id,
+            in_doubt_since_ms: request.in_doubt_since_ms.map(i64::from),
             route: requester.route(cx.config.server),
             zxid,
             wall_ms: cx.now.wall_ms,

@@ -68,6 +68,7 @@ impl Bench {
             caller: &self.caller,
             session: SessionId::NONE,
             request_id: None,
+            in_doubt_since_ms: None,
             route: Route::default(),
             zxid: self.zxid,
             wall_ms: 1,

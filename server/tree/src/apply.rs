@@ -280,7 +280,7 @@ impl Tree {
             reply: reply.into_boxed_slice(),
         };
         let key = ClientKey::new(txn.session, fingerprint);
-        self.results.store(&mut self.digest, key, fingerprint, result);
+        self.results.store(&mut self.digest, key, fingerprint, result, txn.time_ms);
         self.sessions.set_result_bytes(txn.session, || self.results.bytes_of(key));
     }
 }

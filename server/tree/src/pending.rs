@@ -51,6 +51,8 @@ pub struct PrepareRequest<'a> {
     /// [`SessionId::NONE`] if the request has no session.
     pub session: SessionId,
     pub request_id: Option<RequestId>,
+    /// [`quorate_types::Request::in_doubt_since_ms`].
+    pub in_doubt_since_ms: Option<i64>,
     pub route: Route,
     /// The zxid of the txn, if the request results in a txn.
     pub zxid: Zxid,
@@ -205,6 +207,7 @@ impl Pending {
             caller,
             session,
             request_id: None,
+            in_doubt_since_ms: None,
             route: Route::default(),
             zxid,
             wall_ms,
@@ -318,6 +321,7 @@ impl Pending {
                 if let Some(known) = self.request_ids.lookup(tree, request.session, &fingerprint)? {
                     return Ok(known);
                 }
+                request_ids::check_doubt(tree, request, &fingerprint)?;
                 Some(fingerprint)
             }
         };

@@ -53,6 +53,15 @@ pub(crate) fn failed_multi(count: usize, failed: usize, error: &Error) -> Respon
     Ok(Reply::Multi((0..count).map(result).collect()))
 }
 
+/// The timestamp of the txn at `zxid`, if its reply shows it.
+pub(crate) fn time_ms(zxid: Zxid, reply: &Reply) -> Option<i64> {
+    match reply {
+        Reply::Created { stat, .. } | Reply::Changed { stat } if stat.mzxid == zxid => Some(stat.mtime_ms),
+        Reply::Multi(results) => results.iter().flatten().find_map(|reply| time_ms(zxid, reply)),
+        _ => None,
+    }
+}
+
 /// Encodes the reply for storage.
 pub(crate) fn encode(reply: &Reply) -> Vec<u8> {
     let mut out = Vec::new();

@@ -7,10 +7,13 @@
 //!   are deleted first. A repeated request whose result was deleted fails with `RequestIdForgotten`, and is never
 //!   applied again.
 //! - All callers without a session together have at most [`SESSIONLESS_MAX`] results and [`SESSIONLESS_BYTES_MAX`]
-//!   bytes. The oldest are deleted first; after that, a repeated write counts as new. This rule does not apply to the
-//!   results of sessions, which are deleted when the session ends.
+//!   bytes. The oldest are *evicted* first. This rule does not apply to the results of sessions, which are deleted when
+//!   the session ends.
 //! - Within a tenant, the callers without a session together have at most [`TENANT_MAX`] of these results, and
 //!   [`TENANT_BYTES_MAX`] bytes. So the writes of one tenant do not delete the results of others.
+//!
+//! A repeated write whose result was evicted seems new. So each server notes up to which time it has evicted results.
+//! These times are not replicated, and are estimated from the results of a snapshot.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,6 +25,7 @@ use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use crate::digest::Digest;
 use crate::paged_map::PagedMap;
+use crate::reply;
 
 /// Maximum number of results of all callers without a session.
 pub(crate) const SESSIONLESS_MAX: usize = 100_000;
@@ -147,18 +151,30 @@ pub(crate) enum RequestLookup<'a> {
 pub(crate) struct StoredResults {
     clients: PagedMap<ClientKey, Arc<ClientResults>>,
     /// Results of callers without a session, by zxid. A txn has at most one request.
-    sessionless: BTreeMap<Zxid, (ClientKey, u64)>,
+    sessionless: BTreeMap<Zxid, Sessionless>,
     sessionless_bytes: usize,
+    /// The time of the last result that the limits of all callers have evicted.
+    evicted_ms: Option<i64>,
     /// The part of `sessionless` that belongs to each registered tenant, by the hash of the tenant.
     by_tenant: BTreeMap<u64, TenantResults>,
     count: usize,
     bytes: usize,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Sessionless {
+    key: ClientKey,
+    sequence: u64,
+    /// The timestamp of the txn, or a later one.
+    time_ms: i64,
+}
+
 #[derive(Debug, Default)]
 struct TenantResults {
     zxids: BTreeSet<Zxid>,
     bytes: usize,
+    /// The time of the last result that the tenant's limits have evicted.
+    evicted_ms: Option<i64>,
 }
 
 impl TenantResults {
@@ -190,6 +206,16 @@ impl StoredResults {
         }
     }
 
+    /// Whether a request without a session and without a result may have had one, from `since_ms` or later.
+    pub(crate) fn may_have_evicted(&self, fingerprint: &RequestFingerprint, since_ms: i64) -> bool {
+        let key = ClientKey::new(SessionId::NONE, fingerprint);
+        let of_tenant = self.by_tenant.get(&key.caller).and_then(|tenant| tenant.evicted_ms);
+        // Had the request been applied, it would have deleted the results that it acknowledges.
+        let oldest = self.clients.get(&key).and_then(|client| client.results.front());
+        let is_new = oldest.is_some_and(|result| result.sequence <= fingerprint.id.acknowledged_through);
+        !is_new && self.evicted_ms.max(of_tenant) >= Some(since_ms)
+    }
+
     pub(crate) fn forgotten_through(&self, key: ClientKey) -> u64 {
         self.clients.get(&key).map_or(0, |client| client.forgotten_through)
     }
@@ -212,16 +238,18 @@ impl StoredResults {
         key: ClientKey,
         fingerprint: &RequestFingerprint,
         result: StoredResult,
+        time_ms: i64,
     ) {
         self.forget_through(digest, key, fingerprint.id.acknowledged_through);
-        self.insert(digest, key, result);
+        self.insert(digest, key, result, time_ms);
         self.trim_client(digest, key);
         while let Some(zxid) = self.by_tenant.get(&key.caller).and_then(TenantResults::surplus) {
-            self.remove_sessionless(digest, zxid);
+            let time_ms = self.evict(digest, zxid);
+            self.by_tenant.entry(key.caller).or_default().evicted_ms = Some(time_ms);
         }
         while self.sessionless.len() > SESSIONLESS_MAX || self.sessionless_bytes > SESSIONLESS_BYTES_MAX {
             let Some(zxid) = self.sessionless.first_key_value().map(|(zxid, _)| *zxid) else { break };
-            self.remove_sessionless(digest, zxid);
+            self.evicted_ms = Some(self.evict(digest, zxid));
         }
     }
 
@@ -243,7 +271,24 @@ impl StoredResults {
     pub(crate) fn add_client(&mut self, digest: &mut Digest, key: ClientKey, client: ClientResults) {
         let ClientResults { forgotten_through, results, bytes: _ } = client;
         self.raise_forgotten(digest, key, forgotten_through);
-        results.into_iter().for_each(|result| self.insert(digest, key, result));
+        for result in results {
+            let time_ms = reply::decode(&result.reply).ok().and_then(|reply| reply::time_ms(result.zxid, &reply));
+            self.insert(digest, key, result, time_ms.unwrap_or(i64::MAX));
+        }
+    }
+
+    /// Call this after the clients and tenants of a snapshot are added. A result whose reply shows no time gets that of
+    /// the next one, and all evicted results were older than those that are left.
+    pub(crate) fn estimate_times(&mut self, mut next_ms: i64) {
+        for result in self.sessionless.values_mut().rev() {
+            result.time_ms = result.time_ms.min(next_ms);
+            next_ms = result.time_ms;
+        }
+        self.evicted_ms = estimate_evicted_ms(self.sessionless.values(), self.sessionless_bytes, SESSIONLESS_BYTES_MAX);
+        for tenant in self.by_tenant.values_mut() {
+            let results = tenant.zxids.iter().map(|zxid| &self.sessionless[zxid]);
+            tenant.evicted_ms = estimate_evicted_ms(results, tenant.bytes, TENANT_BYTES_MAX);
+        }
     }
 
     pub(crate) fn close_session(&mut self, digest: &mut Digest, session: SessionId) {
@@ -305,10 +350,10 @@ impl StoredResults {
         }
     }
 
-    fn insert(&mut self, digest: &mut Digest, key: ClientKey, result: StoredResult) {
+    fn insert(&mut self, digest: &mut Digest, key: ClientKey, result: StoredResult, time_ms: i64) {
         digest.add(result.digest_term(key));
         if !key.session.is_some() {
-            let before = self.sessionless.insert(result.zxid, (key, result.sequence));
+            let before = self.sessionless.insert(result.zxid, Sessionless { key, sequence: result.sequence, time_ms });
             assert!(before.is_none(), "two requests share the zxid {}", result.zxid);
             self.sessionless_bytes += result.bytes();
             if let Some(tenant) = self.by_tenant.get_mut(&key.caller) {
@@ -335,10 +380,12 @@ impl StoredResults {
         }
     }
 
-    /// Removes the result of the txn at `zxid`, whose caller had no session.
-    fn remove_sessionless(&mut self, digest: &mut Digest, zxid: Zxid) {
-        let (key, sequence) = *self.sessionless.get(&zxid).expect("only results that exist are removed");
+    /// Removes the result of the txn at `zxid`, whose caller had no session. Returns its time.
+    fn evict(&mut self, digest: &mut Digest, zxid: Zxid) -> i64 {
+        let Sessionless { key, sequence, time_ms } =
+            *self.sessionless.get(&zxid).expect("only results that exist are removed");
         self.remove(digest, key, |client| client.find(sequence).ok());
+        time_ms
     }
 
     /// Removes a result. A client without a session is removed with its last result.
@@ -376,4 +423,17 @@ impl StoredResults {
         });
         Arc::make_mut(client)
     }
+}
+
+/// The time of the oldest of `results`, which have `bytes`, unless they are of too few clients to have reached a limit.
+/// Acknowledgements may have freed most of the space since an eviction, but they leave one result of each client.
+fn estimate_evicted_ms<'a>(
+    mut results: impl Iterator<Item = &'a Sessionless> + Clone,
+    bytes: usize,
+    bytes_max: usize,
+) -> Option<i64> {
+    let (oldest, mut clients) = (results.clone().next()?, BTreeSet::new());
+    let fills =
+        |result: &Sessionless| clients.insert(result.key) && bytes + (clients.len() + 1) * CLIENT_BYTES_MAX > bytes_max;
+    results.any(fills).then_some(oldest.time_ms)
 }

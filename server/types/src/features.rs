@@ -83,6 +83,9 @@ impl Features {
     /// A server lets writes wait while the snapshot of another server lacks memory.
     pub const SNAPSHOT_PRESSURE: Features = Features(1 << 22);
 
+    /// A leader accepts writes with [`crate::Request::in_doubt_since_ms`].
+    pub const DOUBTS: Features = Features(1 << 23);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -104,6 +107,7 @@ impl Features {
             | Features::LINK_COMPARISONS.0
             | Features::FOUNDINGS.0
             | Features::POLLS.0
+            | Features::DOUBTS.0
             | Features::SNAPSHOT_PRESSURE.0
             | Features::LOG_LOANS.0,
     );

@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
+use core::num::NonZeroI64;
 
 use bytes::Bytes;
 
@@ -32,6 +33,8 @@ pub struct Request<O = Op> {
     pub consistency: Consistency,
     /// Makes a write idempotent.
     pub request_id: Option<RequestId>,
+    /// If an earlier attempt at this write may have been applied: when the first was sent, by [`crate::Now::wall_ms`].
+    pub in_doubt_since_ms: Option<NonZeroI64>,
     /// The time at which the client stops waiting, by [`crate::Now::monotonic_ms`]; `u64::MAX` for none.
     pub deadline_ms: u64,
     /// For the audit log and the list of sessions. Without an audit log, it is set only if [`Op::shows_client`]. `None`
@@ -70,6 +73,7 @@ impl Request {
             timeline: TimelineClaim::AssumedCurrent,
             consistency: Consistency::default(),
             request_id: None,
+            in_doubt_since_ms: None,
             deadline_ms: u64::MAX,
             origin: None,
         }
@@ -80,15 +84,31 @@ impl<O> Request<O> {
     /// Separates the operation from the rest of the request. [`Request::with`] joins them again.
     #[must_use]
     pub fn split(self) -> (O, Request<()>) {
-        let Request { op, caller, session, min_zxid, timeline, consistency, request_id, deadline_ms, origin } = self;
-        (op, Request { op: (), caller, session, min_zxid, timeline, consistency, request_id, deadline_ms, origin })
+        self.replace(())
     }
 
     /// Replaces the operation.
     #[must_use]
     pub fn with<P>(self, op: P) -> Request<P> {
-        let Request { op: _, caller, session, min_zxid, timeline, consistency, request_id, deadline_ms, origin } = self;
-        Request { op, caller, session, min_zxid, timeline, consistency, request_id, deadline_ms, origin }
+        self.replace(op).1
+    }
+
+    fn replace<P>(self, op: P) -> (O, Request<P>) {
+        let Request { caller, session, min_zxid, timeline, consistency, request_id, in_doubt_since_ms, .. } = self;
+        let Request { op: before, deadline_ms, origin, .. } = self;
+        let request = Request {
+            op,
+            caller,
+            session,
+            min_zxid,
+            timeline,
+            consistency,
+            request_id,
+            in_doubt_since_ms,
+            deadline_ms,
+            origin,
+        };
+        (before, request)
     }
 }
 
@@ -199,10 +219,12 @@ pub enum Update {
 }
 
 impl Update {
-    /// Whether it names a znode of a quota.
+    /// Whether it names a znode of a quota, or one of the two above all quotas.
     #[must_use]
     pub fn changes_quota(&self) -> bool {
-        let is_quota = |path: &Path| path.as_str().starts_with("/zookeeper/quota/");
+        let is_quota = |path: &Path| {
+            path.as_str() == "/zookeeper" || crate::path::is_at_or_below(path.as_str(), "/zookeeper/quota")
+        };
         match self {
             Update::Write(op) => is_quota(op.path()),
             Update::Multi(ops) => ops.iter().map(WriteOp::path).any(is_quota),

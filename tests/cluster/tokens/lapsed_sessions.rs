@@ -67,3 +67,25 @@ async fn strict_anonymous_reader_keeps_no_lock() {
 async fn strict_anonymous_writer_keeps_no_lock_in_a_tenant() {
     check(&["znode:read", "znode:write"], Some("shop")).await;
 }
+
+#[tokio::test]
+async fn timeout_that_is_granted_before_authentication_holds() {
+    let issuer = Issuer::new(&[]);
+    let (server, token) = (issuer.start_server(&[]), issuer.token(&SCOPES));
+    let (address, new) =
+        (server.address("zookeeper").parse().unwrap(), Connection::new_session(TIMEOUT.as_millis() as i32));
+    let (mut first, session) = Connection::connect(address, &new).await.unwrap();
+    let (session, opcode, acl, flags) =
+        (session.unwrap(), OpCode::Create, Some(vec![OPEN_ACL]), create_flags::EPHEMERAL);
+    let create = Request::Create(Create { opcode, path: "/held".into(), data: None, acl, flags, ttl_ms: 0 });
+    assert_eq!([authenticate(&mut first, &token).await, call(&mut first, 1, &create).await], [Some(0); 2]);
+    let resume = ConnectRequest { session_id: session.session_id, password: Some(&session.password), ..new };
+    drop(Connection::connect(address, &resume).await.unwrap());
+    tokio::time::sleep(TIMEOUT / 3).await;
+    let sent = Instant::now();
+    let (_, granted) = Connection::connect(address, &resume).await.unwrap();
+    assert_eq!(granted.unwrap().session_id, session.session_id);
+    let observer = Client::builder().addresses([server.address("grpc")]).token(token).build();
+    wait::until("the session expires", async || observer.exists("/held").await.unwrap().stat.is_none()).await;
+    assert!(sent.elapsed() > TIMEOUT * 9 / 10, "{:?}", sent.elapsed());
+}

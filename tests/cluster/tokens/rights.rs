@@ -197,6 +197,25 @@ async fn quotas_cannot_be_set_aside_in_advance_nor_occupy_the_leader() {
 }
 
 #[tokio::test]
+async fn only_operators_decide_who_may_set_quotas() {
+    let issuer = Issuer::new(&["cluster:read"]);
+    let ensemble = Ensemble::start_with(EnsembleOptions { arguments: issuer.server_arguments(), ..Default::default() });
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let client = |id, token| Client::builder().addresses([ensemble.server(id).address("grpc")]).token(token).build();
+    let other = |id| client(id, issuer.token_with(&json!({"sub": "other"})));
+    for path in ["/zookeeper/quota", "/zookeeper"] {
+        for id in 1..=3 {
+            for entries in [acl("auth::cdrwa").for_subtree(), acl("auth::cdrwa")] {
+                assert!(!is_allowed(other(id).set_acl(path, entries).await), "{path} at {id}");
+            }
+            client(id, issuer.token(&SCOPES)).set_acl(path, Acl::open()).await.unwrap();
+        }
+        client(1, issuer.token(&SCOPES)).set_acl(path, acl("jwt:test/other:cdrwa")).await.unwrap();
+        other(1).set_acl(path, Acl::open()).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn without_an_auth_file_only_protection_keeps_quotas_off() {
     let server = Server::start();
     let other = Client::builder().addresses([server.address("grpc")]).build();

@@ -160,6 +160,7 @@ impl ForeignEnsemble {
             caller: &Caller::anonymous(),
             session,
             request_id: Some(RequestId { client: 1, sequence: self.requests, acknowledged_through: 0 }),
+            in_doubt_since_ms: None,
             route: Route::default(),
             zxid,
             wall_ms: 0,

@@ -141,7 +141,6 @@ impl Contender {
         let Some((session, _)) = self.session else { return };
         match (op, &response) {
             (Op::Update(Update::Write(_)), _) => self.on_write_reply(session, &response, now_us, promises),
-            (op, Ok(_)) if is_unproven(tag, &op) => promises.on_kept_alive(session, sent_us, TIMEOUT_US / 3),
             (_, Ok(_)) => promises.on_kept_alive(session, sent_us, TIMEOUT_US),
             (_, Err(_)) => {}
         }
@@ -174,8 +173,7 @@ impl Contender {
     }
 }
 
-/// Whether the contender attaches its session like a ZooKeeper client, before it has sent its token. The reply then holds
-/// until the first ping.
+/// Whether the contender attaches its session like a ZooKeeper client, before it has sent its token.
 fn is_unproven(tag: Tag, op: &Op) -> bool {
     tag.0.is_multiple_of(3) && matches!(op, Op::Local(LocalOp::AttachSession { .. }))
 }

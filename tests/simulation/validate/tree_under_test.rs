@@ -48,6 +48,7 @@ impl TreeUnderTest {
                 caller: &request.caller,
                 session: request.session,
                 request_id: request.request_id,
+                in_doubt_since_ms: None,
                 route: Route::default(),
                 zxid: request.zxid,
                 wall_ms: request.wall_ms,

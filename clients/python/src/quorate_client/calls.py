@@ -145,6 +145,8 @@ class Request:
     """Sending it twice has the same effect as once."""
     freshness: Freshness | None = None
     """For reads."""
+    began: float | None = None
+    """For writes without a session. By the wall clock, which goes on while the machine is suspended."""
 
 
 class Calls:
@@ -221,8 +223,9 @@ class Calls:
         if self._ids is None:
             return await self._repeat(Request(method, message, deadline, "write", self._options.HasField("request_id")))
         sequence = await self._ids.begin(message.options.request_id, deadline)
+        began = time.time() if self._turns is None else None
         try:
-            return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True))
+            return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True, began=began))
         finally:
             self._ids.finish(sequence)
 
@@ -286,6 +289,8 @@ class Calls:
         context = self.context
         if request.freshness is not None:
             request.freshness.add_to(request.message.options)
+        if attempts.is_in_doubt and request.began is not None:
+            request.message.options.in_doubt_ms = max(int((time.time() - request.began) * 1000), 1)
         metadata = context.credentials.metadata(connection.address, token)
         call = Call(request.method, request.method.encode(request.message), request.kind, metadata, request.deadline)
         # A repeatable call leaves time for other servers.

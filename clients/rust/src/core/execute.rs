@@ -103,7 +103,8 @@ impl Client {
             // Closing a session or keeping it alive twice is harmless.
             None => (None, true),
         };
-        match self.retry(Request { operation, is_write, is_repeatable, deadline, request_id }).await {
+        let began = is_write.then(std::time::SystemTime::now);
+        match self.retry(Request { operation, is_write, is_repeatable, deadline, began, request_id }).await {
             Ok(mut response) => {
                 self.root.remove_from_reply(&mut response.reply);
                 Ok(response)
@@ -117,7 +118,7 @@ impl Client {
 
     /// Sends the request until it succeeds, fails permanently or reaches its deadline.
     async fn retry(&self, mut request: Request) -> Result<Response, Error> {
-        let Request { is_write, is_repeatable, deadline, .. } = request;
+        let Request { is_write, is_repeatable, deadline, began, .. } = request;
         let mut failures = 0;
         let mut in_doubt = false;
         // Whether all zxids in the request are added by the client.
@@ -160,7 +161,8 @@ impl Client {
             {
                 return Err(error);
             }
-            request = Request { operation, is_write, is_repeatable, deadline, request_id };
+            operation::state_doubt(&mut operation, began, in_doubt);
+            request = Request { operation, is_write, is_repeatable, deadline, began, request_id };
         }
     }
 
@@ -193,7 +195,7 @@ impl Client {
     }
 
     async fn attempt_unary(&self, request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
-        let Request { mut operation, is_write, is_repeatable, deadline, mut request_id } = request;
+        let Request { mut operation, is_write, is_repeatable, deadline, began, mut request_id } = request;
         if let Some(request_id) = &mut request_id
             && timeout_at(deadline, request_id.add_to(&mut operation)).await.is_err()
         {
@@ -218,7 +220,9 @@ impl Client {
             let remaining = deadline.saturating_duration_since(Instant::now());
             let attempt_timeout = if is_repeatable { remaining.min(stall_timeout) } else { remaining };
             let connections = self.core.call_connections();
-            let call = unary::call(connections, &connection, channel, operation.clone(), remaining);
+            let mut operation = operation.clone();
+            operation::state_doubt(&mut operation, began, in_doubt);
+            let call = unary::call(connections, &connection, channel, operation, remaining);
             async move {
                 match timeout(attempt_timeout, call).await {
                     Ok(outcome) => outcome.map_err(Error::from),

@@ -177,7 +177,8 @@ mod tests {
         let channel = FakeEnsemble::default().client().core.new_channels().reads;
         let operation = WireOperation::Sync(v1::SyncRequest { options: None });
         let deadline = Instant::now() + Duration::from_secs(10);
-        let request = Request { operation, is_write: false, is_repeatable: true, deadline, request_id: None };
+        let request =
+            Request { operation, is_write: false, is_repeatable: true, deadline, began: None, request_id: None };
         let call = PendingCall { channel: &channel, request: Some(request), id: None };
         assert!(call.now_or_never().is_none());
         assert!(channel.shared.has_tasks.load(Ordering::Acquire));

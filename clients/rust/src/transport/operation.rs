@@ -1,5 +1,7 @@
 //! Operations and replies of the Channel RPC.
 
+use std::time::SystemTime;
+
 use quorate_proto::v1;
 
 pub(crate) type WireOperation = v1::channel_operation::Operation;
@@ -113,6 +115,21 @@ pub(crate) fn raise_min_zxid(options: &mut Option<v1::RequestOptions>, min_zxid:
         // The caller's own bound may be higher, or belong to another ensemble, which the server rejects.
         Some(own) if own.cluster_id != min_zxid.cluster_id || own.zxid >= min_zxid.zxid => {}
         Some(_) | None => *bound = Some(min_zxid),
+    }
+}
+
+/// Returns `RequestOptions.in_doubt_ms`, if the operation is a write with a request id and without a session.
+pub(crate) fn in_doubt_ms(operation: &mut WireOperation) -> Option<&mut u64> {
+    let options = options_mut(operation)?.as_mut()?;
+    (!options.request_id.as_ref()?.client_id.is_empty()).then_some(&mut options.in_doubt_ms)
+}
+
+/// Tells the server for how long a write may have been applied, if it `is_in_doubt` or has been before.
+pub(crate) fn state_doubt(operation: &mut WireOperation, began: Option<SystemTime>, is_in_doubt: bool) {
+    if let Some(began) = began
+        && let Some(stated_ms) = in_doubt_ms(operation).filter(|stated_ms| is_in_doubt || **stated_ms > 0)
+    {
+        *stated_ms = began.elapsed().unwrap_or_default().as_millis() as u64 + 1;
     }
 }
 

@@ -28,6 +28,7 @@ fn tree() -> Tree {
             caller: &Caller::anonymous(),
             session: SessionId::NONE,
             request_id: None,
+            in_doubt_since_ms: None,
             route: Route::default(),
             zxid,
             wall_ms: 1,

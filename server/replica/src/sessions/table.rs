@@ -32,6 +32,8 @@ struct SessionEntry {
     bucket: Option<u64>,
     /// Number of [claims](SessionTable::claim) since any other request has extended the session.
     claims: u8,
+    /// The time of the first of these claims.
+    claimed_ms: u64,
     owner: Option<SessionOwner>,
     /// The outboxes, besides the owner, that are notified when the session ends.
     listeners: SmallVec<[OutboxId; 1]>,
@@ -109,22 +111,23 @@ impl SessionTable {
 
     /// On a leader: returns whether a client may become the owner of a session.
     ///
-    /// A ZooKeeper client claims its session before it can authenticate, and counts the timeout from then. So a claim
-    /// extends the session, but not again and again: else a client without a token could keep it by reconnecting.
-    /// Such a client is disconnected at its first ping, after a third of the timeout. In the last third it is turned
-    /// away, so that it does not believe in a session that has expired.
+    /// A ZooKeeper client claims its session before it can authenticate, and counts the timeout from then. So each
+    /// claim that succeeds extends the session. A client without a token must not keep it by reconnecting, so it is
+    /// turned away from two thirds of the timeout after its first claim.
     pub(crate) fn claim(&mut self, id: SessionId) -> bool {
         let Some(session) = self.sessions.get_mut(&id).filter(|session| session.close_reason.is_none()) else {
             return true;
         };
         session.claims = session.claims.saturating_add(1);
-        let has_time = session.deadline_ms > self.clock_ms + session.timeout_ms / 3;
-        // A second claim that comes so late is that of a client whose link went silent before it could authenticate.
-        let extends = session.claims == 1 || session.claims == 2 && !has_time;
-        if extends {
+        if session.claims == 1 {
+            session.claimed_ms = self.clock_ms;
+        }
+        // A second claim may come later: the client's link may have gone silent before it could authenticate.
+        let succeeds = session.claims <= 2 || self.clock_ms < session.claimed_ms + session.timeout_ms * 2 / 3;
+        if succeeds {
             session.deadline_ms = self.clock_ms + session.timeout_ms;
         }
-        extends || has_time
+        succeeds
     }
 
     pub(crate) fn mark_closing(&mut self, id: SessionId, reason: CloseReason) {

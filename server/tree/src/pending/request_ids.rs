@@ -12,7 +12,7 @@ use quorate_types::{
 };
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
 
-use super::{PrepareRequest, Prepared};
+use super::{CLOCK_SKEW_MAX_MS, PrepareRequest, Prepared};
 use crate::stored_results::{ClientKey, RequestLookup};
 use crate::{Tree, acl, reply};
 
@@ -105,6 +105,22 @@ impl PendingRequestIds {
         self.pending.clear();
         self.acknowledged.clear();
     }
+}
+
+/// Refuses a write that seems new, if an earlier attempt may have left a result that is deleted by now. The time of
+/// that attempt is inexact: it is by the clock of another server, and late by the time that the request has travelled.
+pub(super) fn check_doubt(
+    tree: &Tree,
+    request: &PrepareRequest<'_>,
+    fingerprint: &RequestFingerprint,
+) -> Result<(), Error> {
+    let Some(since_ms) = request.in_doubt_since_ms.filter(|_| !request.session.is_some()) else { return Ok(()) };
+    if !tree.results.may_have_evicted(fingerprint, since_ms.saturating_sub(CLOCK_SKEW_MAX_MS)) {
+        return Ok(());
+    }
+    let detail =
+        "an earlier attempt at this write may have been applied, but results of that time are no longer stored";
+    Err(Error::new(Code::RequestIdForgotten, detail))
 }
 
 fn reused(sequence: u64, zxid: Zxid) -> Error {

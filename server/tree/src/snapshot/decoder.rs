@@ -102,6 +102,7 @@ impl SnapshotDecoder {
         (tree.applied, tree.last_time_ms) = (header.zxid, header.last_time_ms);
         tree.load_quotas();
         tree.load_tenants();
+        tree.results.estimate_times(header.last_time_ms);
         Ok(tree)
     }
 

@@ -72,6 +72,7 @@ impl TestEnsemble {
             caller: &self.caller,
             session: self.session,
             request_id: self.request_id,
+            in_doubt_since_ms: None,
             route: Route::default(),
             zxid,
             wall_ms: self.wall_ms,

@@ -176,8 +176,9 @@ fn callers_without_a_session_share_a_limit() {
     for client in 0..SESSIONLESS_MAX as u128 + 3 {
         let zxid = Zxid(client as u64 + 1);
         let result = StoredResult { sequence: 1, zxid, operation: 2, reply: [2].into() };
-        results.store(&mut digest, key(client), &fingerprint(client), result);
+        results.store(&mut digest, key(client), &fingerprint(client), result, client as i64);
     }
+    assert_eq!([2, 3].map(|since_ms| results.may_have_evicted(&fingerprint(2), since_ms)), [true, false]);
     assert_eq!(results.len(), SESSIONLESS_MAX);
     for (client, is_known) in [(0, false), (2, false), (3, true), (SESSIONLESS_MAX as u128, true)] {
         let found = results.lookup(key(client), &fingerprint(client));
@@ -207,7 +208,13 @@ fn results_of_a_tenant_replace_no_others() {
     let store = |results: &mut StoredResults, caller: u64, client: u64| {
         let request = fingerprint(caller, client);
         let result = StoredResult { sequence: 1, zxid: Zxid(client), operation: 2, reply: [2].into() };
-        results.store(&mut Digest::default(), ClientKey::new(SessionId::NONE, &request), &request, result);
+        results.store(
+            &mut Digest::default(),
+            ClientKey::new(SessionId::NONE, &request),
+            &request,
+            result,
+            client as i64,
+        );
     };
     let mut results = StoredResults::default();
     store(&mut results, OTHER, 1);
@@ -216,6 +223,11 @@ fn results_of_a_tenant_replace_no_others() {
     let last = TENANT_MAX as u64 + 2;
     (3..=last).for_each(|client| store(&mut results, TENANT, client));
     assert_eq!(results.len(), 1 + TENANT_MAX);
+    for (caller, since_ms, expected) in [(TENANT, 2, true), (TENANT, 3, false), (OTHER, 0, false)] {
+        assert_eq!(results.may_have_evicted(&fingerprint(caller, 2), since_ms), expected, "{caller} {since_ms}");
+    }
+    let next = RequestFingerprint { id: acknowledging(2, 1).unwrap(), ..fingerprint(TENANT, 9) };
+    assert!(!results.may_have_evicted(&next, 0), "the client's result before it is still there");
     for (caller, client, is_known) in [(OTHER, 1, true), (TENANT, 2, false), (TENANT, 3, true), (TENANT, last, true)] {
         let request = fingerprint(caller, client);
         let found = results.lookup(ClientKey::new(SessionId::NONE, &request), &request);

@@ -7,6 +7,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use bytes::BufMut;
+use core::num::NonZeroI64;
 
 use self::caller::{put_caller, read_caller};
 use self::tenant::{put_tenant_change, read_tenant_change};
@@ -67,10 +68,13 @@ pub fn put_request(out: &mut Vec<u8>, request: &Request<impl Encode>) {
     match &request.request_id {
         None => out.put_u8(0),
         Some(id) => {
-            out.put_u8(1);
+            out.put_u8(1 + u8::from(request.in_doubt_since_ms.is_some()));
             out.put_u128_le(id.client);
             out.put_u64_le(id.sequence);
             out.put_u64_le(id.acknowledged_through);
+            if let Some(since_ms) = request.in_doubt_since_ms {
+                out.put_i64_le(since_ms.get());
+            }
         }
     }
     request.op.put(out);
@@ -84,11 +88,15 @@ pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeErr
         1 => Some((SessionId(reader.u64()?), read_secret(reader)?)),
         _ => return Err(DecodeError::Invalid("session of a request")),
     };
-    let request_id = match reader.u8()? {
+    let id_kind = reader.u8()?;
+    let request_id = match id_kind {
         0 => None,
-        1 => Some(RequestId { client: reader.u128()?, sequence: reader.u64()?, acknowledged_through: reader.u64()? }),
+        1 | 2 => {
+            Some(RequestId { client: reader.u128()?, sequence: reader.u64()?, acknowledged_through: reader.u64()? })
+        }
         _ => return Err(DecodeError::Invalid("id of a request")),
     };
+    let in_doubt_since_ms = if id_kind == 2 { NonZeroI64::new(reader.i64()?) } else { None };
     Ok(Request {
         op: read_op(reader)?,
         caller: Arc::new(caller),
@@ -97,6 +105,7 @@ pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeErr
         timeline: TimelineClaim::AssumedCurrent,
         consistency: Consistency::default(),
         request_id,
+        in_doubt_since_ms,
         deadline_ms: u64::MAX,
         origin: None,
     })

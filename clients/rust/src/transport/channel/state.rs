@@ -1,11 +1,11 @@
-//! `State`: the calls of one Channel, as a state machine without I/O or a clock.
+//! `State`: the calls of one Channel, as a state machine without I/O or timers.
 //!
 //! A call is first queued, then sent, then done. When the stream breaks, sent calls are queued again in their order if
 //! repeating them is harmless, and fail otherwise.
 
 use std::collections::VecDeque;
 use std::task::Waker;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use prost::Message as _;
 use quorate_proto::v1;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::batch::Batch;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
-use crate::transport::operation::{WireOperation, WireReply, is_large, require_min_zxid};
+use crate::transport::operation::{WireOperation, WireReply, is_large, require_min_zxid, state_doubt};
 use crate::transport::request::{FailedAttempt, Request, after_doubt, no_reply_error};
 use crate::{Error, Reason};
 
@@ -55,6 +55,7 @@ struct Call {
     is_write: bool,
     is_repeatable: bool,
     deadline: Instant,
+    began: Option<SystemTime>,
     /// Position in the order of the calls, from 1. A keep-alive request has the number of the call before it.
     call_number: u64,
     /// An earlier attempt was sent, and the stream broke before its reply.
@@ -152,7 +153,7 @@ impl State {
         waker: Waker,
         deferred: &mut Deferred,
     ) -> Result<(CallId, bool), Error> {
-        let Request { operation, is_write, is_repeatable, deadline, request_id } = request;
+        let Request { operation, is_write, is_repeatable, deadline, began, request_id } = request;
         if let Some(error) = &self.closed {
             deferred.finished_ids.extend(request_id);
             return Err(error.clone());
@@ -167,6 +168,7 @@ impl State {
             is_write,
             is_repeatable,
             deadline,
+            began,
             call_number: self.last_call_number,
             reply_lost: false,
             progress: Progress::Queued,
@@ -301,6 +303,7 @@ impl State {
             let Some(call) = self.calls.get_mut(id).filter(|call| matches!(call.progress, Progress::Queued)) else {
                 continue;
             };
+            state_doubt(&mut call.operation, call.began, call.reply_lost);
             let is_full = !message.is_empty() && message.operation_bytes() + call.operation.encoded_len() > bytes_max;
             if is_full || self.in_flight >= self.in_flight_max && !is_keep_alive(&call.operation) {
                 self.queue.push_front(id);

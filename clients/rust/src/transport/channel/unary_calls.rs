@@ -4,7 +4,7 @@
 //! calls of a session except its keep-alive requests.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _};
@@ -74,7 +74,8 @@ impl<'a> UnaryCalls<'a> {
         let Some(attachment) = &self.shared.attachment else { return Ok(()) };
         let request = v1::KeepAliveRequest { session: Some(attachment.credential.clone()), token: None };
         let deadline = Instant::now() + self.shared.stall_timeout.normal;
-        let reply = self.unless_stalled(self.send_until_passed(WireOperation::KeepAlive(request), deadline)).await;
+        let reply =
+            self.unless_stalled(self.send_until_passed(WireOperation::KeepAlive(request), None, deadline)).await;
         let (_, WireReply::KeepAlive(kept)) = reply? else { return Err(Error::unexpected_reply()) };
         let state = SessionState::from_wire(kept.state());
         self.shared.set_session_state(state);
@@ -93,6 +94,7 @@ impl<'a> UnaryCalls<'a> {
         let mut operation = call.operation.expect("this client sends no empty operation");
         let deadline = Instant::now() + Duration::from_millis(call.timeout_ms.into());
         let is_write = operation::changes_znodes(&operation);
+        let began = operation::in_doubt_ms(&mut operation).map(|ms| SystemTime::now() - Duration::from_millis(*ms));
         let is_keep_alive = is_keep_alive(&operation);
         let is_ordered = is_write && !self.shared.is_unordered || self.shared.attachment.is_some() && !is_keep_alive;
         let _turn = if is_ordered { Some(self.turn.lock().await) } else { None };
@@ -108,7 +110,7 @@ impl<'a> UnaryCalls<'a> {
             Reason::Unavailable => is_write && !error.states_not_applied(),
             reason => is_of_session && SessionState::from_error(reason).is_some(),
         };
-        let sending = self.send_until_passed(operation, deadline);
+        let sending = self.send_until_passed(operation, began, deadline);
         match if is_keep_alive { self.unless_stalled(sending).await } else { sending.await } {
             // Even if this call was not applied, other calls in flight may have been.
             Err(error) if ends_stream(&error) => Err(Error::new(error.reason(), error.message())),
@@ -129,16 +131,23 @@ impl<'a> UnaryCalls<'a> {
     }
 
     /// Makes a unary call, and repeats it if that is harmless and the proxy has reached no server.
-    async fn send_until_passed(&self, mut operation: WireOperation, deadline: Instant) -> Outcome {
+    async fn send_until_passed(
+        &self,
+        mut operation: WireOperation,
+        began: Option<SystemTime>,
+        deadline: Instant,
+    ) -> Outcome {
         let is_write = operation::changes_znodes(&operation);
         let options = operation::options_mut(&mut operation).and_then(|options| options.as_ref());
         let is_repeatable = !is_write || options.is_some_and(|options| options.request_id.is_some());
         let is_lost = |outcome: &Outcome| outcome.as_ref().is_err_and(|error| error.reason() == Reason::ConnectionLost);
+        operation::state_doubt(&mut operation, began, false);
         let mut outcome = self.send(&operation, deadline).await;
         for _ in 1..ATTEMPTS_MAX {
             if !is_repeatable || !is_lost(&outcome) {
                 break;
             }
+            operation::state_doubt(&mut operation, began, true);
             let next = self.send(&operation, deadline).await;
             outcome = if is_write { after_doubt(next) } else { next };
         }

@@ -163,7 +163,8 @@ fn keep_alives_wait_for_their_batch_unless_a_session_runs_out() {
 fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
     let (accepted, refused, expired) = (None, Some(Code::Unavailable), Some(Code::SessionExpired));
     for (leader, pause_ms, expected) in [
-        (ONE, 2_000, [accepted, accepted, refused, expired]),
+        (ONE, 1_500, [accepted, accepted, accepted, refused]),
+        (ONE, 2_000, [accepted, accepted, refused, refused]),
         (ONE, 4_000, [accepted, accepted, refused, expired]),
         (TWO, 4_000, [accepted; 4]),
     ] {

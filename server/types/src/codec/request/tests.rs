@@ -148,10 +148,11 @@ fn any_request() -> impl Strategy<Value = Request<Forwarded>> {
     let session = (any::<u64>(), any::<[u8; 16]>()).prop_map(|(id, secret)| (SessionId(id), SessionSecret(secret)));
     let id = (any::<u128>(), any::<u64>(), any::<u64>())
         .prop_map(|(client, sequence, acknowledged_through)| RequestId { client, sequence, acknowledged_through });
-    (any_forwarded(), any_caller(), prop::option::of(session), prop::option::of(id)).prop_map(
-        |(op, caller, session, request_id)| Request {
+    (any_forwarded(), any_caller(), prop::option::of(session), prop::option::of(id), -1..2_i64).prop_map(
+        |(op, caller, session, request_id, since_ms)| Request {
             session,
             request_id,
+            in_doubt_since_ms: request_id.and(core::num::NonZeroI64::new(since_ms)),
             // `Request::new` accepts no `Forwarded`, so `op` replaces another operation.
             ..Request::new(LeaderOp::Members, Arc::new(caller)).with(op)
         },

@@ -26,28 +26,28 @@ impl Harness {
     fn queue_read(&mut self, path: &str, timeout_s: u64) -> CallId {
         let operation = WireOperation::Get(v1::GetRequest { path: path.into(), options: None });
         let deadline = self.now + Duration::from_secs(timeout_s);
-        self.queue(Request { operation, is_write: false, is_repeatable: true, deadline, request_id: None })
+        self.queue(Request { operation, is_write: false, is_repeatable: true, deadline, began: None, request_id: None })
     }
 
     /// Queues a write without a request id, which cannot be repeated.
     fn queue_write(&mut self, path: &str, timeout_s: u64) -> CallId {
         let operation = WireOperation::Delete(v1::DeleteRequest { path: path.into(), ..Default::default() });
         let deadline = self.now + Duration::from_secs(timeout_s);
-        self.queue(Request { operation, is_write: true, is_repeatable: false, deadline, request_id: None })
+        self.queue(Request { operation, is_write: true, is_repeatable: false, deadline, began: None, request_id: None })
     }
 
     fn queue_write_with_request_id(&mut self, path: &str, timeout_s: u64) -> CallId {
         let operation = WireOperation::Delete(v1::DeleteRequest { path: path.into(), ..Default::default() });
         let deadline = self.now + Duration::from_secs(timeout_s);
         let request_id = Some(RequestIdGuard::new(&self.ids));
-        self.queue(Request { operation, is_write: true, is_repeatable: true, deadline, request_id })
+        self.queue(Request { operation, is_write: true, is_repeatable: true, deadline, began: None, request_id })
     }
 
     /// Queues a keep-alive request of the attached session.
     fn queue_keep_alive(&mut self, timeout_s: u64) -> CallId {
         let operation = WireOperation::KeepAlive(v1::KeepAliveRequest::default());
         let deadline = self.now + Duration::from_secs(timeout_s);
-        self.queue(Request { operation, is_write: false, is_repeatable: true, deadline, request_id: None })
+        self.queue(Request { operation, is_write: false, is_repeatable: true, deadline, began: None, request_id: None })
     }
 
     fn queue(&mut self, request: Request) -> CallId {
@@ -167,7 +167,8 @@ fn request_ids_in_flight_fit_into_the_result_window() {
     let failed = harness.state.poll(writes[0], Waker::noop()).expect("the call has ended").expect_err("rejected");
     let (operation, deadline) = (failed.operation.expect("kept"), harness.now + Duration::from_secs(1));
     let request_id = failed.request_id;
-    let repeated = harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, request_id });
+    let repeated =
+        harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, began: None, request_id });
     assert_eq!(harness.send(), ["/0"], "it does not wait for the others");
     harness.succeed(repeated);
     assert_eq!(harness.send(), ["/256", "/257"]);
@@ -186,7 +187,8 @@ fn rejected_write_keeps_its_request_id_while_it_may_have_been_applied() {
     let failed = harness.state.poll(in_doubt, Waker::noop()).expect("the call has ended").expect_err("rejected");
     let (operation, deadline) = (failed.operation.expect("kept"), harness.now + Duration::from_secs(1));
     let request_id = failed.request_id;
-    let repeated = harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, request_id });
+    let repeated =
+        harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, began: None, request_id });
     harness.send();
     harness.reject(repeated, v1::ErrorReason::Throttled);
     assert_eq!(harness.ids.finished_through(), 1, "the first attempt may have been applied");
@@ -430,7 +432,7 @@ fn closed_channel_fails_all_calls() {
     assert_eq!(harness.outcome(unsent), Some(Err((Reason::Closed, false))));
     let operation = WireOperation::Sync(v1::SyncRequest { options: None });
     let (deadline, request_id) = (harness.now, None);
-    let request = Request { operation, is_write: false, is_repeatable: true, deadline, request_id };
+    let request = Request { operation, is_write: false, is_repeatable: true, deadline, began: None, request_id };
     let rejected = harness.state.enqueue(request, Waker::noop().clone(), &mut deferred);
     assert_eq!(rejected.expect_err("closed").reason(), Reason::Closed);
 }

@@ -46,6 +46,9 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
   private final Function<List<R>, T> result;
   private final long deadline;
 
+  /** By the wall clock, which goes on while the machine is suspended. */
+  private final long beganMillis = System.currentTimeMillis();
+
   /** What the call waits for. */
   private volatile @Nullable CompletableFuture<?> step;
 
@@ -225,6 +228,10 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     RequestOptions options = calls.options();
     if (rpc.kind() == Rpc.Kind.READ) {
       return transport.requireNewestState(options);
+    }
+    if (isInDoubt && !options.hasSession()) {
+      long millis = Math.max(System.currentTimeMillis() - beganMillis, 1);
+      options = options.toBuilder().setInDoubtMs(millis).build();
     }
     RequestId own = id;
     return own == null ? options : options.toBuilder().setRequestId(own).build();
