@@ -1,6 +1,7 @@
 //! Runs the scripts of `docs/using/curl.md` as they are printed.
 
-use quorate_tests::harness::{Server, is_running, send_signal, wait};
+use futures_util::future::join_all;
+use quorate_tests::harness::{Ensemble, EnsembleOptions, RestClient, Server, is_running, send_signal, wait};
 use serde_json::{Value, json};
 
 use super::{Shell, children, expect, queue_becomes, sessions_become};
@@ -81,18 +82,47 @@ async fn leaders_are_elected_and_observed_in_one_line() {
 }
 
 #[tokio::test]
-async fn service_is_registered_in_three_lines() {
+async fn service_is_registered_while_it_is_healthy() {
     let [register, discover] = scripts("Register and discover");
-    assert_eq!(register.lines().count(), 3);
     let server = Server::start();
     let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
-    // The check of `b` passes only once.
-    shell.define("my-health-check", "[ $ADDRESS = a:1 ] || { [ ! -e sick ] && touch sick; }");
+    shell.define("my-health-check", "[ $ADDRESS = a:1 ] || [ ! -e sick ]");
     let _instances = ["a:1", "b:2"].map(|address| shell.start(register, &[("ADDRESS", address)]));
-    for expected in ["a:1\nb:2\n", "a:1\n"] {
+    let mut creations = Vec::new();
+    for (change, expected) in [(":", "a:1\nb:2\n"), ("touch sick", "a:1\n"), ("rm sick", "a:1\nb:2\n")] {
+        shell.run(change).await;
         wait::until(expected, async || children(&rest, "/services/web").await == expected.lines().count()).await;
         assert_eq!(shell.run(discover).await, expected);
+        creations.push(creation_of(&rest, "a:1").await);
     }
+    assert_eq!(creations[0], creations[2], "the healthy instance was never missing");
+}
+
+#[tokio::test]
+async fn registration_survives_a_loss_of_the_quorum() {
+    let [register, _] = scripts("Register and discover");
+    let ensemble = Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() });
+    let (rest, shell) = (ensemble.server(1).rest(), Shell::new(ensemble.server(1).address("http")));
+    shell.define("my-health-check", "echo >>rounds-$ADDRESS");
+    let addresses = ["a:1", "b:2", "c:3"];
+    let _instances = addresses.map(|address| shell.start(register, &[("ADDRESS", address)]));
+    wait::until("all instances", async || children(&rest, "/services/web").await == addresses.len()).await;
+    let creations = async || join_all(addresses.map(|address| creation_of(&rest, address))).await;
+    let before = creations().await;
+
+    ensemble.ids().for_each(|id| ensemble.network().isolate(id));
+    tokio::time::sleep(std::time::Duration::from_secs(20)).await;
+    ensemble.network().heal();
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    shell.run("rm rounds-*").await;
+    wait::until("further rounds", async || shell.read("rounds-a:1").len() > 2).await;
+    assert_eq!(creations().await, before, "no instance was missing meanwhile");
+}
+
+/// Returns the zxid that has created the znode of an instance.
+async fn creation_of(rest: &RestClient, address: &str) -> String {
+    let stat = expect(rest, &format!("GET /v1/stats/services/web/{address}"), &[], 200).await;
+    stat["stat"]["czxid"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
