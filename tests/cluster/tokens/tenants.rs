@@ -98,6 +98,31 @@ async fn teams_see_only_their_own_znodes() {
     }
 }
 
+#[test]
+fn settings_are_shared_read_only_as_the_manual_says() {
+    let (_, section) = include_str!("../../../docs/operating/tenants.md").split_once("## Share settings").unwrap();
+    let block = |fence: &str| section.split_once(fence).unwrap().1.split_once("```").unwrap().0;
+    let files = AuthFiles::create();
+    let auth_file = files.dir().join("auth.toml");
+    fs::write(&auth_file, fs::read_to_string(&auth_file).unwrap() + block("```toml")).unwrap();
+    let server = files.start_server();
+    let user = |options: &str| User::new(&files, &server, options);
+    let owner = user("--subject paula --tenant common --role platform");
+    let reader = user(&format!("{ALICE} --role shop --scope znode:read,znode:write,tenant:admin"));
+    user(OPERATOR).run("quorate tenant create shop\nquorate tenant create common");
+    owner.run("quorate create /earlier red");
+    user(SUPER_USER).run(block("```sh"));
+    owner.run("quorate set /earlier blue\nquorate create /later blue");
+
+    for path in ["/earlier", "/later"] {
+        for write in ["set @ red", "delete @", "create @/child", "create @-sibling", "setAcl @ world:anyone:cdrwa"] {
+            reader.fail(&format!("quorate --tenant common {}", write.replace('@', path)), 5, "ACL");
+        }
+        assert_eq!(reader.run(&format!("quorate --tenant common get {path}")), "blue");
+    }
+    reader.run("quorate --tenant shop create /own");
+}
+
 #[tokio::test]
 async fn sessions_searches_and_histories_stay_in_their_tenant() {
     let files = AuthFiles::create();
