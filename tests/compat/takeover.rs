@@ -7,6 +7,7 @@
 //! | `session` | a client for single requests |
 //! | `following`, `tls_client.py` | the copy of ZooKeeper's state: its content, TLS and SASL between servers, and the refusals |
 //! | `same_tree` | paths outside of ASCII, and ZooKeeper's own znodes after the way back |
+//! | `hanging_lock`, `Contender.java`, `contender.py` | what a lost connection does to locks with ZooKeeper alone |
 //! | `kills` | servers of both systems are killed in each phase |
 //! | `kafka`, `KafkaUser.java` | a broker with its clients |
 //! | `manual` | the steps in the manual, as they are printed |
@@ -14,6 +15,7 @@
 
 mod fleet;
 mod following;
+mod hanging_lock;
 mod kafka;
 mod kills;
 mod load;

@@ -320,6 +320,40 @@ async fn required_login_and_other_digests_stand_in_the_way() {
 }
 
 #[tokio::test]
+async fn ip_acls_are_named_until_the_clients_are_relayed() {
+    let is_named = |status: &str| status.contains("not ready  znodes have ACLs of the scheme ip");
+    let acl = Acl { scheme: "ip".into(), id: "127.0.0.1".into(), ..OPEN_ACL };
+    let create_local = || create_with("/local", None, PERSISTENT, acl);
+    let alone = Unfollowed::start(None, ZooKeeperOptions::default()).await;
+    let mut direct = Session::open(alone.zookeeper[0].address()).await;
+    direct.call(create_local()).await;
+    let start = |listener: &str| {
+        let relay = split(&format!("--zookeeper {listener} --relay-zookeeper {}", alone.addresses()));
+        let arguments = [alone.follow_arguments(), relay].concat();
+        Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
+    };
+
+    // Step 1 of the manual: no client can be relayed yet.
+    let server = start("none");
+    wait_for_text(&server, &[], |status| status.contains(&format!("{:#x}", direct.id()))).await;
+    let status = run(&server, &["takeover", "status"]).await;
+    assert!(is_named(&status), "{status}");
+    direct.call(delete("/local")).await;
+    wait_for_text(&server, &[], |status| status.starts_with("following") && !is_named(status)).await;
+    direct.call(create_local()).await;
+    direct.call(Request::CloseSession).await;
+    wait_for_text(&server, &[], |status| status.contains("0 bypass") && is_named(status)).await;
+    drop(server);
+
+    // An operator who keeps the ACL needs no `--force`.
+    let server = start("127.0.0.1:0");
+    wait_for_text(&server, &[], |status| status.contains("at server 1") && is_named(status)).await;
+    let _relayed = Session::open(server.address("zookeeper").parse().unwrap()).await;
+    wait_for_text(&server, &[], |status| status.contains("1 connection") && !status.contains("not ready")).await;
+    assert!(run(&server, &["takeover", PATIENCE]).await.starts_with("leading after"));
+}
+
+#[tokio::test]
 async fn server_with_a_mistyped_relay_is_not_ready() {
     let (other, own) = (Server::start(), free_address());
     for (target, expected) in [

@@ -8,9 +8,8 @@
 //! log CLIENT START END NAME (PATH | lost)
 //! ```
 //!
-//! After a lost connection, the lock recipes look for the znode that they may have created. A slow leader of ZooKeeper
-//! can commit it after that. The recipe then creates a second one and waits for the first forever, so the programs delete
-//! the first.
+//! After a lost connection, a lock can have two znodes and wait for its own first one, as `hanging_lock` shows. So the
+//! programs delete that znode.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -68,7 +68,7 @@ impl ZooKeeper {
         let member = |id: usize| format!("server.{id}={}:{}", quorum_addresses[id - 1], free_address().port());
         let members: Vec<String> = (1..=count).map(member).collect();
         let mut options = options.clone();
-        options.settings.extend(["tickTime=2000", "initLimit=10", "syncLimit=5"].map(ToOwned::to_owned));
+        options.settings.splice(0..0, ["tickTime=2000", "initLimit=10", "syncLimit=5"].map(ToOwned::to_owned));
         options.settings.extend(members);
         let start = |id: usize| {
             let dir = dir.join(id.to_string());
