@@ -56,6 +56,8 @@ pub struct ChangeHistory {
     bytes_max: usize,
     /// Oldest first.
     protections: VecDeque<Protection>,
+    /// The last txn that has replaced znodes of a tenant. The history lacks the changes of such txns.
+    pub(crate) last_tenant_restore: Zxid,
     /// Oldest first.
     acl_log: Vec<LoggedAcl>,
     /// The next two fields cover all changes after this zxid.
@@ -132,6 +134,7 @@ impl ChangeHistory {
             complete_overwritten_bytes: 0,
             bytes_max,
             protections,
+            last_tenant_restore: Zxid::ZERO,
             acl_log: Vec::new(),
             known_after: start,
             last_changes: LastChanges::new(bytes_max),

@@ -20,7 +20,7 @@
 //! | `work`, `slice`, `streams` | the work that is done in slices, as fast as the clients read |
 //! | `turns` | which of the large initial states and trees are sent at the same time |
 //! | `access` | ends the watches whose callers have gained or lost access |
-//! | `replaced` | ends all streams when the state is replaced |
+//! | `replaced` | ends streams when the state, or that of a tenant, is replaced |
 //! | `zookeeper`, `tables` | ZooKeeper watches |
 //! | `sample` | who watches what, for operators |
 //!
@@ -41,8 +41,8 @@ use alloc::vec::Vec;
 use quorate_tree::Tree;
 use quorate_types::contender::Contender;
 use quorate_types::{
-    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, WatchId, WatchOp,
-    WatchSummary, Zxid,
+    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, TenantName, WatchId,
+    WatchOp, WatchSummary, Zxid,
 };
 
 use crate::history::{ChangeHistory, Changes};
@@ -158,6 +158,8 @@ pub(crate) struct Watches {
     /// Counts each group, wherever it is.
     group_memory: Tally,
     fanout: EventFanout,
+    /// The tenant whose znodes a restore is replacing.
+    replaced_tenant: Option<TenantName>,
 }
 
 impl Watches {
@@ -181,6 +183,7 @@ impl Watches {
             streaming_by_tenant: TenantCounts::default(),
             group_memory: Tally::default(),
             fanout: EventFanout::new(seed),
+            replaced_tenant: None,
         }
     }
 
@@ -188,6 +191,7 @@ impl Watches {
     /// it, and before any reply that contains its changes.
     pub(crate) fn on_applied(&mut self, tree: &Tree, zxid: Zxid, changes: Vec<Change>, out: &mut Effects) {
         assert_eq!(tree.applied(), zxid, "events are emitted as soon as a txn is applied");
+        self.follow_tenant_restore(tree, out);
         self.check_live_access(tree, &changes, out);
         self.history.add_acl_changes(zxid, tree.acl_changes());
         if !changes.is_empty() {

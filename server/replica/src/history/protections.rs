@@ -25,8 +25,11 @@ pub(super) struct Protection {
 }
 
 impl ChangeHistory {
-    /// Takes note of the subtrees that a txn protects.
+    /// Takes note of the subtrees that a txn protects, and of a restore into a tenant, which also cuts off the past.
     pub(crate) fn add_protections(&mut self, zxid: Zxid, txn: &Txn) {
+        if matches!(txn.body, TxnBody::RestoreTenant(_)) {
+            self.last_tenant_restore = zxid;
+        }
         let TxnBody::Ops { ops, .. } = &txn.body else { return };
         for op in ops {
             if let TxnOp::SetAcl { path, acl, .. } = op

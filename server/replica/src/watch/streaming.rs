@@ -87,6 +87,7 @@ impl Watches {
         let weight = tenant_counts::weight(watch.path.as_str());
         self.allowance(tree, caller, Some(&watch.path)).check(weight).map_err(refuse)?;
         let mut key = GroupKey::new(outbox, watch, progress_ms, caller, &self.group_memory);
+        key.check_not_being_replaced(tree).map_err(refuse)?;
         if let Some(expected) = watch.access {
             let found = *key.access.insert(key.find_access(tree));
             let has_changed = watch.start.is_some_and(|start| {
@@ -139,6 +140,10 @@ impl Watches {
                 start.zxid
             );
             return Err(Rejection { error: Error::new(Code::ZxidUnknown, detail), resume: sent_zxid, compacted: None });
+        }
+        if key.was_replaced_since(start.zxid, &self.history, tree) {
+            let error = Error::new(Code::Compacted, "a tenant was restored; start again from the current state");
+            return Err(Rejection { error, resume: sent_zxid, compacted: Some(self.history.last_tenant_restore) });
         }
         if start.zxid >= tree.visible_since(&key.path, &key.caller)
             && self.history.is_quiet(&key.path, key.scope, start, tree)

@@ -68,10 +68,10 @@ impl ZooKeeperWatches {
         }
     }
 
-    /// Handles the replacement of the state by another one at `zxid`. The changes are unknown, so every watch is
+    /// Handles the replacement of the subtree at `top` at `zxid`. The changes are unknown, so every watch in it is
     /// triggered. If its znode has not changed, the client only reads it unnecessarily.
-    pub(super) fn on_state_replaced(&mut self, tree: &Tree, zxid: Zxid, out: &mut Effects) {
-        for path in self.tables.paths() {
+    pub(super) fn on_replaced(&mut self, top: &str, tree: &Tree, zxid: Zxid, out: &mut Effects) {
+        for path in self.tables.paths().into_iter().filter(|path| path::is_at_or_below(path, top)) {
             let acl = tree.acl(&path);
             let (data, children) = match acl {
                 Some(_) => (ZkEvent::Node(ChangeKind::DataChanged), ZkEvent::ChildrenChanged),

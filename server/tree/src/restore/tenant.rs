@@ -52,6 +52,13 @@ impl Tree {
         self.restoring.as_ref()?.target.as_ref()
     }
 
+    /// The tenant whose znodes a restore is replacing.
+    #[must_use]
+    pub fn tenant_being_replaced(&self) -> Option<&TenantName> {
+        let record = self.tenants.get(&self.restore_target()?.tenant)?;
+        self.is_id_of_restore(record.id).then_some(&record.name)
+    }
+
     /// Whether the active restore has given the tenant this id.
     pub(crate) fn is_id_of_restore(&self, tenant: TenantId) -> bool {
         self.restoring.as_ref().is_some_and(|restoring| tenant.0 > restoring.first_chunk)
