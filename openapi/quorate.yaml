@@ -6041,10 +6041,11 @@ paths:
         `reset` if the servers' history no longer includes the next change, or you have gained or lost access to znodes. After a
         `reset`, discard your state: the present state follows, and a `bookmark` marks its end.
 
-        An event id has a position `<zxid>.<index>` for each path, separated by commas, then `-` and the id of the timeline,
+        An event id has an opaque position for each path, separated by commas, then `-` and the id of the timeline,
         which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
         its last id. Browsers send this id as `Last-Event-ID` automatically; other clients may use `from`. If the timeline
-        has changed, a stream with `Last-Event-ID` starts with a `reset`. Browsers do not reconnect after an error. So
+        or the caller's names or roles have changed, or the id is from within a state, a stream with `Last-Event-ID` starts
+        with a `reset`. Browsers do not reconnect after an error. So
         requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
 
         The stream also ends when the caller's token expires. With a newer token it can be resumed; with the same token the
@@ -8465,7 +8466,7 @@ components:
           description: Encoding of `data`. Missing if `data` is missing.
         id:
           type: string
-          description: 'In JSON lines and long polls: the position after this event, for `from`. Missing during the initial state.'
+          description: 'In JSON lines and long polls: the position after this event, for `from` or `Last-Event-ID`.'
           example: 0x100000007.0
         index:
           type: integer
@@ -8890,7 +8891,7 @@ components:
           example: LAGGED
         id:
           type: string
-          description: 'For a bookmark in JSON lines: the position after all delivered events, for `from`.'
+          description: 'For a bookmark or a reset, except in server-sent events: the position after it, for `from` or `Last-Event-ID`.'
           example: '0x100000007'
         stale:
           type: string

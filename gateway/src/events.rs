@@ -3,8 +3,8 @@
 //! Streams copy the text of [recent events](recent) from each other; all events that are ready are sent in one chunk.
 //!
 //! A client that sends the id of an event resumes after that event. On request, and after a reset, a watch begins with
-//! its initial state: one event for each existing znode. These events have no id, so a client that is interrupted
-//! during the initial state gets the whole state again.
+//! its initial state: one event for each existing znode. These events and the reset have the id [`WITHIN_STATE`], so a
+//! client that is interrupted there gets a reset, and the whole state again.
 
 pub(crate) mod event_source;
 pub(crate) mod event_stream;
@@ -14,14 +14,14 @@ pub(crate) mod watch_position;
 use std::borrow::Cow;
 use std::time::Duration;
 
-use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind};
+use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind, Watches};
 use quorate_json::{Encoding, Hex, StatDocument};
 use quorate_net::subscribers::{Subscribers, random_part};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
-use self::watch_position::WatchPosition;
+use self::watch_position::{WITHIN_STATE, WatchPosition};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::problem::Problem;
@@ -88,7 +88,7 @@ pub(crate) struct EventDocument<'a> {
     #[serde(rename = "type")]
     #[schema(schema_with = event_types)]
     kind: &'static str,
-    /// In JSON lines and long polls: the position after this event, for `from`. Missing during the initial state.
+    /// In JSON lines and long polls: the position after this event, for `from` or `Last-Event-ID`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = "0x100000007.0")]
     id: Option<&'a str>,
@@ -132,7 +132,7 @@ pub(crate) struct MarkDocument<'a> {
     // Generated clients tell events and marks apart by the type. They read JSON lines, which always have it.
     #[schema(required, schema_with = mark_types)]
     kind: Option<&'static str>,
-    /// For a bookmark in JSON lines: the position after all delivered events, for `from`.
+    /// For a bookmark or a reset, except in server-sent events: the position after it, for `from` or `Last-Event-ID`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = "0x100000007")]
     id: Option<&'a str>,
@@ -225,6 +225,11 @@ pub(crate) struct EventEncoder {
     id: String,
     /// The id of the [timeline](crate::condition::timeline) of all zxids, if known.
     timeline: Option<u64>,
+    /// Whether ids say for which caller they hold.
+    names_caller: bool,
+    caller_id: Option<u64>,
+    /// Whether a reset or a part of an initial state was encoded.
+    has_begun_state: bool,
     buffer: Message,
     metrics: Metrics,
 }
@@ -232,7 +237,22 @@ pub(crate) struct EventEncoder {
 impl EventEncoder {
     pub(crate) fn new(watches: Vec<TrackedWatch>, format: EventFormat, config: &Config) -> EventEncoder {
         let (buffer, metrics) = (format.head(&config.subscribers), config.metrics.clone());
-        EventEncoder { watches, format, item_count: 0, id: String::new(), timeline: None, buffer, metrics }
+        EventEncoder {
+            watches,
+            format,
+            item_count: 0,
+            id: String::new(),
+            timeline: None,
+            names_caller: false,
+            caller_id: None,
+            has_begun_state: false,
+            buffer,
+            metrics,
+        }
+    }
+
+    pub(crate) fn naming_caller(self, names_caller: bool) -> EventEncoder {
+        EventEncoder { names_caller, ..self }
     }
 
     pub(crate) fn format(&self) -> EventFormat {
@@ -258,13 +278,12 @@ impl EventEncoder {
         &self.watches[index].path
     }
 
-    /// Sets the id of the [timeline](crate::condition::timeline) of all further zxids.
-    pub(crate) fn set_timeline(&mut self, id: Option<u64>) {
-        self.timeline = id;
-    }
-
-    pub(crate) fn set_doubt(&mut self, index: usize, doubt: Option<Reason>) {
-        self.watches[index].doubt = doubt;
+    /// Encodes the event that `watches` has just returned.
+    pub(crate) fn push_from(&mut self, watches: &Watches, index: usize, event: WatchEvent) {
+        self.timeline = watches.timeline().map(|timeline| timeline.id);
+        self.caller_id = watches.caller_id().filter(|_| self.names_caller);
+        self.watches[index].doubt = watches.doubt();
+        self.push(index, event);
     }
 
     /// Encodes an event of the watch at `index`.
@@ -272,8 +291,8 @@ impl EventEncoder {
         match event {
             WatchEvent::Created { zxid } => {
                 let watch = &mut self.watches[index];
-                if watch.position.is_none() && !watch.is_in_initial_state {
-                    watch.position = Some(WatchPosition::after(zxid));
+                if !watch.is_in_initial_state {
+                    watch.position = Some(watch.position.unwrap_or(WatchPosition::after(zxid)).of(self.caller_id));
                 }
                 // An early bookmark lets a client resume a stream that ends before the first event.
                 if watch.doubt.is_some() && !watch.is_in_initial_state || self.is_resumable() {
@@ -282,10 +301,12 @@ impl EventEncoder {
             }
             WatchEvent::Events(events) => {
                 self.metrics.count_events(events.len() as u64);
-                events.iter().for_each(|event| self.push_event(index, event));
+                for (at, event) in events.iter().enumerate() {
+                    self.push_event(index, event, at + 1 == events.len());
+                }
             }
             WatchEvent::Synced { zxid } | WatchEvent::Progress { zxid } => {
-                self.watches[index].position = Some(WatchPosition::after(zxid));
+                self.watches[index].position = Some(WatchPosition::after(zxid).of(self.caller_id));
                 self.watches[index].is_in_initial_state = false;
                 self.push_bookmark(index, zxid);
             }
@@ -293,13 +314,15 @@ impl EventEncoder {
                 self.metrics.count_reset();
                 self.watches[index].position = None;
                 self.watches[index].is_in_initial_state = true;
+                self.has_begun_state = true;
                 let mark = MarkDocument::new("reset", self.format);
-                let document = MarkDocument { watch: watch_name(&self.watches, index), ..mark };
+                let id = (self.format != EventFormat::EventStream).then_some(WITHIN_STATE);
+                let document = MarkDocument { id, watch: watch_name(&self.watches, index), ..mark };
                 write_item(
                     &mut self.buffer,
                     self.format,
                     &mut self.item_count,
-                    ("reset", None),
+                    ("reset", Some(WITHIN_STATE)),
                     &ItemDocument::Mark(document),
                     &Values::default(),
                 );
@@ -343,12 +366,15 @@ impl EventEncoder {
         self.buffer.len() >= CHUNK_BYTES
     }
 
-    fn push_event(&mut self, index: usize, event: &Event) {
+    fn push_event(&mut self, index: usize, event: &Event, ends_txn: bool) {
         let watch = &mut self.watches[index];
         let is_child = watch.kind == WatchKind::Children && event.path != watch.path;
         let (initial, with_data) = (watch.is_in_initial_state, watch.with_data);
+        self.has_begun_state |= initial;
         if !initial {
-            watch.position = Some(WatchPosition { zxid: event.zxid, index: Some(event.index) });
+            // A position after a txn has more room for the caller.
+            let index = (!ends_txn || self.caller_id.is_none()).then_some(event.index);
+            watch.position = Some(WatchPosition { zxid: event.zxid, index, caller: None }.of(self.caller_id));
         }
         let event_name = match event.kind {
             // This gateway is too old to know the type of the event.
@@ -357,20 +383,20 @@ impl EventEncoder {
             kind => kind.as_str(),
         };
         let is_short = event.data.as_ref().is_none_or(|data| data.len() <= recent::TEXT_BYTES_MAX / 2);
-        // With several watches the id differs between streams, and in a document the comma does.
+        // With several watches the field `watch` differs between streams, and in a document the comma does.
         let is_common = is_short && !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
-        let form = recent::Form { format: self.format, timeline: self.timeline, is_child, with_data };
-        if is_common && recent::copy(event, form, self.buffer.tail()) {
+        let form = recent::Form { format: self.format, is_child, with_data };
+        self.write_id();
+        if is_common && recent::copy(event, form, &self.id, self.buffer.tail()) {
             self.item_count += 1;
             return;
         }
         let start = self.buffer.tail().len();
-        self.write_id();
         // Deletions have no data, not even null.
         let has_data = with_data && event.kind != EventKind::Deleted;
         let (values, data) = (Values::default(), event.data.as_ref());
         let (text, encoding) = has_data.then(|| if is_common { data_text(data) } else { values.text(data) }).unzip();
-        let id = (!initial && !self.id.is_empty()).then_some(self.id.as_str());
+        let id = (!self.id.is_empty()).then_some(self.id.as_str());
         let document = EventDocument {
             kind: event.kind.as_str(),
             id: id.filter(|_| self.format != EventFormat::EventStream),
@@ -392,7 +418,7 @@ impl EventEncoder {
             &values,
         );
         if is_common {
-            recent::keep(event, form, &self.buffer.tail()[start..]);
+            recent::keep(event, form, &self.id, &self.buffer.tail()[start..]);
         }
     }
 
@@ -425,7 +451,7 @@ impl EventEncoder {
         );
     }
 
-    /// Writes the positions of all watches to `id`. The id stays empty while a watch has no position.
+    /// Writes the positions of all watches to `id`. The id stays empty until the watches have started.
     fn write_id(&mut self) {
         self.id.clear();
         if self.is_resumable() {
@@ -434,6 +460,8 @@ impl EventEncoder {
                 watch.position.map(|position| WatchPosition { index: position.index.or(denied), ..position })
             });
             WatchPosition::write_list(positions, self.timeline, &mut self.id);
+        } else if self.has_begun_state {
+            self.id.push_str(WITHIN_STATE);
         }
     }
 }

@@ -75,7 +75,7 @@ impl Crowd {
                 shared = Arc::default();
             }
             let (streams, shared, tally) = (Arc::clone(&streams), Arc::clone(&shared), self.tally.clone());
-            let mut browser = Browser { streams, shared, tally, id: None, retry_ms: 1_000 };
+            let mut browser = Browser { streams, shared, tally, id: None, has_started: false, retry_ms: 1_000 };
             self.tasks.spawn(async move {
                 loop {
                     let _ = browser.read_stream().await;
@@ -135,6 +135,7 @@ struct Browser {
     shared: Arc<tokio::sync::Mutex<Option<http2::SendRequest<String>>>>,
     tally: SharedTally,
     id: Option<String>,
+    has_started: bool,
     retry_ms: u64,
 }
 
@@ -161,7 +162,13 @@ impl Browser {
         match line.split_once(':') {
             Some(("event", " created" | " changed")) => self.tally.lock().events += 1,
             Some(("event", " reset")) => self.tally.lock().resets += 1,
-            Some(("id", id)) => self.tally.lock().started += usize::from(self.id.replace(id[1..].to_owned()).is_none()),
+            Some(("id", id)) => {
+                self.id = Some(id[1..].to_owned());
+                // An id within a state has no zxid.
+                if !id.starts_with(" 0x0-f") && !std::mem::replace(&mut self.has_started, true) {
+                    self.tally.lock().started += 1;
+                }
+            }
             Some(("retry", ms)) => self.retry_ms = ms.trim().parse()?,
             Some(("{\"result\"", of_etcd)) if of_etcd.contains("\"events\"") => self.tally.lock().events += 1,
             Some(("{\"result\"", _)) => self.tally.lock().started += 1,

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { createServer } from "node:http";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 
@@ -159,6 +160,55 @@ test("readers receive each change once after a leader and a gateway fail", async
   });
   // Only the restart of the gateway interrupted the streams, not the failure of the leader.
   assert.ok(reconnects.page >= 1 && reconnects.curl === 1, JSON.stringify(reconnects));
+});
+
+/** A proxy that cuts its nth stream after `counts[n]` events, and awaits `meanwhile(n)` first. Returns its URL. */
+async function cutStreams(t, url, counts, meanwhile) {
+  let streams = 0;
+  async function pass(request, response) {
+    const number = streams++;
+    const { body } = await fetch(url, { headers: { "last-event-id": request.headers["last-event-id"] ?? "" } });
+    response.writeHead(200, { "content-type": "text/event-stream", "access-control-allow-origin": "*" });
+    let [rest, left] = ["", counts[number] ?? Infinity];
+    for await (const text of body.pipeThrough(new TextDecoderStream())) {
+      const blocks = (rest + text).split("\n\n");
+      rest = blocks.pop();
+      for (const event of blocks.filter((block) => block.startsWith("event"))) {
+        response.write(`retry: 10\n${event}\n\n`);
+        if (--left === 0) return meanwhile(number);
+      }
+    }
+  }
+  const proxy = createServer((request, response) => {
+    const cut = () => response.socket?.end();
+    pass(request, response).then(cut, cut);
+  });
+  await new Promise((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  t.after(() => proxy.close().closeAllConnections());
+  return `http://127.0.0.1:${proxy.address().port}`;
+}
+
+test("an EventSource has the right copy after cuts within a state", async (t) => {
+  const { http } = await Server.start(t);
+  const paths = ["/app", ...Array.from("abcdefgh", (name) => `/app/${name}`)];
+  for (const path of paths) await put(http, path, "");
+  const page = await (await launch(t)).newPage();
+  await page.goto(await serveEmptyPages(t));
+  // Within the first state, just after a reset, and within the state that follows a reset.
+  const url = await cutStreams(t, `${http}/v1/watch?path=/app&recursive=true&initial=true`, [4, 1, 4], async (cut) => {
+    await until("the events arrive", async () => (await page.evaluate(() => window.count)) === [4, 5, 9][cut]);
+    await fetch(`${http}/v1/znodes${paths.splice(1, 1)[0]}`, { method: "DELETE" });
+  });
+  function keepCopy(url) {
+    const [source, copy] = [new EventSource(url), new Set()];
+    window.count = 0;
+    for (const kind of ["reset", "created"]) source.addEventListener(kind, () => (window.count += 1));
+    source.addEventListener("reset", () => copy.clear());
+    source.addEventListener("created", ({ data }) => copy.add(JSON.parse(data).path));
+    return new Promise((resolve) => source.addEventListener("bookmark", () => resolve([...copy].sort())));
+  }
+  const copy = await within(page.evaluate(keepCopy, url), "a state is complete");
+  assert.deepEqual(copy, ["/app", ...Array.from("defgh", (name) => `/app/${name}`)]);
 });
 
 test("a stopped reader loses only its own stream", async (t) => {

@@ -59,6 +59,7 @@ pub struct WatchBuilder {
     restart_when_compacted: bool,
     stall_timeout: Option<Duration>,
     fail_when_stale: bool,
+    compares_caller: bool,
     rules: StartRules,
     owner: Option<Arc<Upkeep>>,
 }
@@ -75,6 +76,7 @@ impl WatchBuilder {
             restart_when_compacted: false,
             stall_timeout: None,
             fail_when_stale: false,
+            compares_caller: false,
             owner: None,
         }
     }
@@ -97,6 +99,14 @@ impl WatchBuilder {
     /// counts as [`Reason::Compacted`], because you have missed changes.
     pub fn after_denial(mut self) -> Self {
         self.request.access.get_or_insert_default().was_denied = true;
+        self
+    }
+
+    /// Makes a change of your names or roles count as [`Reason::Compacted`], as it does for a watch that restarts. `id`
+    /// is the [`Watches::caller_id`] at the position in `from`, if you know it.
+    pub fn same_caller(mut self, id: Option<u64>) -> Self {
+        self.request.access.get_or_insert_default().caller_id = id.unwrap_or(0);
+        self.compares_caller = true;
         self
     }
 
@@ -201,7 +211,9 @@ impl WatchBuilder {
         let access =
             Some(v1::WatchAccess { required: self.rules.requires_access, ..self.request.access.unwrap_or_default() });
         let request = v1::WatchCreate { path, options, access, ..self.request };
-        WatchState::new(request, root, self.restart_when_compacted).allowing_stale_start(self.rules.allows_stale)
+        WatchState::new(request, root, self.restart_when_compacted)
+            .allowing_stale_start(self.rules.allows_stale)
+            .comparing_caller(self.compares_caller)
     }
 }
 
@@ -261,13 +273,14 @@ pub struct Watches {
     events: BoxStream<'static, IndexedEvent>,
     timeline: Option<Timeline>,
     doubt: Option<Reason>,
+    caller_id: Option<u64>,
     health: Health,
 }
 
 impl Watches {
     fn start(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> Watches {
         let (events, health) = event_stream(core, watches);
-        Watches { events, timeline: None, doubt: None, health }
+        Watches { events, timeline: None, doubt: None, caller_id: None, health }
     }
 
     /// Whether the watches are current, while they are polled.
@@ -283,6 +296,13 @@ impl Watches {
         self.doubt
     }
 
+    /// A hash of the names and roles for which the server has sent the last item, if its watch
+    /// [compares them](WatchBuilder::same_caller).
+    #[must_use]
+    pub fn caller_id(&self) -> Option<u64> {
+        self.caller_id
+    }
+
     /// Timeline of the zxids in the last item; `None` if the server sent none.
     #[must_use]
     pub fn timeline(&self) -> Option<Timeline> {
@@ -294,10 +314,12 @@ impl Stream for Watches {
     type Item = (usize, Result<WatchEvent, Error>);
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some(IndexedEvent { watch, event, timeline, doubt }) = ready!(self.events.poll_next_unpin(context)) else {
+        let Some(IndexedEvent { watch, event, timeline, doubt, caller_id }) =
+            ready!(self.events.poll_next_unpin(context))
+        else {
             return Poll::Ready(None);
         };
-        (self.timeline, self.doubt) = (timeline, doubt);
+        (self.timeline, self.doubt, self.caller_id) = (timeline, doubt, caller_id);
         Poll::Ready(Some((watch, event)))
     }
 }

@@ -20,6 +20,9 @@ const POLL_WAIT = "1200ms";
 /** The time between two polls without events, in which the connection is free for others. */
 const POLL_PAUSE_MS = 800;
 
+/** The id of the events from a reset to the end of its state. It is no position. */
+const WITHIN_STATE = "0x0-ffffffffffffffff";
+
 const DENIED = new Problem({ code: "NO_AUTH", detail: "you may not read the watched znode" });
 
 let pollingUntil = 0;
@@ -152,11 +155,15 @@ export class Watch {
       // With several paths, the page reads each of them, and shows which ones are denied.
       if (line.type === "bookmark") isDenied = line.stale === "NO_AUTH" && paths.length === 1;
       this.#listener.onState?.(isDenied ? DENIED : undefined);
-      if (line.id) this.#advance(paths, line.id);
+      const id = line.id === WITHIN_STATE ? undefined : line.id;
+      if (id) this.#advance(paths, id);
       if (line.zxid) noteZxid(line.zxid);
-      hasGap ||= line.type === "reset";
+      if (line.type === "reset") {
+        hasGap = true;
+        this.#forgetPositions();
+      }
       if ("path" in line && !line.initial) this.#listener.onEvent(line, line.watch ?? paths[0] ?? "/");
-      if (hasGap && line.id) {
+      if (hasGap && id) {
         hasGap = false;
         this.#listener.onGap();
       }

@@ -77,11 +77,7 @@ impl EventStream {
     fn fill(&mut self, context: &mut Context<'_>) {
         while !self.has_ended && !self.encoder.is_full() {
             match self.watches.poll_next_unpin(context) {
-                Poll::Ready(Some((index, Ok(event)))) => {
-                    self.encoder.set_timeline(self.watches.timeline().map(|timeline| timeline.id));
-                    self.encoder.set_doubt(index, self.watches.doubt());
-                    self.encoder.push(index, event);
-                }
+                Poll::Ready(Some((index, Ok(event)))) => self.encoder.push_from(&self.watches, index, event),
                 Poll::Ready(Some((_, Err(error)))) => {
                     // An error of one watch ends the stream. The client reconnects and gets the error as a response.
                     self.end(Some(&Problem::from(error)));

@@ -4,6 +4,7 @@
 //! So the server alone decides who sees what.
 
 use std::cell::RefCell;
+use std::ops::Range;
 
 use bytes::Bytes;
 use quorate_client::Event;
@@ -14,11 +15,10 @@ use super::EventFormat;
 const SLOTS: usize = 32;
 pub(super) const TEXT_BYTES_MAX: usize = 16 * 1024;
 
-/// What decides the text, besides the event.
+/// What decides the text, besides the event and its id.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Form {
     pub(super) format: EventFormat,
-    pub(super) timeline: Option<u64>,
     pub(super) is_child: bool,
     pub(super) with_data: bool,
 }
@@ -27,6 +27,8 @@ struct Encoded {
     event: Event,
     form: Form,
     text: Box<[u8]>,
+    /// Where the text has the id, which differs between callers.
+    id: Range<usize>,
 }
 
 thread_local! {
@@ -34,19 +36,26 @@ thread_local! {
 }
 
 /// Appends the text of the event to `out`. Returns `false` if it is not known.
-pub(super) fn copy(event: &Event, form: Form, out: &mut Vec<u8>) -> bool {
+pub(super) fn copy(event: &Event, form: Form, id: &str, out: &mut Vec<u8>) -> bool {
     RECENT.with_borrow(|recent| {
         let known = recent[slot(event, form)].as_ref().filter(|known| known.form == form && known.event == *event);
-        known.map(|known| out.extend_from_slice(&known.text)).is_some()
+        let Some(Encoded { text, id: place, .. }) = known else { return false };
+        for part in [&text[..place.start], id.as_bytes(), &text[place.end..]] {
+            out.extend_from_slice(part);
+        }
+        true
     })
 }
 
-pub(super) fn keep(event: &Event, form: Form, text: &[u8]) {
-    if text.len() <= TEXT_BYTES_MAX {
+pub(super) fn keep(event: &Event, form: Form, id: &str, text: &[u8]) {
+    // Only names precede the id.
+    if text.len() <= TEXT_BYTES_MAX
+        && let Some(at) = text.windows(2).position(|start| start == b"0x")
+    {
         // The data is a part of a message, which would stay in memory.
         let own = Event { data: event.data.as_deref().map(Bytes::copy_from_slice), ..event.clone() };
         RECENT.with_borrow_mut(|recent| {
-            recent[slot(event, form)] = Some(Encoded { event: own, form, text: text.into() })
+            recent[slot(event, form)] = Some(Encoded { event: own, form, text: text.into(), id: at..at + id.len() })
         });
     }
 }

@@ -87,7 +87,7 @@ fn bookmark_precedes_changes() {
 }
 
 #[test]
-fn initial_state_has_no_ids_until_complete() {
+fn initial_state_has_no_position_until_complete() {
     let mut encoder =
         event_stream_encoder(vec![TrackedWatch { is_in_initial_state: true, ..watch("/a", WatchKind::Recursive) }]);
     encoder.push(0, WatchEvent::Created { zxid: 0x10 });
@@ -98,7 +98,7 @@ fn initial_state_has_no_ids_until_complete() {
     assert_eq!(events[0].2["initial"], json!(true));
     assert_eq!(events[2].2.get("initial"), None);
     let ids: Vec<_> = events.iter().map(|(name, id, _)| (name.as_str(), id.as_deref())).collect();
-    assert_eq!(ids, [("created", None), ("bookmark", Some("0x10")), ("changed", Some("0x11.0"))]);
+    assert_eq!(ids, [("created", Some(WITHIN_STATE)), ("bookmark", Some("0x10")), ("changed", Some("0x11.0"))]);
 }
 
 #[test]
@@ -111,12 +111,15 @@ fn reset_restarts_initial_state() {
     encoder.push(0, WatchEvent::Created { zxid: 0x10 });
     encoder.push(0, WatchEvent::Events(vec![event(0x10, 0, EventKind::Created, "/a")]));
     encoder.push(0, WatchEvent::Synced { zxid: 0x10 });
-    assert_eq!(names_and_ids(&mut encoder), pairs(&[("reset", ""), ("created", ""), ("bookmark", "0x10")]));
+    assert_eq!(
+        names_and_ids(&mut encoder),
+        pairs(&[("reset", WITHIN_STATE), ("created", WITHIN_STATE), ("bookmark", "0x10")])
+    );
 }
 
 #[test]
 fn resumed_watch_keeps_start_position() {
-    let from = WatchPosition { zxid: 0x5, index: Some(2) };
+    let from = WatchPosition { zxid: 0x5, index: Some(2), caller: None };
     let mut encoder = event_stream_encoder(vec![TrackedWatch { position: Some(from), ..watch("/a", WatchKind::Node) }]);
     encoder.push(0, WatchEvent::Created { zxid: 0x5 });
     assert_eq!(names_and_ids(&mut encoder), pairs(&[("bookmark", "0x5.2")]));
@@ -137,7 +140,7 @@ fn id_has_position_of_every_watch() {
     // No client can resume until the new initial state of `/b` is complete.
     encoder.push(1, WatchEvent::Reset);
     encoder.push(0, WatchEvent::Events(vec![event(0x12, 0, EventKind::Changed, "/a")]));
-    assert_eq!(names_and_ids(&mut encoder), pairs(&[("reset", ""), ("changed", "")]));
+    assert_eq!(names_and_ids(&mut encoder), pairs(&[("reset", WITHIN_STATE), ("changed", WITHIN_STATE)]));
 }
 
 #[test]
@@ -223,8 +226,8 @@ fn json_lines_have_type_and_id() {
         [
             json!(["bookmark", "0x10,0x10", "/b"]),
             json!(["created", "0x10,0x11.2", "/b"]),
-            json!(["reset", null, "/a"]),
-            json!(["created", null, "/a"]),
+            json!(["reset", WITHIN_STATE, "/a"]),
+            json!(["created", WITHIN_STATE, "/a"]),
             json!(["bookmark", "0x12,0x11.2", "/a"]),
             json!(["end", null, null]),
         ]

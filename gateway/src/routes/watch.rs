@@ -7,7 +7,7 @@ use axum::response::Response;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
-use http::header::{CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
+use http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::probed::Probing;
@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 
 use super::{ACCEPT, ResponseBuilder, operations};
 use crate::events::event_stream::{EventStream, LongPoll};
-use crate::events::watch_position::WatchPosition;
+use crate::events::watch_position::{WITHIN_STATE, WatchPosition};
 use crate::events::{EventDocument, EventEncoder, EventFormat, EventsDocument, ItemDocument, TrackedWatch};
 use crate::gateway::{ForCaller, Gateway};
 use crate::header;
@@ -130,6 +130,8 @@ enum StartPoint {
     Now,
     /// With the present state.
     Initial,
+    /// With a reset and the present state, because the client has only a part of a state.
+    Reset,
     /// At the positions in `from`, with the id of their [timeline](crate::condition::timeline), if known. If the
     /// servers' history no longer includes the positions, the request fails.
     From(Vec<WatchPosition>, Option<u64>),
@@ -143,6 +145,9 @@ impl StartPoint {
     fn parse(parameters: &WatchParameters, headers: &HeaderMap) -> Result<StartPoint, Problem> {
         let watch_count = parameters.path.len();
         if let Some(id) = headers.get(header::LAST_EVENT_ID).filter(|id| !id.is_empty()) {
+            if id == WITHIN_STATE {
+                return Ok(StartPoint::Reset);
+            }
             let positions = id.to_str().ok().and_then(|id| WatchPosition::parse_list(id, watch_count));
             let invalid =
                 || Problem::bad_arguments("invalid Last-Event-ID: send the id of an event of the same watches");
@@ -152,6 +157,9 @@ impl StartPoint {
             (None, false) => Ok(StartPoint::Now),
             (None, true) => Ok(StartPoint::Initial),
             (Some(_), true) => Err(Problem::bad_arguments("initial and from exclude each other")),
+            (Some(from), false) if from == WITHIN_STATE => {
+                Err(Problem::new(Reason::Compacted, "`from` is within a state: start again with initial=true"))
+            }
             (Some(from), false) => {
                 let invalid = || {
                     Problem::bad_arguments("invalid from: send a zxid, 0x.., or the id of an event of the same watches")
@@ -165,7 +173,7 @@ impl StartPoint {
     /// Returns the position at which the watch at `index` resumes, if it resumes.
     fn position(&self, index: usize) -> Option<WatchPosition> {
         match self {
-            StartPoint::Now | StartPoint::Initial => None,
+            StartPoint::Now | StartPoint::Initial | StartPoint::Reset => None,
             StartPoint::From(positions, _) | StartPoint::Resume(positions, _) => Some(positions[index]),
         }
     }
@@ -175,7 +183,7 @@ impl StartPoint {
     /// [`quorate_client::Client::of_timeline`] expects 0 for the zxids of such servers.
     fn timeline(&self) -> Option<u64> {
         match self {
-            StartPoint::Now | StartPoint::Initial => None,
+            StartPoint::Now | StartPoint::Initial | StartPoint::Reset => None,
             StartPoint::From(_, timeline) => *timeline,
             StartPoint::Resume(_, timeline) => Some(timeline.unwrap_or(0)),
         }
@@ -192,13 +200,15 @@ impl StartPoint {
     /// Configures the watch at `index`.
     fn apply(&self, index: usize, watch: WatchBuilder) -> WatchBuilder {
         let watch = match self.position(index) {
-            Some(WatchPosition { zxid, index: Some(WatchPosition::DENIED) }) => watch.from(zxid, None).after_denial(),
+            Some(WatchPosition { zxid, index: Some(WatchPosition::DENIED), .. }) => {
+                watch.from(zxid, None).after_denial()
+            }
             Some(position) => watch.from(position.zxid, position.index),
             None => watch,
         };
         match self {
             StartPoint::From(..) => watch,
-            StartPoint::Initial => watch.send_initial().restart_when_compacted(),
+            StartPoint::Initial | StartPoint::Reset => watch.send_initial().restart_when_compacted(),
             StartPoint::Now | StartPoint::Resume(..) => watch.restart_when_compacted(),
         }
     }
@@ -211,10 +221,11 @@ impl StartPoint {
 /// `reset` if the servers' history no longer includes the next change, or you have gained or lost access to znodes. After a
 /// `reset`, discard your state: the present state follows, and a `bookmark` marks its end.
 ///
-/// An event id has a position `<zxid>.<index>` for each path, separated by commas, then `-` and the id of the timeline,
+/// An event id has an opaque position for each path, separated by commas, then `-` and the id of the timeline,
 /// which changes when a restore replaces the ensemble's data. An interrupted stream resumes with the first change after
 /// its last id. Browsers send this id as `Last-Event-ID` automatically; other clients may use `from`. If the timeline
-/// has changed, a stream with `Last-Event-ID` starts with a `reset`. Browsers do not reconnect after an error. So
+/// or the caller's names or roles have changed, or the id is from within a state, a stream with `Last-Event-ID` starts
+/// with a `reset`. Browsers do not reconnect after an error. So
 /// requests whose `Accept` begins with `text/event-stream` get an empty stream instead of 429, 503, 504 and 507.
 ///
 /// The stream also ends when the caller's token expires. With a newer token it can be resumed; with the same token the
@@ -267,28 +278,43 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         }
     };
     let client = gateway.client_for_timeline(start_point.timeline());
-    let builders = parameters.path.iter().enumerate().map(|(index, path)| {
-        let watch = client.watch(path).kind(kind).options(options.clone()).fail_when_stale();
-        let watch = if is_local { watch.allow_stale_start() } else { watch };
-        let watch =
-            if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
-        start_point.apply(index, if parameters.data { watch.with_data() } else { watch })
-    });
-    let mut watches = gateway.client.watch_many(builders);
-    let tracked = parameters.path.into_iter().enumerate().map(|(index, path)| TrackedWatch {
-        path,
-        kind,
-        with_data: parameters.data,
-        position: start_point.position(index),
-        is_in_initial_state: start_point == StartPoint::Initial,
-        doubt: None,
-    });
-    let mut encoder = EventEncoder::new(tracked.collect(), format, config);
-    let may_need_turn = matches!(start_point, StartPoint::Initial | StartPoint::Resume(..));
-    let zxid = tokio::select! {
-        biased;
-        started = await_start(&start_point, &mut watches, &mut encoder) => started?,
-        problem = give_up_start(&gateway, may_need_turn) => return Err(problem),
+    // The gateway's own certificate is no reason for a reset at another gateway.
+    let names_caller = config.passes_tokens || config.passes_passwords && parts.headers.contains_key(AUTHORIZATION);
+    let mut earlier_caller = None;
+    let (watches, encoder, zxid) = loop {
+        let builders = parameters.path.iter().enumerate().map(|(index, path)| {
+            let watch = client.watch(path).kind(kind).options(options.clone());
+            let watch = watch.fail_when_stale().same_caller(earlier_caller);
+            let watch = if is_local { watch.allow_stale_start() } else { watch };
+            let watch =
+                if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
+            start_point.apply(index, if parameters.data { watch.with_data() } else { watch })
+        });
+        let mut watches = gateway.client.watch_many(builders);
+        let tracked = parameters.path.iter().enumerate().map(|(index, path)| TrackedWatch {
+            path: path.clone(),
+            kind,
+            with_data: parameters.data,
+            position: start_point.position(index),
+            is_in_initial_state: start_point == StartPoint::Initial,
+            doubt: None,
+        });
+        let mut encoder = EventEncoder::new(tracked.collect(), format, config).naming_caller(names_caller);
+        if start_point == StartPoint::Reset {
+            (0..encoder.watch_count()).for_each(|index| encoder.push(index, WatchEvent::Reset));
+        }
+        let may_need_turn = matches!(start_point, StartPoint::Initial | StartPoint::Reset | StartPoint::Resume(..));
+        let started = tokio::select! {
+            biased;
+            started = await_start(&start_point, earlier_caller.is_none(), &mut watches, &mut encoder) => started?,
+            problem = give_up_start(&gateway, may_need_turn) => return Err(problem),
+        };
+        match started {
+            Some(zxid) => break (watches, encoder, zxid),
+            // An event id has too little of the hash for the server to compare. But the server decides what follows
+            // from a difference, so the second attempt names a caller that differs.
+            None => earlier_caller = watches.caller_id().map(|id| !id),
+        }
     };
     let long_poll = wait.map(|timeout| LongPoll::new(timeout, start_point == StartPoint::Initial, keeping));
     let events = EventStream::new(&gateway, watches, encoder, long_poll, subscriber);
@@ -331,15 +357,16 @@ async fn keep_alive(
 }
 
 /// Waits until every watch has started, so that a failure becomes the status of the response. Returns the highest zxid
-/// at which a watch started.
+/// at which a watch started; with `checks_caller`, `None` if the start point is that of another caller.
 ///
 /// Returns earlier if the events that have arrived fill a chunk: the server starts a watch with an initial state only
 /// after it has sent the initial states of the previous watches, and these must not collect in memory.
 async fn await_start(
     start_point: &StartPoint,
+    checks_caller: bool,
     watches: &mut Watches,
     encoder: &mut EventEncoder,
-) -> Result<u64, Problem> {
+) -> Result<Option<u64>, Problem> {
     let mut zxid = 0;
     let mut unstarted = encoder.watch_count();
     while unstarted > 0 && !encoder.is_full() {
@@ -348,12 +375,14 @@ async fn await_start(
         };
         let event = event.map_err(|error| start_point.map_error(error).with_path(encoder.path(index)))?;
         if let WatchEvent::Created { zxid: started } = event {
+            let mut positions = (0..encoder.watch_count()).filter_map(|index| start_point.position(index));
+            if checks_caller && watches.caller_id().is_some_and(|id| positions.any(|it| it.is_of_other_than(id))) {
+                return Ok(None);
+            }
             zxid = zxid.max(started);
             unstarted -= 1;
         }
-        encoder.set_timeline(watches.timeline().map(|timeline| timeline.id));
-        encoder.set_doubt(index, watches.doubt());
-        encoder.push(index, event);
+        encoder.push_from(watches, index, event);
     }
-    Ok(zxid)
+    Ok(Some(zxid))
 }

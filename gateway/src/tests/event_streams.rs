@@ -148,7 +148,7 @@ async fn initial_state_ends_with_bookmark() {
         (&json!(true), &json!("hello"), &json!("utf8"))
     );
     assert_eq!(first.get("index"), None);
-    assert_eq!(reader.next(3).await, ["created -", "bookmark 0x10", "changed 0x11.2"]);
+    assert_eq!(reader.next(3).await, ["created 0x0-ffffffffffffffff", "bookmark 0x10", "changed 0x11.2"]);
 }
 
 #[tokio::test]
@@ -169,7 +169,10 @@ async fn lost_history_is_410_for_from_and_reset_for_last_event_id() {
     assert_eq!(lost.json()["zxid"], "0x9");
     let mut reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a").header("last-event-id", "0x1.0")).await;
     assert_eq!(reader.status, StatusCode::OK);
-    assert_eq!(reader.next(4).await, ["reset -", "created -", "bookmark 0x10", "changed 0x11.2"]);
+    assert_eq!(
+        reader.next(4).await,
+        ["reset 0x0-ffffffffffffffff", "created 0x0-ffffffffffffffff", "bookmark 0x10", "changed 0x11.2"]
+    );
 }
 
 #[tokio::test]
@@ -323,7 +326,11 @@ async fn json_lines_have_same_events() {
     let shown: Vec<Value> = lines.iter().map(|line| json!([line["type"], line["id"], line["zxid"]])).collect();
     assert_eq!(
         shown,
-        [json!(["created", null, "0x10"]), json!(["bookmark", "0x10", "0x10"]), json!(["changed", "0x11.2", "0x11"])]
+        [
+            json!(["created", "0x0-ffffffffffffffff", "0x10"]),
+            json!(["bookmark", "0x10", "0x10"]),
+            json!(["changed", "0x11.2", "0x11"])
+        ]
     );
 }
 

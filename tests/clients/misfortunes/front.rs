@@ -20,12 +20,16 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::{Accept, TlsAcceptor};
 use tokio_util::io::{InspectReader, InspectWriter};
 
+use super::cuts::cutter::Cutter;
+
 #[derive(Clone, Debug)]
 pub(super) enum Mode {
     PassTo(String),
     /// Does the same, but a connection stands still before the first request that matches. Collects the first group
     /// of each match.
     PassUntil(String, Regex, Arc<Mutex<BTreeSet<String>>>),
+    /// Holds watches back after some messages. The next mode cuts them.
+    Cut(Arc<Cutter>),
     /// Closes each connection.
     Down,
     /// Shows a certificate of another authority.
@@ -121,6 +125,7 @@ async fn serve_in(mode: &Mode, client: Accept<&mut TcpStream>, traffic: &Traffic
                 _ = copy(&mut from_server, &mut to_client) => None,
             }
         }
+        Mode::Cut(cutter) => Arc::clone(cutter).serve(client.await.ok()?).await,
         Mode::Untrusted => client.await.ok().map(drop),
         Mode::Down | Mode::Silent => None,
         Mode::NoRoute(calls) => {

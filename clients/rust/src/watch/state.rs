@@ -46,6 +46,8 @@ pub(super) struct WatchState {
     root: Chroot,
     /// If the history is compacted, restart with the present state instead of ending.
     restart_when_compacted: bool,
+    /// Whether other names or roles count as a compacted history.
+    compares_caller: bool,
     /// Whether [`WatchEvent::Created`] was returned.
     has_started: bool,
     phase: Phase,
@@ -77,6 +79,7 @@ impl WatchState {
             request,
             root,
             restart_when_compacted,
+            compares_caller: restart_when_compacted,
             has_started: false,
             phase: Phase::New,
             timeline: None,
@@ -88,6 +91,14 @@ impl WatchState {
 
     pub(super) fn allowing_stale_start(self, allows_stale_start: bool) -> WatchState {
         WatchState { allows_stale_start, ..self }
+    }
+
+    pub(super) fn comparing_caller(self, compares_caller: bool) -> WatchState {
+        WatchState { compares_caller: self.compares_caller || compares_caller, ..self }
+    }
+
+    pub(super) fn caller_id(&self) -> Option<u64> {
+        self.request.access.map(|access| access.caller_id).filter(|id| *id != 0)
     }
 
     pub(super) fn doubt(&self) -> Option<&Error> {
@@ -200,7 +211,7 @@ impl WatchState {
         access.was_denied = denied;
         access.required |= !denied && caller_id != 0;
         // Another watch would have to end because of a token with other roles, even if they make no difference.
-        access.caller_id = if self.restart_when_compacted { caller_id } else { 0 };
+        access.caller_id = if self.compares_caller { caller_id } else { 0 };
         if self.phase == Phase::New {
             self.phase = match (self.request.send_initial, self.request.start_zxid) {
                 (true, _) => Phase::Initial { has_returned_part: false },

@@ -33,6 +33,7 @@ pub(super) struct IndexedEvent {
     /// Timeline of the zxids in the event.
     pub(super) timeline: Option<Timeline>,
     pub(super) doubt: Option<Reason>,
+    pub(super) caller_id: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -256,7 +257,8 @@ impl WatchStream {
             self.upkeep.interrupt(error);
         }
         let doubt = self.watches[watch].doubt().map(Error::reason);
-        self.events.push_back(IndexedEvent { watch, event, timeline: self.timeline, doubt });
+        let caller_id = self.watches[watch].caller_id();
+        self.events.push_back(IndexedEvent { watch, event, timeline: self.timeline, doubt, caller_id });
     }
 
     /// Restarts a watch on the same stream, under a new id: items for the old id are ignored.
