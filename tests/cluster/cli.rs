@@ -10,6 +10,7 @@ mod ensembles;
 mod exports;
 mod failures;
 mod import_checks;
+mod interruptions;
 mod lock_processes;
 mod locks;
 mod logs;
@@ -25,6 +26,7 @@ mod transcripts;
 mod trouble;
 mod versions;
 mod watching;
+mod write_gate;
 mod znodes;
 
 use std::io::{BufRead, BufReader, Read, Write};

@@ -349,3 +349,29 @@ test("an interrupted import leaves no znode of a protected subtree open, and is 
   assert.deepEqual(await distinctAcls(), sorted(`${BOB},${TOP}`, BOB));
   assert.equal(await root.get("/new"), "secret");
 });
+
+test("between the txns of a new ACL, neither a former nor a new reader has a part of the subtree", async (t) => {
+  const before = `${ALICE},jwt:local/old:r`;
+  const { root, page, visit } = await start(t, { "/p": before, "/p/a": before }, "#/tree");
+  const child = { op: "create", path: "/p/a/n-", mode: "sequential", acl: entries(before) };
+  for (let step = 0; step < 2; step++) await root.multi(Array(2050).fill(child), { Prefer: "return=minimal" });
+  await visit("/p", "?tab=acl");
+  await button(page, "Edit").click();
+  await page.getByLabel("Id", { exact: true }).last().fill("local/new");
+  await page.getByLabel("Give this ACL to all znodes below").check();
+  await shows(page, "The ACL changes in 4,101 of 4,101 znodes below");
+  const states = [];
+  await page.route("**/v1/multi", async (route) => {
+    if (route.request().postData().includes("set_acl")) states.push(await aclsOf(root, "/p"));
+    await route.continue();
+  });
+  await confirm(page, "Save");
+  assert.ok(states.length > 1);
+  for (const acls of states) {
+    for (const reader of ["old:r", "new:r"]) {
+      const readsParent = acls["/p"].includes(reader) || acls["/p/a"].includes(reader);
+      assert.ok(!readsParent || Object.values(acls).every((acl) => acl.includes(reader)), reader);
+    }
+  }
+  assert.deepEqual(new Set(Object.values(await aclsOf(root, "/p"))), new Set([`${ALICE},jwt:local/new:r`]));
+});

@@ -128,7 +128,7 @@ test("an import with too much data in a znode is refused before its preview", as
   assert.equal(await client.get("/new"), undefined);
 });
 
-test("a repeated import protects the parents that an interrupted one has left open", async (t) => {
+test("without an identity, an import that would leave a parent open between two txns is refused", async (t) => {
   const { client, page } = await start(t, "#/tree");
   const children = Array.from({ length: 4094 }, (_, at) => ({ path: `/new/${at}` }));
   const znodes = [
@@ -137,23 +137,11 @@ test("a repeated import protects the parents that an interrupted one has left op
   ];
   const file = join(directory(t), "znodes.json");
   writeFileSync(file, JSON.stringify({ quorate_export: 1, path: "/new", znodes }));
-  async function importFile() {
-    await button(page, "Import").click();
-    await page.getByLabel(/^File/).setInputFiles(file);
-    await button(page, "Preview").click();
-    await button(dialog(page), "Import").click();
-  }
-  await page.route("**/v1/multi", (route) =>
-    route.request().postData().includes("set_acl") ? route.abort() : route.continue(),
-  );
-  await importFile();
-  await shows(dialog(page), "4,095 of 4,097 changes were made");
-  assert.equal(await client.get("/new"), "");
-  await confirm(page, "Cancel");
-  await page.unroute("**/v1/multi");
-  await importFile();
-  await shows(page, "Imported to /new: 1 new");
-  assert.equal((await fetch(`${client.base}/v1/znodes/new`)).status, 403);
+  await button(page, "Import").click();
+  await page.getByLabel(/^File/).setInputFiles(file);
+  await button(page, "Preview").click();
+  await shows(dialog(page), "sign in, or enter a password");
+  assert.equal((await fetch(`${client.base}/v1/znodes/new`)).status, 404);
 });
 
 test("only confirmed znodes are deleted, however many", async (t) => {

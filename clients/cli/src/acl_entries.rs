@@ -1,8 +1,23 @@
 //! What the entries of an ACL mean, as far as a client can tell: it does not know who has a role or an address.
 
-use quorate_client::{Acl, AclEntry, Client, Error, Perms};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms};
 
 use crate::report::print_message;
+
+/// Maximum number of entries that servers accept in an ACL.
+pub(crate) const ACL_ENTRIES_MAX: usize = 128;
+
+/// What the servers add to each entry of an ACL in a txn.
+const ACL_ENTRY_BYTES: usize = 12;
+
+pub(crate) fn acl_bytes(acl: &Acl) -> usize {
+    acl.0.iter().map(|entry| ACL_ENTRY_BYTES + entry.scheme.len() + entry.id.len()).sum()
+}
+
+/// Whether an entry `auth` stands for this identity. Other callers can have the same address or role.
+pub(crate) fn is_personal(identity: &Identity) -> bool {
+    ["jwt", "x509", "digest", "sasl"].contains(&&*identity.scheme)
+}
 
 /// The ACL for the top of a protected subtree, such that setting it leaves the descendants as they are.
 pub(crate) fn only_for_top(mut acl: Acl) -> Acl {

@@ -1,21 +1,22 @@
-//! `AclRewrite`: changes the ACLs of a subtree one by one, as a rule decides.
+//! `AclRewrite`: changes the ACLs of a subtree, as a rule decides.
 //!
 //! Each change expects the version of the ACL that the rule has seen. Children come before their parents, so after an
 //! interruption the top is not newly protected, and the same command finds what is left.
 
+mod order;
 mod subtree;
 mod unchanged;
 
 use std::collections::{BTreeSet, HashSet};
 
-use futures_util::{StreamExt as _, stream};
-use indicatif::ProgressFinish;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::{Acl, Client, Error, Perms, Reason};
 
+pub use self::order::interim_acl;
+pub(crate) use self::order::{is_local, set_in_order};
 pub(crate) use self::subtree::{Subtree, Znode};
 pub(crate) use self::unchanged::{Cause, Unchanged, print_list};
 use crate::acl_entries::only_for_top;
-use crate::commands::import::progress_bar;
 use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exposure::lineage_of;
 use crate::report::print_message;
@@ -69,34 +70,14 @@ pub(crate) async fn rehearse(client: &Client, path: &str, acl: &Acl) -> Result<(
     }
 }
 
-/// Locks readers out of the top before they lose its descendants. Their copies then become stale, and not empty. Returns
-/// the top with the version of its ACL after that.
-async fn close_first(client: &Client, top: &Znode, acl: &Acl) -> Result<Znode, Error> {
-    let (mut top, mut acl) = (top.clone(), acl.clone());
-    let readers = |acl: &Acl| -> HashSet<(String, String)> {
-        let reading = acl.0.iter().filter(|entry| entry.perms.contains(Perms::READ));
-        reading.map(|entry| (entry.scheme.clone(), entry.id.clone())).collect()
-    };
-    // A new reader has to find the descendants when it gets the top.
-    let before = readers(&top.acl);
-    if before.iter().any(|(scheme, _)| scheme == "world") || readers(&acl).is_subset(&before) {
-        acl.0.retain(|entry| entry.scheme != "subtree" || top.acl.is_for_subtree());
-        let set = || client.set_acl(&top.path, only_for_top(acl.clone()));
-        // Fails as a whole if the caller could not finish its work with this ACL.
-        let change = client.multi().add(set().aversion(top.stat.aversion)).add(client.check(&top.path)).add(set());
-        if change.await?.into_result().is_ok() {
-            top.stat.aversion += 2;
-        }
-    }
-    Ok(top)
-}
-
 #[derive(Default)]
 pub(crate) struct AclRewrite {
     pub(crate) dry_run: bool,
     /// Whether callers lose access. The top of a protected subtree is then set again after any change below it, because
     /// the servers hide the earlier changes of the subtree at that moment.
     pub(crate) hides_past: bool,
+    /// Whether the rule ignores the entries that a znode has.
+    pub(crate) replaces: bool,
     pub(crate) changed: BTreeSet<String>,
     pub(crate) unchanged: Unchanged,
 }
@@ -136,42 +117,38 @@ impl AclRewrite {
     }
 
     /// Returns whether an ACL was changed.
-    async fn pass(&mut self, client: &Client, subtree: &Subtree, changes: Vec<(&Znode, Acl)>) -> Result<bool, Error> {
-        let is_top = |(znode, acl): &(&Znode, Acl)| acl.is_for_subtree() || znode.path == subtree.top().path;
-        let (mut tops, others): (Vec<_>, Vec<_>) = changes.into_iter().partition(is_top);
-        let closed;
-        if self.hides_past
-            && !self.dry_run
-            && !others.is_empty()
-            && let Some((top, acl)) = tops.iter_mut().find(|(top, _)| top.path == subtree.top().path)
-        {
-            closed = close_first(client, top, acl).await?;
-            *top = &closed;
-        }
-        let changed = self.set_all(client, &others).await?;
+    async fn pass<'a>(
+        &mut self,
+        client: &Client,
+        subtree: &'a Subtree,
+        mut changes: Vec<(&'a Znode, Acl)>,
+    ) -> Result<bool, Error> {
         if self.hides_past {
-            let mut above: HashSet<&str> = changed.iter().flat_map(|path| lineage_of(path)).collect();
-            tops.iter().for_each(|(top, _)| _ = above.remove(&*top.path));
+            let mut above: HashSet<&str> = changes.iter().flat_map(|(znode, _)| lineage_of(&znode.path)).collect();
+            // An interrupted command may have left only this to do.
+            above.extend(self.changed.is_empty().then_some(&*subtree.top().path));
+            changes.iter().for_each(|(znode, _)| _ = above.remove(&*znode.path));
             let again = subtree.znodes.iter().filter(|top| top.acl.is_for_subtree() && above.contains(&*top.path));
-            tops.extend(again.map(|top| (top, top.acl.clone())));
+            changes.extend(again.map(|top| (top, top.acl.clone())));
         }
-        Ok(self.set_all(client, &tops).await?.len() + changed.len() > 0)
-    }
-
-    /// Returns the paths of the changed znodes.
-    async fn set_all<'a>(&mut self, client: &Client, changes: &[(&'a Znode, Acl)]) -> Result<Vec<&'a str>, Error> {
-        let (dry_run, progress) = (self.dry_run, progress_bar(changes.len()).with_finish(ProgressFinish::AndClear));
-        let sets = changes.iter().rev().map(|(Znode { path, stat, .. }, acl)| async move {
-            if dry_run {
-                let is_permitted = client.check_access(path).await?.perms.contains(Perms::ADMIN);
-                return is_permitted.then_some(()).ok_or_else(|| Error::new(Reason::NoAuth, ""));
-            }
-            client.set_acl(path, only_for_top(acl.clone())).aversion(stat.aversion).await.map(drop)
+        let checks = changes.iter().map(|(znode, _)| async move {
+            let is_permitted = client.check_access(&znode.path).await?.perms.contains(Perms::ADMIN);
+            is_permitted.then_some(()).ok_or_else(|| Error::new(Reason::NoAuth, ""))
         });
-        let mut results = stream::iter(sets).buffered(IN_FLIGHT_MAX).zip(stream::iter(changes.iter().rev()));
+        let results = match self.dry_run {
+            true => {
+                let checks =
+                    stream::iter(checks).buffered(IN_FLIGHT_MAX).enumerate().map(|(at, result)| match result {
+                        Err(error) if !is_local(&error) => Err(error),
+                        result => Ok((at, result)),
+                    });
+                checks.try_collect().await?
+            }
+            false => set_in_order(client, &changes, self.replaces).await?,
+        };
         let mut changed = Vec::new();
-        while let Some((result, (znode, acl))) = results.next().await {
-            progress.inc(1);
+        for (at, result) in results {
+            let (znode, acl) = &changes[at];
             let is_change = *acl != znode.acl;
             let Err(error) = result else {
                 changed.extend(is_change.then_some(&*znode.path));
@@ -179,17 +156,16 @@ impl AclRewrite {
             };
             let cause = match error.reason() {
                 Reason::NoNode => continue,
-                Reason::NoAuth if error.message().contains("the scope ") => return Err(error),
+                _ if !is_local(&error) => return Err(error),
                 Reason::NoAuth if !is_change => continue,
                 Reason::NoAuth if znode.stat.is_ephemeral() => Cause::Ephemeral,
                 Reason::NoAuth => Cause::Denied,
-                Reason::InvalidAcl | Reason::TooLarge => Cause::Invalid,
                 Reason::BadVersion => Cause::Conflict,
-                _ => return Err(error),
+                _ => Cause::Invalid,
             };
             self.unchanged.add(cause, &znode.path);
         }
         self.changed.extend(changed.iter().map(|path| (*path).to_owned()));
-        Ok(changed)
+        Ok(!changed.is_empty())
     }
 }

@@ -34,6 +34,7 @@ mod signals;
 mod size;
 mod text;
 
+pub use self::acl_rewrite::interim_acl;
 pub use self::command::Command;
 pub use self::confirm::confirm;
 pub use self::exit::{EXIT_CODES, Failure, with_exit_codes};

@@ -135,8 +135,9 @@ fn commands_for_subtrees_report_unreadable_znodes() {
     let cli = Cli::of(&server);
     cli.run_lines(&["create -p /app/secret/key", "setAcl /app/secret world:anyone:cdwa"]);
     let changed = cli.run(&["setAcl", "-R", "/app", "world:anyone:cdrwa"]);
-    let expected = "not changed, with all descendants: 1 znode that you may not read\n1 znode changed\n";
-    assert_eq!((changed.code, changed.stderr.as_str()), (0, expected), "{changed:?}");
+    let expected =
+        "not changed, with all descendants, because you may not read them:\n  /app/secret\n1 znode changed\n";
+    assert_eq!((changed.code, changed.stderr.starts_with(expected)), (1, true), "{changed:?}");
     let exported = cli.run(&["export", "/app"]);
     assert_eq!((exported.code, exported.stdout.lines().last()), (0, Some(r#"{"end":{"znodes":1}}"#)), "{exported:?}");
     assert!(exported.stderr.starts_with("left out, with all descendants: 1 znode that "), "{exported:?}");

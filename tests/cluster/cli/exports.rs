@@ -98,7 +98,7 @@ fn parent_without_create_permission_is_imported_with_its_descendants() {
 }
 
 #[test]
-fn stopped_import_sets_the_acls_of_created_parents() {
+fn stopped_import_leaves_its_parents_to_a_repeated_one() {
     let server = Server::start();
     let cli = Cli::of(&server);
     let set_acl = "setAcl /app/config world:anyone:rw";
@@ -112,6 +112,8 @@ fn stopped_import_sets_the_acls_of_created_parents() {
     let stopped = cli.run_with(&["import", "-", "--to", "/copy"], export.as_bytes());
     let summary = "stopped: 2 znodes created; to continue, repeat the command with --existing skip\n";
     assert_eq!((stopped.code, stopped.stderr.starts_with(summary)), (4, true), "{stopped:?}");
+    assert_eq!(cli.run_ok(&["getAcl", "/copy/config"]), "world:anyone:rw\nip:127.0.0.1:cwa\n");
+    assert_eq!(cli.run_with(&["import", "-", "--to", "/copy", "--existing", "skip"], export.as_bytes()).code, 0);
     assert_eq!(config(), exported);
 
     // `--existing overwrite` replaces the data of this existing znode, and keeps its ACL.
@@ -177,13 +179,13 @@ fn parent_whose_acl_was_not_set_is_reported_and_completed_by_a_repeated_import()
 
     let failed = import(&["--existing", "skip"], &export);
     let summary = "4 znodes created, 1 skipped\n\
-                   setting the ACL and data failed for 1 znode, which may be open to all clients:\n  /copy/b: ";
+                   setting the ACL and data failed for 1 znode, whose ACL still admits you:\n  /copy/b: ";
     let advice =
         "\nto set the ACL and data, repeat the command with --existing skip; to set only an ACL, use `setAcl`\n";
     assert_eq!((failed.code, failed.stderr.starts_with(summary)), (1, true), "{failed:?}");
     assert!(failed.stderr.contains(advice), "{failed:?}");
     assert_eq!(cli.run_ok(&["getAcl", "/copy/a"]), "world:anyone:r\n");
-    assert_eq!(cli.run_ok(&["getAcl", "/copy/b"]), "world:anyone:cdrwa\n");
+    assert_eq!(cli.run_ok(&["getAcl", "/copy/b"]), "world:anyone:cr\nip:127.0.0.1:cwa\n");
     let failed = import(&["--existing", "skip", "--output", "json"], &export);
     let document: Value = serde_json::from_str(&failed.stdout).unwrap();
     assert_eq!((failed.code, &document["without_acl"]), (1, &json!(["/copy/b"])), "{failed:?}");
@@ -197,7 +199,7 @@ fn parent_whose_acl_was_not_set_is_reported_and_completed_by_a_repeated_import()
 }
 
 #[test]
-fn parent_whose_create_got_no_reply_gets_its_acl() {
+fn parent_whose_create_got_no_reply_is_finished_by_a_repeated_import() {
     /// The creates time out after this time. The disk hangs for one and a half times as long.
     const TIMEOUT: Duration = Duration::from_secs(4);
     let server = Server::start_with(ServerOptions { allows_faults: true, ..ServerOptions::default() });
@@ -216,6 +218,7 @@ fn parent_whose_create_got_no_reply_gets_its_acl() {
     server.faults().repair_disk();
     let stopped = importing.wait();
     assert!(stopped.stderr.starts_with("stopped: 0 znodes created, 2 with unknown result; "), "{stopped:?}");
+    cli.run_ok(&["import", file, "--to", "/copy", "--existing", "skip"]);
     let copied = znodes(&cli.run_ok(&["export", "/copy"]), "/copy");
     assert_eq!(copied, znodes(&cli.run_ok(&["export", "/app"]), "/app"));
 }

@@ -109,6 +109,23 @@ fn command_runs_with_combined_changes_also_after_a_compaction() {
 }
 
 #[test]
+fn failed_command_is_repeated_until_it_succeeds() {
+    let mut server = Server::start();
+    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    cli.run_ok(&words("create /app 1"));
+    let line = format!("watch /app --exec-retry 10ms --state-file {}/state", dir.path().display());
+    let fails_once = format!("! mkdir {}/failed 2>/dev/null; code=$?; cat; echo; exit $code", dir.path().display());
+    let mut watching = start_script(&cli, &words(&line), &fails_once);
+    (0..2).for_each(|_| assert_eq!(next_state(&mut watching), json!({"/app": "1"})));
+    cli.run_ok(&words("set /app 2"));
+    assert_eq!(next_state(&mut watching), json!({"/app": "2"}));
+    server.kill();
+    fs::remove_dir(dir.path().join("failed")).unwrap();
+    let mut from_file = start_script(&cli, &words(&line), &fails_once);
+    (0..2).for_each(|_| assert_eq!(next_state(&mut from_file), json!({"/app": "2"})));
+}
+
+#[test]
 fn watching_command_gets_signals_and_need_not_read_its_input() {
     let server = Server::start();
     let cli = Cli::of(&server);

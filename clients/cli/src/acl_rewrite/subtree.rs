@@ -32,7 +32,7 @@ pub(crate) struct Subtree {
     /// Parents first. Never empty.
     pub(crate) znodes: Vec<Znode>,
     /// The znodes whose ACL or children the caller may not read.
-    pub(super) unreadable: Vec<String>,
+    pub(crate) unreadable: Vec<String>,
 }
 
 impl Subtree {

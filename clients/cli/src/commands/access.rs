@@ -191,7 +191,10 @@ impl Remove {
     fn decide(&self, znode: &Znode, issuers: &Issuers) -> Step {
         let is_removed = |entry: &AclEntry| names(entry, &self.identity.scheme, &self.identity.id);
         let (removed, rest): (Vec<_>, Vec<_>) = znode.acl.0.iter().cloned().partition(is_removed);
-        let (rest, perms) = (Acl(rest), removed.iter().fold(Perms::default(), |perms, entry| perms | entry.perms));
+        // An entry without permissions is that of a reader whom an interrupted command has locked out.
+        let had =
+            |entry: &AclEntry| if entry.perms.0 == 0 && !znode.stat.is_ephemeral() { Perms::READ } else { entry.perms };
+        let (rest, perms) = (Acl(rest), removed.iter().fold(Perms::default(), |perms, entry| perms | had(entry)));
         let is_orphan = |acl: &Acl| {
             for_descendants(acl).0.is_empty() || perms.contains(Perms::ADMIN) && !issuers.can_administer(acl)
         };

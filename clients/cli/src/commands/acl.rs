@@ -1,19 +1,17 @@
 //! The commands `getAcl` and `setAcl`.
 
-use std::cell::Cell;
+use std::collections::BTreeSet;
 
 use clap::Args;
-use futures_util::StreamExt as _;
-use quorate_client::{Acl, Call, Client, Error, Perms, Reason, TreeNode, ops};
+use quorate_client::{Acl, Call, Client, Error, Perms, Reason, ops};
 use quorate_json::StatDocument;
 use quorate_json::acl::{self, AclEntryDocument};
 use serde::Serialize;
 
 use crate::acl_entries::{Issuers, issuer_of};
-use crate::concurrent_requests::send_until_failure;
+use crate::acl_rewrite::{Subtree, Znode, is_local, print_list, rehearse, set_in_order};
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
-use crate::hidden_znodes::HiddenZnodes;
 use crate::precondition::ANY_VERSION;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -96,7 +94,7 @@ pub struct SetAcl {
     #[arg(short, long)]
     pub(crate) stat: bool,
 
-    /// Set the ACL of all descendants, too, each in a txn of its own
+    /// Set the ACL of all descendants, too
     #[arg(short = 'R', long, conflicts_with_all = ["version", "stat"])]
     recursive: bool,
 }
@@ -125,13 +123,6 @@ struct SetCounts {
     failed: u64,
     /// Changes that failed, but may have taken effect. `failed` does not include them.
     unknown: u64,
-}
-
-/// A znode of the tree that `setAcl -R` changes.
-struct ListedZnode {
-    path: String,
-    /// Whether the znode had the requested ACL already.
-    has_acl: bool,
 }
 
 impl SetAcl {
@@ -186,21 +177,27 @@ impl SetAcl {
         Ok(())
     }
 
-    /// Sets the ACL of all znodes of the tree. After an error, no further changes are sent, but the results of those in
-    /// flight are awaited and counted.
     async fn set_recursively(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let znodes = self.list_tree(client).await?;
-        let has_failed = Cell::new(false);
-        // Children come before their parents: if the new ACL denies READ to this client, a repeated command still finds
-        // the znodes that are left.
-        let sets = znodes.iter().rev().map(|znode| self.set_listed(client, znode, &has_failed));
-        let mut results = send_until_failure(sets, &has_failed);
-        let mut counts = SetCounts::default();
-        let mut first_failure = None;
-        while let Some(result) = results.next().await {
+        let Subtree { mut znodes, unreadable } = Subtree::read(client, &self.path).await?;
+        let unreadable = BTreeSet::from_iter(unreadable);
+        print_list("not changed, with all descendants, because you may not read them", &unreadable);
+        match rehearse(client, &self.path, &self.acl).await {
+            Err(error) if error.reason() != Reason::NoAuth || !is_local(&error) => return Err(error.into()),
+            _ => {}
+        }
+        znodes.retain(|it| !unreadable.contains(&it.path) && (it.path == self.path || !belongs_to_servers(it)));
+        znodes.iter_mut().for_each(|znode| znode.stat.aversion = ANY_VERSION);
+        let changes: Vec<_> = znodes.iter().map(|znode| (znode, self.acl.clone())).collect();
+        let (mut counts, mut first_failure, replaces) = (SetCounts::default(), None, true);
+        for (at, result) in set_in_order(client, &changes, replaces).await? {
+            let Znode { path, acl, .. } = &znodes[at];
             match result {
-                Ok(is_changed) => counts.changed += u64::from(is_changed),
-                Err((path, error)) => {
+                Ok(()) => counts.changed += 1,
+                // Another client has deleted the znode.
+                Err(error) if error.reason() == Reason::NoNode => {}
+                // The requested ACL does not grant ADMIN to this client, and an earlier command has set it already.
+                Err(error) if error.reason() == Reason::NoAuth && *acl == self.acl => {}
+                Err(error) => {
                     let is_unknown = error.maybe_applied();
                     counts.unknown += u64::from(is_unknown);
                     counts.failed += u64::from(!is_unknown);
@@ -219,61 +216,27 @@ impl SetAcl {
             return Err(error.into());
         }
         if printer.is_json() {
-            return printer.json(&RecursiveSetDocument { path, changed: counts.changed });
+            printer.json(&RecursiveSetDocument { path, changed: counts.changed })?;
+        } else {
+            print_message(format_args!("{} changed", text::count_of(counts.changed, "znode")));
         }
-        print_message(format_args!("{} changed", text::count_of(counts.changed, "znode")));
-        Ok(())
-    }
-
-    /// Lists the znodes to change, parents first. Reports those that the client may not read.
-    async fn list_tree(&self, client: &Client) -> Result<Vec<ListedZnode>, Error> {
-        let mut tree = client.stream_tree(&self.path).with_acl().await?;
-        let mut znodes = Vec::new();
-        let mut hidden = HiddenZnodes::new();
-        while let Some(node) = tree.next().await {
-            let node = node?;
-            hidden.on_returned(node.stat.num_children);
-            if node.path == self.path || !belongs_to_servers(&node) {
-                let has_acl = node.acl.as_ref() == Some(&self.acl);
-                znodes.push(ListedZnode { path: node.path, has_acl });
-            }
-        }
-        if let Some(hidden) = hidden.describe() {
-            print_message(format_args!("not changed, with all descendants: {hidden}"));
-        }
-        Ok(znodes)
-    }
-
-    /// Sets the ACL of a znode. Returns whether the znode was changed. After an error, sets `has_failed`, and returns
-    /// the path and the error.
-    async fn set_listed<'a>(
-        &self,
-        client: &Client,
-        znode: &'a ListedZnode,
-        has_failed: &Cell<bool>,
-    ) -> Result<bool, (&'a str, Error)> {
-        let Err(error) = client.set_acl(&znode.path, self.acl.clone()).send().await else { return Ok(true) };
-        match error.reason() {
-            // Another client has deleted the znode.
-            Reason::NoNode => Ok(false),
-            // The requested ACL does not grant ADMIN to this client, and an earlier command has set it already.
-            Reason::NoAuth if znode.has_acl => Ok(false),
-            _ => {
-                has_failed.set(true);
-                Err((znode.path.as_str(), error))
+        match unreadable.is_empty() {
+            true => Ok(()),
+            false => {
+                Err(Failure::Other(format!("{path} may not be finished: repeat this as a caller who may read it all")))
             }
         }
     }
 }
 
 /// Whether the znode belongs to the servers. `setAcl -R` for a parent leaves out such znodes, because an error would
-/// stop the command.
-fn belongs_to_servers(node: &TreeNode) -> bool {
+/// fail the command.
+fn belongs_to_servers(node: &Znode) -> bool {
     // Only super users can change the ACL of this znode. With `--chroot`, another znode can have the path, but not the
     // ACL version -1.
     let is_config = node.path == ENSEMBLE_CONFIG && node.stat.aversion == -1;
     // Only the registry of tenants has ACLs without entries. Super users can read it, but cannot change its ACLs.
-    is_config || node.acl.as_ref().is_some_and(|acl| acl.0.is_empty())
+    is_config || node.acl.0.is_empty()
 }
 
 /// Describes the results of `setAcl -R` after an error, and how to continue. `znodes` is the size of the tree.
@@ -287,7 +250,7 @@ fn describe_stop(counts: SetCounts, znodes: usize, first_failed: &str) -> String
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::{CreateMode, Stat};
+    use quorate_client::Stat;
 
     use super::*;
 
@@ -295,8 +258,7 @@ mod tests {
     fn config_and_tenant_registry_belong_to_the_servers() {
         let belongs = |path: &str, aversion, acl| {
             let stat = Stat { aversion, ..Stat::default() };
-            let (path, mode) = (path.to_owned(), CreateMode::Persistent);
-            belongs_to_servers(&TreeNode { path, stat, data: None, acl: Some(acl), mode })
+            belongs_to_servers(&Znode { path: path.to_owned(), stat, acl, is_reserved: false })
         };
         assert!(belongs("/zookeeper/config", -1, Acl::open()));
         assert!(belongs("/zookeeper/tenants/shop", 0, Acl(Vec::new())));

@@ -18,6 +18,7 @@ use super::export_document::ImportedZnode;
 use super::import::destination::Destination;
 use super::import::rehearsal;
 use super::import::source::{self, Source};
+use crate::acl_entries::acl_bytes;
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
@@ -96,7 +97,7 @@ impl Apply {
         let plan = Plan::new(&wanted, &present, self.prune)?;
         output::warn_of_exposure(&plan, &present, self.dry_run);
         let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
-        let inherited_bytes = inherited.map(transaction::acl_bytes).max().unwrap_or(0);
+        let inherited_bytes = inherited.map(acl_bytes).max().unwrap_or(0);
         let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes };
         let written = writer.write(&plan.changes, &destination, self.allow_steps).await;
         if !self.dry_run && written.is_ok() {

@@ -39,8 +39,8 @@ Examples:
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
 out, since their sessions cannot be imported. A parent with an ACL also grants
-you everything until its descendants exist. If you have no token or certificate,
-it is empty and has no ACL of its own until then.
+you everything until its descendants exist. If you have no token, certificate or
+password, it is empty until then, and others at your address can change it.
 After an interrupted import, repeat the command with --existing skip, or without
 a change if it has --existing overwrite. This creates the missing znodes, and
 completes these parents.";
@@ -96,7 +96,7 @@ impl Import {
             false => destination.warn_of_gains(&nodes),
         }
         let importer = &Importer::identify(client, &nodes).await?;
-        self.check_protection(importer, &nodes).await?;
+        self.check_protection(client, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
         if self.dry_run {
             counts = self.count_dry_run(importer, &top, &nodes, counts).await?;
@@ -130,15 +130,14 @@ impl Import {
     }
 
     /// A znode that exists keeps its ACL. If the file protects it, the private values would go into open znodes.
-    async fn check_protection(&self, importer: &Importer<'_>, nodes: &[ImportedZnode]) -> Result<(), Failure> {
+    async fn check_protection(&self, client: &Client, nodes: &[ImportedZnode]) -> Result<(), Failure> {
         let may_exist = |node: &&ImportedZnode| self.existing != Existing::Fail || node.path == "/";
         for top in nodes.iter().filter(may_exist).filter(|node| node.acl.as_ref().is_some_and(Acl::is_for_subtree)) {
-            let is_protected = match importer.client.acl(&top.path).await {
+            let is_protected = match client.acl(&top.path).await {
                 Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => continue,
                 found => found?.acl.is_for_subtree(),
             };
-            let is_resumed = self.existing == Existing::Skip && importer.is_unfinished(top).await?;
-            if !is_protected && !is_resumed {
+            if !is_protected {
                 return Err(destination::unprotected(&top.path));
             }
         }
@@ -195,8 +194,7 @@ impl Import {
         }
     }
 
-    /// Creates all znodes. Parents with an ACL get their ACL and data last, even if the import fails: see
-    /// [`deferred_parents`].
+    /// Creates all znodes. Parents with an ACL get their ACL and data last: see [`deferred_parents`].
     async fn create_all(
         &self,
         importer: &Importer<'_>,
@@ -206,6 +204,10 @@ impl Import {
     ) {
         let heirs = heirs(&nodes);
         self.create_in_order(importer, nodes, results, progress).await;
+        if results.error.is_some() {
+            // The final ACLs could keep a repeated import from creating the rest.
+            return;
+        }
         let unfinished = std::mem::take(&mut results.unfinished).into_iter();
         let mut unfinished: BTreeMap<_, _> = unfinished.map(|parent| (parent.path.clone(), parent)).collect();
         let heirs = heirs.iter().filter_map(|(ancestor, heir)| Some((unfinished.get(ancestor)?, heir)));
@@ -228,8 +230,7 @@ impl Import {
     /// Creates many znodes concurrently. A server executes the creates in the order in which they are sent. But after a
     /// broken connection, a create can arrive before that of its parent. Such creates are repeated at the end.
     ///
-    /// After an error, no further creates are sent. The results of those in flight are still awaited, since they show
-    /// which parents need their ACL.
+    /// After an error, no further creates are sent. The results of those in flight are still awaited, and counted.
     async fn create_in_order(
         &self,
         importer: &Importer<'_>,
@@ -277,16 +278,10 @@ impl Import {
         has_failed: &Cell<bool>,
     ) -> Attempt {
         let outcome = self.create(importer, &node, is_deferred).await;
-        let mut attempt = Attempt { node, outcome, is_unfinished: Ok(false) };
+        let is_unfinished = is_deferred && matches!(outcome, Ok(Outcome::Created | Outcome::Resumed));
+        let attempt = Attempt { node, outcome, is_unfinished };
         if attempt.outcome.is_err() && !attempt.is_orphan() {
             has_failed.set(true);
-        }
-        if is_deferred {
-            attempt.is_unfinished = match &attempt.outcome {
-                Ok(outcome) => Ok(matches!(outcome, Outcome::Created | Outcome::Resumed)),
-                Err(error) if error.maybe_applied() => importer.repeat_create(&attempt.node).await,
-                Err(_) => Ok(false),
-            };
         }
         attempt
     }
@@ -308,7 +303,11 @@ impl Import {
         let exists = match error.reason() {
             Reason::NodeExists => true,
             // A server checks the parent's ACL first, even if the znode exists.
-            Reason::NoAuth => client.exists(&node.path).await.is_ok_and(|found| found.stat.is_some()),
+            Reason::NoAuth => match client.exists(&node.path).await {
+                Ok(found) => found.stat.is_some(),
+                // Only a znode that exists can deny a read.
+                Err(denied) => denied.reason() == Reason::NoAuth && denied.message().ends_with(" READ"),
+            },
             _ => false,
         };
         if !exists {
@@ -320,7 +319,11 @@ impl Import {
         if self.existing == Existing::Skip {
             return Ok(Outcome::Skipped);
         }
-        client.set(&node.path, node.data.clone()).await.map(|_| Outcome::Overwritten)
+        let Err(error) = client.set(&node.path, node.data.clone()).await else { return Ok(Outcome::Overwritten) };
+        // An interrupted import may have created a read-only znode.
+        let is_done =
+            error.reason() == Reason::NoAuth && client.get(&node.path).await.is_ok_and(|it| it.data == node.data);
+        if is_done { Ok(Outcome::Skipped) } else { Err(error) }
     }
 }
 

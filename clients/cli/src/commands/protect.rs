@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 
 use clap::Args;
-use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, MultiReply, Perms, Reason};
 use serde::Serialize;
 
 use super::acl::parse_acl;
-use crate::acl_entries::{Issuers, beyond, for_descendants, is_stricter, issuer_of, masked, names};
+use crate::acl_entries::{Issuers, beyond, for_descendants, is_personal, is_stricter, issuer_of, masked, names};
 use crate::acl_rewrite::{AclRewrite, Cause, Step, Subtree, Unchanged, Znode, plan, print_list, rehearse};
 use crate::exit::Failure;
 use crate::printer::Printer;
@@ -79,9 +79,11 @@ impl Protect {
             }
             Err(error) if error.maybe_applied() => return Err(error.into()),
             Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge | Reason::NoAuth) => {
+                let tops = hidden_tops(client, &unchanged).await;
                 unchanged = self.protect_in_steps(client, &acl, &own).await?;
                 is_partial = unchanged.has_failure()
-                    || error.reason() == Reason::NoAuth && unchanged.has_any(&[Cause::Unreadable, Cause::Ephemeral]);
+                    || unchanged.has_any(&[Cause::Ephemeral])
+                    || unchanged.0.get(&Cause::Unreadable).is_some_and(|paths| !paths.is_subset(&tops));
                 false
             }
             Err(error) if error.reason() == Reason::InvalidAcl && error.message().contains("auth entry") => {
@@ -155,7 +157,7 @@ impl Protect {
             _ => error,
         })?;
         let rewrite_to = async |acl: &Acl| {
-            let mut rewrite = AclRewrite { hides_past: true, ..AclRewrite::default() };
+            let mut rewrite = AclRewrite { hides_past: true, replaces: true, ..AclRewrite::default() };
             let subtree = Subtree::read(client, &self.path).await?;
             // An ACL with an entry `auth` differs from all stored ones.
             let is_settled =
@@ -177,6 +179,22 @@ impl Protect {
     }
 }
 
+/// The unreadable znodes, up to the first that may not be the top of a protected subtree. Only deleting such a top needs
+/// the permission `a`, so a multi that cannot succeed tells them apart.
+async fn hidden_tops(client: &Client, unchanged: &Unchanged) -> BTreeSet<String> {
+    let mut tops = BTreeSet::new();
+    for path in unchanged.0.get(&Cause::Unreadable).into_iter().flatten() {
+        let reply = client.multi().add(client.delete(path)).add(client.check(path)).await;
+        match reply.and_then(MultiReply::into_result) {
+            Err(error) if error.reason() == Reason::NoAuth && error.message().ends_with(" ADMIN") => {
+                tops.insert(path.clone())
+            }
+            _ => break,
+        };
+    }
+    tops
+}
+
 /// Whether an entry grants these permissions to the caller with the identities `own`.
 fn grants(acl: &Acl, own: &[Identity], perms: Perms) -> bool {
     acl.0.iter().filter(|entry| entry.perms.contains(perms)).any(|entry| {
@@ -187,7 +205,7 @@ fn grants(acl: &Acl, own: &[Identity], perms: Perms) -> bool {
 /// The ACL with the caller's identities in place of `auth`. Only for comparisons, since a digest lacks its hash.
 fn resolved(acl: &Acl, own: &[Identity]) -> Acl {
     let (auth, mut entries): (Vec<_>, Vec<_>) = acl.0.iter().cloned().partition(|entry| entry.scheme == "auth");
-    for Identity { scheme, id } in own.iter().filter(|own| ["jwt", "x509", "digest"].contains(&&*own.scheme)) {
+    for Identity { scheme, id } in own.iter().filter(|own| is_personal(own)) {
         entries.extend(auth.iter().map(|auth| AclEntry { perms: auth.perms, scheme: scheme.clone(), id: id.clone() }));
     }
     Acl(entries)

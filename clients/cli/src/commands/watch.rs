@@ -26,7 +26,7 @@ Examples:
   quorate watch -R /app --initial           present state, then changes
   quorate watch /app -R --count 1           exits after one change
   quorate watch -R / --output json | jq .   one JSON object on each line
-  quorate watch -R /app --exec -- ./reload  runs now, and after changes
+  quorate watch -R /app --exec-retry 5s --exec -- ./reload
 
 The command continues without gaps when a connection breaks. To continue after
 an interruption, use --from with the zxid of the last line. If --count ends the
@@ -34,9 +34,9 @@ command between two changes of a txn, use --from with ZXID.INDEX of the last
 change: a message shows this value. With --output json, ZXID and INDEX are the
 fields `zxid` and `index` of the last line.
 
-With --exec, the command gets the present state on its standard input: one JSON
-object for each znode, as from `quorate tree --data --output json`. Changes that
-happen while it runs are combined into one more run.";
+With --exec, the command runs now and after changes. It gets the present state
+on its standard input: one JSON object for each znode, as from `quorate tree
+--data --output json`. Changes during a run are combined into one more run.";
 
 /// Options that have no meaning with a command.
 const ONLY_FOR_EVENTS: [&str; 5] = ["children", "initial", "data", "from", "count"];
@@ -81,6 +81,10 @@ pub struct Watch {
     /// Time after which the command is killed, so that it cannot hold up later changes [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = duration::parse, requires = "exec")]
     exec_timeout: Option<Duration>,
+
+    /// Time after which a command that has failed runs again [default: only after the next change]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse, requires = "exec")]
+    exec_retry: Option<Duration>,
 
     #[arg(skip)]
     pub(crate) may_be_old: bool,

@@ -2,7 +2,7 @@
 
 import { account } from "../../account/account.js";
 import { connection, ignore, isProblem } from "../../api/request.js";
-import { getAcl, setAcl } from "../../api/znodes.js";
+import { getAcl, setAcl, toTransactions } from "../../api/znodes.js";
 import {
   areSame,
   beyond,
@@ -22,10 +22,12 @@ import * as format from "../../ui/format.js";
 import { checkbox, failure, muted, note, notify, notifyFailure, pathList } from "../../ui/parts.js";
 import { aclForm, protectionSwitch } from "../acl-form.js";
 import { hasIdentity, isGranted, missingIssuers, resolved } from "../identities.js";
+import { closeParents } from "./acl-order.js";
 import { applyInSteps, hiddenChildren, readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
 /** @typedef {Awaited<ReturnType<typeof readBelow>>} Below */
+/** @typedef {Pick<Api.Acl, "path" | "acl" | "stat">} Top */
 
 /** The preview lists this many of the ACLs that are replaced. */
 const LISTED_MAX = 5;
@@ -37,6 +39,7 @@ const LOOKS_MAX = 5;
  * @param {string | undefined} outerTop The top of a protected subtree around the znode.
  */
 export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
+  const top = { path, acl, stat: { ...stat } };
   const wasProtected = protects(acl);
   const form = aclForm(proposal, drawPreview);
   const protection = protectionSwitch(protects(proposal));
@@ -99,14 +102,19 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
       throw below?.error ?? new Error("nothing was done yet: wait for the preview, and save again");
     try {
       if (!protection.input.checked) {
-        const top = /** @type {const} */ ({ op: "set_acl", path, acl: entries, aversion: stat.aversion });
+        /** @returns {Api.Operation[]} */
+        const changes = () => [
+          ...changesOf(read?.znodes ?? [], entries),
+          { op: "set_acl", path, acl: entries, aversion: top.stat.aversion },
+        ];
         if (read) await rehearse(path, entries);
-        await applyInSteps([...changesOf(read?.znodes ?? [], entries), top], progress);
+        if (read && toTransactions(changes()).length > 1) await closeParents([top, ...read.znodes], entries, progress);
+        await applyInSteps(changes(), progress);
         notify(`Saved the ACL of ${path}${read ? " and of the znodes below it" : ""}.`);
       } else if (spreading.checked) {
-        return await protect(path, entries, stat.aversion, read, progress);
+        return await protect(top, entries, read, progress);
       } else {
-        await setAcl(path, [...entries, PROTECTED, UNCHANGED], stat.aversion);
+        await setAcl(path, [...entries, PROTECTED, UNCHANGED], top.stat.aversion);
         notify(`Saved the ACL of ${path}.`);
       }
       return [];
@@ -167,9 +175,11 @@ function differing(znodes, entries) {
   return znodes.filter(({ acl = OPEN }) => !areSame(acl, stored));
 }
 
-/** @param {Api.TreeNode[]} znodes @param {Entries} acl @returns {Api.Operation[]} */
+/** Children come first. @param {Api.TreeNode[]} znodes @param {Entries} acl @returns {Api.Operation[]} */
 function changesOf(znodes, acl) {
-  return differing(znodes, acl).map(({ path, stat }) => ({ op: "set_acl", path, acl, aversion: stat.aversion }));
+  return differing(znodes, acl)
+    .reverse()
+    .map(({ path, stat }) => ({ op: "set_acl", path, acl, aversion: stat.aversion }));
 }
 
 /** @param {Below} below @param {Entries} top Its present ACL. @param {Entries} entries @param {boolean} isProtected */
@@ -226,13 +236,14 @@ const rehearse = (path, acl) => setAcl(path, acl, 2 ** 31 - 1).catch(ignore("BAD
 /**
  * Lets the servers protect a subtree in one txn. If they cannot, the top follows its descendants, so that it never looks
  * protected before they are. Returns the paths of the znodes that the caller could not change then.
- * @param {string} path @param {Entries} entries @param {number} aversion @param {Below | undefined} below
+ * @param {Top} top @param {Entries} entries @param {Below | undefined} below
  * @param {(text: string) => void} progress
  */
-async function protect(path, entries, aversion, below, progress) {
+async function protect(top, entries, below, progress) {
+  const { path } = top;
   const done = `Protected ${path} with everything below it`;
   try {
-    await setAcl(path, [...entries, PROTECTED], aversion);
+    await setAcl(path, [...entries, PROTECTED], top.stat.aversion);
     notify(`${done}.`);
     return [];
   } catch (error) {
@@ -244,11 +255,11 @@ async function protect(path, entries, aversion, below, progress) {
   const withCaller = [...entries, { scheme: "auth", id: "", perms: "ra" }];
   const hasRoom = () => rehearse(path, [...withCaller, PROTECTED, UNCHANGED]).then(() => true, ignore("TOO_LARGE"));
   if (hasIdentity() && !(isGranted(entries, "r") && isGranted(entries, "a")) && (await hasRoom())) {
-    noneIsOpen = (await protectInSteps(path, withCaller, aversion, below, progress)).isSettled;
-    [below, aversion] = [await readBelow(path), (await getAcl(path)).stat.aversion];
+    noneIsOpen = (await protectInSteps(top, withCaller, below, progress)).isSettled;
+    [below, top.acl] = [await readBelow(path), (await getAcl(path)).acl];
   }
   const exception = below.locks > 0 ? `, except ${format.count(below.locks, "read-only znode")} of locks` : "";
-  const { isSettled, kept } = await protectInSteps(path, entries, aversion, below, progress);
+  const { isSettled, kept } = await protectInSteps(top, entries, below, progress);
   if (kept.size > 0) return [...kept];
   if (isSettled) notify(`${done}${exception}.`);
   else if (noneIsOpen) notify(`${done}${exception}. Znodes that were created just now may still grant you access.`);
@@ -258,10 +269,11 @@ async function protect(path, entries, aversion, below, progress) {
 
 /**
  * Returns whether a last look has found no newcomer with another ACL, and the znodes that keep theirs.
- * @param {string} path @param {Entries} entries @param {number} aversion @param {Below} below
+ * @param {Top} top @param {Entries} entries @param {Below} below
  * @param {(text: string) => void} progress
  */
-async function protectInSteps(path, entries, aversion, below, progress) {
+async function protectInSteps(top, entries, below, progress) {
+  const { path } = top;
   /** @type {Set<string>} */
   const kept = new Set();
 
@@ -271,9 +283,8 @@ async function protectInSteps(path, entries, aversion, below, progress) {
     const { sure = [], unsure = [] } = Object.groupBy(left, ({ acl = OPEN }) =>
       isGranted(acl, "a") ? "sure" : "unsure",
     );
-    await applyInSteps(changesOf(sure, entries), progress);
     // One by one, because a denial fails a whole txn.
-    const others = [...unsure.map((znode) => znode.path), ...hidden.filter((other) => !kept.has(other))];
+    const others = [...unsure.map((znode) => znode.path), ...hidden.filter((other) => !kept.has(other))].reverse();
     for (const other of others) {
       try {
         const { acl, stat } = await getAcl(other);
@@ -284,13 +295,16 @@ async function protectInSteps(path, entries, aversion, below, progress) {
         else if (!isProblem(error, "NO_NODE")) throw error;
       }
     }
+    await applyInSteps(changesOf(sure, entries), progress);
     return sure.length + others.length > 0;
   }
 
+  await closeParents([top, ...below.znodes], entries, progress);
   await change(below.znodes, below.hidden);
   for (let looks = 0; looks < LOOKS_MAX; looks++) {
     // The servers hide the earlier changes of the subtree at this moment.
-    await setAcl(path, [...entries, PROTECTED, UNCHANGED], aversion++);
+    await setAcl(path, [...entries, PROTECTED, UNCHANGED], top.stat.aversion);
+    top.stat.aversion++;
     progress("Looking for znodes that were created meanwhile…");
     const now = await readBelow(path).catch(ignore("NO_AUTH"));
     if (!now) break;

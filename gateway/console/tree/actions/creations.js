@@ -74,8 +74,8 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
       continue;
     }
     deferred.add(path);
-    needsOneTxn ||= !!place.top && !hasIdentity();
-    const temporary = hasIdentity() ? [...acl, ...ONLY_ME] : place.top ? [...acl, FINISHING] : undefined;
+    needsOneTxn ||= !before && !hasIdentity();
+    const temporary = hasIdentity() ? [...acl, ...ONLY_ME] : [...acl, FINISHING];
     if (!before) creates.push({ op: "create", path, mode, ttl_ms, acl: temporary });
     finishes.push([
       { op: "set", path, data, encoding },
@@ -84,7 +84,7 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
   }
   const operations = [...creates, ...finishes.reverse().flat()];
   if (needsOneTxn && toTransactions(operations).length > 1) {
-    throw new Error("without an identity, you cannot keep so large a subtree protected while it is created: sign in");
+    throw new Error("others could change so large a subtree while it is created: sign in, or enter a password");
   }
   return { operations, created, exposed, gains, places };
 }

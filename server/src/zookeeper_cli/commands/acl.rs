@@ -1,13 +1,13 @@
 //! Commands about permissions and identities.
 
-use quorate_cli::escape_line;
+use quorate_cli::{escape_line, interim_acl};
+use quorate_client::Identity;
 use quorate_types::{AclEntry, Perms};
 
-use super::read::Subtree;
 use super::usage;
 use crate::zookeeper_cli::arguments::Arguments;
 use crate::zookeeper_cli::client::{Client, UNWATCHED};
-use crate::zookeeper_cli::failure::Failure;
+use crate::zookeeper_cli::failure::{BAD_VERSION, Failure, NO_AUTH};
 use crate::zookeeper_cli::format;
 use crate::zookeeper_cli::output::Output;
 
@@ -61,20 +61,89 @@ pub(super) async fn set_acl(words: &[String], client: &Client, out: &mut Output)
     let arguments = Arguments::parse(words, &["s", "R"], &["v"])?;
     let (Some(path), Some(text)) = (arguments.operand(0), arguments.operand(1)) else { return Err(usage("setAcl")) };
     let (acl, version) = (parse(text, out)?, arguments.number::<i32>("v")?.unwrap_or(-1));
-    let stat = client.set_acl(path, &acl, version).await?;
-    if !arguments.has("R") {
-        return if arguments.has("s") { Ok(out.line(format::stat(&stat))?) } else { Ok(()) };
+    if arguments.has("R") {
+        return set_recursively(path, &acl, version, client, out).await;
     }
-    let mut subtree = Subtree::new(path);
-    while let Some(children) = subtree.next_children(client, UNWATCHED).await? {
-        for child in children {
-            // The other znodes are still changed.
-            if let Err(failure) = client.set_acl(&child, &acl, version).await {
-                out.message(failure)?;
+    let stat = client.set_acl(path, &acl, version).await?;
+    if arguments.has("s") { Ok(out.line(format::stat(&stat))?) } else { Ok(()) }
+}
+
+/// Keeps to the order of `quorate setAcl -R`: parents get an [`interim_acl`], and the new one after their descendants.
+async fn set_recursively(
+    top: &str,
+    acl: &[AclEntry],
+    version: i32,
+    client: &Client,
+    out: &mut Output,
+) -> Result<(), Failure> {
+    // If the top would be refused, nothing changes. The servers compare the version last.
+    match client.set_acl(top, acl, i32::MAX).await {
+        Err(Failure::Refused { code: BAD_VERSION, .. })
+            if version == -1 || version == client.acl(top).await?.1.aversion => {}
+        rehearsed => _ = rehearsed?,
+    }
+    let own: Vec<_> = client.who_am_i().await?.into_iter().map(|(scheme, id)| Identity { scheme, id }).collect();
+    let (mut pending, mut refusal) = (vec![(top.to_owned(), version, false)], None);
+    while let Some((path, mut expected, is_listed)) = pending.pop() {
+        let step = async {
+            if is_listed {
+                return client.set_acl(&path, acl, expected).await.map(drop);
             }
+            let names = match client.children(&path, UNWATCHED).await {
+                // The new ACL may let the caller in.
+                Err(Failure::Refused { code: NO_AUTH, .. }) => {
+                    match client.set_acl(&path, acl, expected).await?.num_children {
+                        0 => Vec::new(),
+                        _ => client.children(&path, UNWATCHED).await?.0,
+                    }
+                }
+                listed => {
+                    let (names, replaces) = (listed?.0, true);
+                    if !names.is_empty()
+                        && let Some(interim) =
+                            interim_acl(&to_client(&client.acl(&path).await?.0), &to_client(acl), &own, replaces)
+                    {
+                        let entries = interim.0.into_iter().map(|it| AclEntry {
+                            perms: Perms(it.perms.0),
+                            scheme: it.scheme,
+                            id: it.id,
+                        });
+                        match client.set_acl(&path, &Vec::from_iter(entries), expected).await {
+                            // The new ACL meets this refusal again.
+                            Err(Failure::Refused { code: NO_AUTH | BAD_VERSION, .. }) => {}
+                            set => expected = set?.aversion,
+                        }
+                    }
+                    pending.push((path.clone(), expected, true));
+                    names
+                }
+            };
+            pending.extend(names.iter().rev().map(|name| (quorate_types::path::join(&path, name), version, false)));
+            Ok(())
+        };
+        match step.await {
+            Err(failure) if failure.is_no_node() => {}
+            // This znode belongs to the servers.
+            Err(failure @ Failure::Refused { code: NO_AUTH, .. }) if path == "/zookeeper/config" => {
+                out.message(failure)?
+            }
+            // The other znodes are still changed.
+            Err(failure @ Failure::Refused { code: NO_AUTH | BAD_VERSION, .. }) => {
+                // An interrupted command may have set an ACL that does not grant ADMIN.
+                if !client.acl(&path).await.is_ok_and(|(found, _)| is_listed && found == acl) {
+                    refusal.replace(failure).map_or(Ok(()), |earlier| out.message(earlier))?;
+                }
+            }
+            result => result?,
         }
     }
-    Ok(())
+    refusal.map_or(Ok(()), Err)
+}
+
+fn to_client(acl: &[AclEntry]) -> quorate_client::Acl {
+    let convert =
+        |AclEntry { perms, scheme, id }| quorate_client::AclEntry { perms: quorate_client::Perms(perms.0), scheme, id };
+    quorate_client::Acl(acl.iter().cloned().map(convert).collect())
 }
 
 pub(super) async fn add_auth(words: &[String], client: &Client) -> Result<(), Failure> {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use quorate_client::{Acl, AclEntry, Client, Error, Perms, Reason};
 
 use super::plan::Change;
-use crate::acl_entries::{for_descendants, only_for_top};
+use crate::acl_entries::{acl_bytes, for_descendants, only_for_top};
 use crate::commands::import::destination::Destination;
 use crate::commands::import::progress_bar;
 use crate::exit::Failure;
@@ -20,9 +20,8 @@ const CHANGES_MAX: usize = 4_095;
 /// Of a txn, unless the servers accept larger values than usual. A rehearsal ends before the servers check this limit.
 const BYTES_MAX: usize = 4 << 20;
 
-/// What the servers add to each change in a txn, and to each entry of an ACL.
+/// What the servers add to each change in a txn.
 const CHANGE_BYTES: usize = 100;
-const ACL_ENTRY_BYTES: usize = 12;
 
 /// A quarter of a txn, because the sizes are estimates.
 const STEP_BYTES: usize = 1 << 20;
@@ -183,8 +182,4 @@ fn parents_to_open<'a>(changes: &[Change<'a>], destination: &Destination<'_>) ->
         Some((path, FinalAcl { acl, is_inherited: has_new_top || destination.is_protected(path)? }))
     };
     new().filter_map(|node| open(parent_of(&node.path)?)).collect()
-}
-
-pub(super) fn acl_bytes(acl: &Acl) -> usize {
-    acl.0.iter().map(|entry| ACL_ENTRY_BYTES + entry.scheme.len() + entry.id.len()).sum()
 }

@@ -1,19 +1,16 @@
 //! Parents that have an ACL. The ACL could deny the creation of children, even to the creator of the parent. So these
-//! parents are created with further entries that grant the caller everything. A caller whom no entry can name creates
-//! them without their ACL, and also without data, which could be open to all clients. They get ACL and data after all
-//! descendants. Until then, they are *unfinished*.
+//! parents are created with a further entry for the caller. If that entry can name only an address, which others may
+//! share, they are also created without data. They get ACL and data after all descendants. Until then, they are
+//! *unfinished*.
 
 use std::collections::HashSet;
 use std::iter::successors;
 
 use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Identity, MultiReply, Perms, ReadResult, Reason};
 
-use crate::acl_entries::{for_descendants, only_for_top};
+use crate::acl_entries::{ACL_ENTRIES_MAX, for_descendants, is_personal, names, only_for_top};
 use crate::commands::export_document::ImportedZnode;
 use crate::exposure::parent_of;
-
-/// Maximum number of entries that servers accept in an ACL.
-const ACL_ENTRIES_MAX: usize = 128;
 
 /// Returns the paths of the znodes that have an ACL and children. Their ACL and data are set after all creates.
 pub(super) fn parents_with_acl(nodes: &[ImportedZnode]) -> HashSet<String> {
@@ -36,8 +33,10 @@ pub(super) fn heirs(nodes: &[ImportedZnode]) -> Vec<(String, String)> {
 /// The caller who imports.
 pub(super) struct Importer<'a> {
     pub(super) client: &'a Client,
-    /// The entries that grant the caller everything.
-    own_entries: Vec<AclEntry>,
+    /// The identities that no other caller has.
+    personal: Vec<Identity>,
+    /// What lets the caller finish a parent.
+    own_entry: AclEntry,
 }
 
 impl Importer<'_> {
@@ -46,24 +45,29 @@ impl Importer<'_> {
             true => client.who_am_i().await?.identities,
             false => Vec::new(),
         };
-        // Other callers can have the same address or role, and the servers do not tell the hash of a password.
-        let own = identities.into_iter().filter(|identity| ["jwt", "x509"].contains(&&*identity.scheme));
-        let own_entries = own.map(|Identity { scheme, id }| AclEntry { perms: Perms::ALL, scheme, id }).collect();
-        Ok(Importer { client, own_entries })
+        let (personal, shared): (Vec<_>, Vec<_>) = identities.into_iter().partition(is_personal);
+        let perms = Perms::CREATE | Perms::WRITE | Perms::ADMIN;
+        let own_entry = match shared.into_iter().find(|identity| identity.scheme == "ip") {
+            _ if !personal.is_empty() => AclEntry { perms: Perms::ALL, scheme: "auth".into(), id: String::new() },
+            Some(Identity { scheme, id }) => AclEntry { perms, scheme, id },
+            None => AclEntry { perms, scheme: "world".into(), id: "anyone".into() },
+        };
+        Ok(Importer { client, personal, own_entry })
     }
 
-    /// The ACL of an unfinished parent; `None` if it is created without one.
-    fn temporary_acl(&self, node: &ImportedZnode) -> Option<Acl> {
-        let mut entries = node.acl.clone()?.0;
-        let missing: Vec<AclEntry> = self.own_entries.iter().filter(|own| !entries.contains(own)).cloned().collect();
-        entries.extend(missing);
-        (!self.own_entries.is_empty() && entries.len() <= ACL_ENTRIES_MAX).then_some(Acl(entries))
+    /// The ACL of an unfinished parent. It has as many entries of the file as leave room for the caller.
+    fn temporary_acl(&self, node: &ImportedZnode) -> Acl {
+        let room = ACL_ENTRIES_MAX - self.personal.len().max(1) - 1;
+        let entries = node.acl.iter().flat_map(|acl| &acl.0).enumerate();
+        let kept = entries.filter(|(at, entry)| *at < room || entry.scheme == "subtree").map(|(_, entry)| entry);
+        Acl(kept.chain([&self.own_entry]).cloned().collect())
     }
 
     /// Creates a znode; if `is_deferred`, as an unfinished parent.
     pub(super) async fn create_znode(&self, node: &ImportedZnode, is_deferred: bool) -> Result<(), Error> {
-        let acl = if is_deferred { self.temporary_acl(node) } else { node.acl.clone() };
-        let data = node.data.clone().filter(|_| !is_deferred || acl.is_some());
+        let acl = if is_deferred { Some(self.temporary_acl(node)) } else { node.acl.clone() };
+        let is_shared = self.personal.is_empty() && node.acl.iter().any(|acl| !acl.0.contains(&self.own_entry));
+        let data = node.data.clone().filter(|_| !is_deferred || !is_shared);
         let mut create = self.client.create(&node.path, data).mode(node.mode);
         if let Some(acl) = acl {
             create = create.acl(acl);
@@ -71,39 +75,27 @@ impl Importer<'_> {
         create.send().await.map(drop)
     }
 
-    /// Repeats the create of a parent whose first create may have taken effect. Returns whether the znode is an
-    /// [unfinished parent](Importer::is_unfinished).
-    pub(super) async fn repeat_create(&self, node: &ImportedZnode) -> Result<bool, Error> {
-        let is_deferred = true;
-        let Err(error) = self.create_znode(node, is_deferred).await else { return Ok(true) };
-        match error.reason() {
-            // The first create took effect, or the znode existed before and must not be changed.
-            Reason::NodeExists => self.is_unfinished(node).await,
-            // The first create failed for the same reason.
-            Reason::NoParent | Reason::NoAuth => Ok(false),
-            _ => Err(error),
-        }
-    }
-
     /// Whether a znode is in the state in which an import creates parents with an ACL, and was not changed since.
     pub(super) async fn is_unfinished(&self, node: &ImportedZnode) -> Result<bool, Error> {
-        let (client, parent) = (self.client, parent_of(&node.path).unwrap_or("/"));
-        let reads = client.multi_read().add(client.get(&node.path)).add(client.acl(&node.path)).add(client.acl(parent));
+        let reads = self.client.multi_read().add(self.client.get(&node.path)).add(self.client.acl(&node.path));
         let results = reads.consistency(Consistency::Linearizable).send().await?.results;
-        let [Ok(ReadResult::Znode(znode)), Ok(ReadResult::Acl(found)), of_parent] = &results[..] else {
-            // The znode was deleted, or its ACL denies the read.
-            return Ok(false);
+        // Otherwise the znode was deleted, or its ACL denies the read.
+        let [read, Ok(ReadResult::Acl(found))] = &results[..] else { return Ok(false) };
+        let has_data = |data| matches!(read, Ok(ReadResult::Znode(znode)) if znode.data == data);
+        let is_stored_as = |sent: &AclEntry, stored: &AclEntry| {
+            let is_own = || self.personal.iter().any(|own| names(stored, &own.scheme, &own.id));
+            sent == stored || sent.scheme == "auth" && sent.perms == stored.perms && is_own()
         };
-        let is_as_created = match self.temporary_acl(node) {
-            _ if znode.data.is_none() && found.acl == Acl::open() => true,
-            Some(temporary) => znode.data == node.data && found.acl == temporary,
-            None => {
-                let inherits = matches!(of_parent, Ok(ReadResult::Acl(of)) if for_descendants(&of.acl) == found.acl);
-                znode.data.is_none() && inherits
-            }
-        };
-        let is_complete = znode.data == node.data && node.acl.as_ref() == Some(&found.acl);
-        Ok(is_as_created && !is_complete && znode.stat.version == 0 && znode.stat.aversion == 0)
+        let sent = self.temporary_acl(node).0;
+        let is_temporary = sent.iter().all(|sent| found.acl.0.iter().any(|stored| is_stored_as(sent, stored)))
+            && found.acl.0.iter().all(|stored| sent.iter().any(|sent| is_stored_as(sent, stored)))
+            && node.acl.as_ref() != Some(&found.acl)
+            && if self.personal.is_empty() { found.stat.data_length == 0 } else { has_data(node.data.clone()) };
+        // As releases up to 0.1.4 leave it. Others may have put znodes there, so it must not come to look protected.
+        let is_open = has_data(None)
+            && found.acl == Acl::open()
+            && node.acl.as_ref().is_some_and(|acl| !acl.is_for_subtree() && (*acl != found.acl || node.data.is_some()));
+        Ok((is_temporary || is_open) && found.stat.version == 0 && found.stat.aversion == 0)
     }
 }
 

@@ -45,9 +45,8 @@ impl Counts {
 pub(super) struct Attempt {
     pub(super) node: ImportedZnode,
     pub(super) outcome: Result<Outcome, Error>,
-    /// Whether the znode is an [unfinished parent](super::deferred_parents::is_unfinished); an error if that is not
-    /// known.
-    pub(super) is_unfinished: Result<bool, Error>,
+    /// Whether the znode is an [unfinished parent](super::deferred_parents::is_unfinished).
+    pub(super) is_unfinished: bool,
 }
 
 impl Attempt {
@@ -81,11 +80,7 @@ impl Results {
                 self.error.get_or_insert(error);
             }
         }
-        match is_unfinished {
-            Ok(true) => self.unfinished.push(node),
-            Ok(false) => {}
-            Err(error) => self.unprotected.push((node.path, error)),
-        }
+        self.unfinished.extend(is_unfinished.then_some(node));
     }
 
     pub(super) fn first_error(&self) -> Option<&Error> {
@@ -99,14 +94,18 @@ pub(super) struct FailedImportDocument<'a> {
     #[serde(flatten)]
     counts: Counts,
     unknown: u64,
-    /// Paths of [`Results::unprotected`].
+    /// Paths of [`Results::unprotected`] and [`Results::unfinished`].
     without_acl: Vec<&'a str>,
 }
 
 impl<'a> FailedImportDocument<'a> {
     pub(super) fn new(results: &'a Results) -> FailedImportDocument<'a> {
         let Results { counts, unknown, unprotected, .. } = results;
-        let without_acl = unprotected.iter().map(|(path, _)| path.as_str()).collect();
+        let without_acl = unprotected
+            .iter()
+            .map(|(path, _)| path.as_str())
+            .chain(results.unfinished.iter().map(|node| &*node.path))
+            .collect();
         FailedImportDocument { counts: *counts, unknown: *unknown, without_acl }
     }
 }
@@ -148,7 +147,7 @@ pub(super) fn describe_failure(results: &Results, overwrites: bool) -> String {
     }
     if let Some(error) = error {
         text.insert_str(0, "stopped: ");
-        if unprotected.is_empty() && is_resumable(error.reason()) {
+        if !results.unfinished.is_empty() || is_resumable(error.reason()) {
             text.push_str(&format!("; to continue, {repeat}"));
         }
     }
@@ -156,7 +155,7 @@ pub(super) fn describe_failure(results: &Results, overwrites: bool) -> String {
         return text;
     }
     let failed = count_of(unprotected.len() as u64, "znode");
-    text.push_str(&format!("\nsetting the ACL and data failed for {failed}, which may be open to all clients:"));
+    text.push_str(&format!("\nsetting the ACL and data failed for {failed}, whose ACL still admits you:"));
     for (path, error) in unprotected.iter().take(NAMED_MAX) {
         text.push_str(&format!("\n  {path}: {}", crate::escape_line(error.message())));
     }
@@ -178,7 +177,7 @@ mod tests {
         let mut results = Results { counts, unprotected: (1..=7).map(denied).collect(), ..Results::default() };
         let expected = "\
 9 znodes created
-setting the ACL and data failed for 7 znodes, which may be open to all clients:
+setting the ACL and data failed for 7 znodes, whose ACL still admits you:
   /1: the ACL has no entry
   /2: the ACL has no entry
   /3: the ACL has no entry

@@ -1,5 +1,6 @@
 //! `watch --exec`: runs a command with the present state, and again whenever that state has changed.
 
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -32,18 +33,27 @@ pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
     let saved = watch.state_file.as_ref().map(|file| state_file::read(file, path)).transpose()?.flatten();
     let probe = client.exists(path).consistency(Consistency::Linearizable).timeout(QUORUM_WAIT);
     let starts_old = (saved.is_some() || watch.may_be_old) && probe.await.is_err_and(|error| outage::is_outage(&error));
-    if let Some(saved) = saved.as_ref().filter(|_| starts_old) {
+    let due = saved.as_ref().filter(|_| starts_old);
+    if due.is_some() {
         print_message(format_args!("quorate: {path} is not current, starting with the saved state"));
-        if let Some(code) = run_once(watch, saved, &mut signals).await? {
-            return result_of(code);
-        }
     }
     // A cache could begin with a state from before this program's start, or before the saved one.
     if !starts_old || saved.is_some() {
         client = client.with_consistency(Consistency::Session);
-        tokio::select! {
-            _ = signals.interrupted() => return Ok(()),
-            waited = outage::wait_for_servers(&client, path) => waited?,
+        let (mut servers, mut pause) = (pin!(outage::wait_for_servers(&client, path)), Duration::MAX);
+        loop {
+            if let Some(saved) = due {
+                pause = match run_once(watch, saved, &mut signals).await? {
+                    Break(code) => return result_of(code),
+                    Continue(pause) => pause,
+                };
+            }
+            tokio::select! {
+                biased;
+                _ = signals.interrupted() => return Ok(()),
+                waited = &mut servers => break waited?,
+                () = sleep(pause) => {}
+            }
         }
     }
     if watch.recursive {
@@ -59,6 +69,7 @@ pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
 async fn follow(cache: &Cache, read: impl Fn() -> Znodes, watch: &Watch, mut signals: Signals) -> Result<(), Failure> {
     let (mut states, mut last) = (cache.states(), None::<Znodes>);
     let is_denied = || cache.health().stale().is_some_and(|stale| stale.error.reason() == Reason::NoAuth);
+    let mut pause = Duration::MAX;
     loop {
         let is_due = |state: &CacheState| match state {
             CacheState::Filling => false,
@@ -68,18 +79,22 @@ async fn follow(cache: &Cache, read: impl Fn() -> Znodes, watch: &Watch, mut sig
         tokio::select! {
             biased;
             _ = signals.interrupted() => return Ok(()),
-            _ = states.wait_for(is_due) => {}
+            () = states.wait_for(is_due).map(drop) => {
+                cache.ready().await?;
+                last = Some(read());
+            }
+            () = sleep(pause) => {}
         }
-        cache.ready().await?;
-        let input = encode(last.insert(read()))?;
+        let Some(input) = last.as_ref().map(encode).transpose()? else { continue };
         if let Some(file) = &watch.state_file
             && let Err(error) = state_file::write(file, &input)
         {
             print_message(format_args!("quorate: cannot save the state in {}: {error}", file.display()));
         }
-        if let Some(code) = run_once(watch, &input, &mut signals).await? {
-            return result_of(code);
-        }
+        pause = match run_once(watch, &input, &mut signals).await? {
+            Break(code) => return result_of(code),
+            Continue(pause) => pause,
+        };
     }
 }
 
@@ -98,8 +113,8 @@ fn encode(znodes: &Znodes) -> Result<Vec<u8>, Failure> {
     Ok(input)
 }
 
-/// Returns the command's exit code if this program has to end.
-async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<Option<u8>, Failure> {
+/// Returns the command's exit code if this program has to end, and otherwise the time until the run is repeated.
+async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<ControlFlow<u8, Duration>, Failure> {
     let mut child = ChildProcess::start_redirected(&watch.command, Stdio::piped(), Stdio::inherit())?;
     let mut stdin = child.take_stdin().expect("standard input is a pipe");
     let mut feed = pin!(async move { stdin.write_all(input).await }.fuse());
@@ -127,7 +142,9 @@ async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<
     };
     let has_to_end = is_interrupted || matches!(code, CANNOT_START | NOT_FOUND);
     if code != 0 && !has_to_end {
-        print_message(format_args!("quorate: the command ended with exit code {code}; waiting for a change"));
+        let next =
+            watch.exec_retry.map_or("waiting for a change".to_owned(), |pause| format!("repeating it in {pause:?}"));
+        print_message(format_args!("quorate: the command ended with exit code {code}; {next}"));
     }
-    Ok(has_to_end.then_some(code))
+    Ok(if has_to_end { Break(code) } else { Continue(watch.exec_retry.filter(|_| code != 0).unwrap_or(Duration::MAX)) })
 }
