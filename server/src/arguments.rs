@@ -7,6 +7,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_server::config::Settings;
 
+use crate::backups::OfflineExport;
 use crate::{backups, dev_cluster, gateway, import_zookeeper, logs, manuals, serve, token, zookeeper_cli};
 
 /// Quorate: a coordination service with ZooKeeper's model. Without a command it runs a server, as `quorate serve` does:
@@ -38,6 +39,8 @@ pub(crate) enum Command {
     Gateway(gateway::Options),
     #[command(flatten)]
     Client(quorate_cli::Command),
+    #[command(skip)]
+    OfflineExport(quorate_cli::Export, OfflineExport),
     #[command(flatten)]
     Backups(backups::Command),
     #[command(flatten)]
@@ -92,7 +95,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
 
 /// The definition of the command line. The help of a command does not show the client options that it rejects.
 pub(crate) fn command_line() -> clap::Command {
-    let cli = Cli::command();
+    let cli = Cli::command().mut_subcommand("export", OfflineExport::add_to);
     let client_options: Vec<Arg> = cli.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
     let cli = cli.mut_subcommands(|command| {
         let is_rejected = |option: &&Arg| option.get_long().is_some_and(|name| rejects(command.get_name(), name));
@@ -175,10 +178,14 @@ pub(crate) fn parse_arguments(
         let text = format!("`quorate {name}` has no option --{option}");
         return Err(command_line().error(ErrorKind::ArgumentConflict, text));
     }
-    let command = match cli.command {
-        Some(command) => command,
+    let offline = matches.subcommand_matches("export").map(OfflineExport::from_arg_matches).transpose()?;
+    let command = match (cli.command, offline.filter(OfflineExport::is_requested)) {
+        (Some(Command::Client(quorate_cli::Command::Export(export))), Some(offline)) => {
+            Command::OfflineExport(export, offline)
+        }
+        (Some(command), _) => command,
         // Parses the settings of `serve` from the environment.
-        None => Command::from_arg_matches(&command_line().try_get_matches_from(["quorate", "serve"])?)?,
+        (None, _) => Command::from_arg_matches(&command_line().try_get_matches_from(["quorate", "serve"])?)?,
     };
     let mut client = cli.client;
     // These commands need no server, so an unreadable password file must not stop them.

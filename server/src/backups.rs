@@ -1,10 +1,11 @@
-//! `quorate backup`, `restore`, `recover`, `snapshot` and `export-zookeeper`. These commands verify snapshot files with
-//! the server's own code, so they are here and not among the client commands in `quorate-cli`.
+//! `quorate backup`, `restore`, `recover`, `snapshot`, `export-zookeeper`, and `export` without a server. These
+//! commands verify snapshot files with the server's own code, so they are here and not in `quorate-cli`.
 
 mod acl_changes;
 mod backup;
 mod export_zookeeper;
 mod inspect;
+mod offline_export;
 mod partial_file;
 mod point_in_time;
 mod progress;
@@ -20,6 +21,7 @@ use clap::Subcommand;
 use quorate_cli::{Failure, Global, Printer, with_exit_codes};
 use serde::Serialize;
 
+pub(crate) use self::offline_export::OfflineExport;
 use self::snapshot_verifier::VerifiedSnapshot;
 
 #[derive(Subcommand, Debug)]

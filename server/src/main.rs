@@ -54,6 +54,7 @@ fn main() -> ExitCode {
         Command::DevCluster(options) => run_dev_cluster(options),
         Command::Gateway(options) => run_gateway(options, client),
         Command::Client(command) => run_client(quorate_cli::run(command, client)),
+        Command::OfflineExport(export, offline) => run_client(offline.run(export, client)),
         Command::Backups(command) => run_client(backups::run(command, client)),
         Command::ImportZookeeper(command) => run_client(import_zookeeper::run(command, client)),
         Command::Logs(command) => run_client(logs::run(command, client)),

@@ -36,6 +36,7 @@ mod text;
 
 pub use self::acl_rewrite::interim_acl;
 pub use self::command::Command;
+pub use self::commands::export::Export;
 pub use self::confirm::confirm;
 pub use self::exit::{EXIT_CODES, Failure, with_exit_codes};
 pub use self::global::{Global, OutputFormat};

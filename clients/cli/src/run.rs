@@ -44,7 +44,7 @@ pub async fn run(command: Command, mut global: Global) -> ExitCode {
             run_with(global, async |client, printer| members.run_at_any(&options, client, printer).await).await
         }
         Command::Export(export) => {
-            read_with(global, async |client, printer| export.run_until_interrupted(client, printer).await).await
+            read_with(global, async |client, printer| export.until_interrupted(export.run(client, printer)).await).await
         }
         command => run_with(global, async |client, printer| command.run(client, printer).await).await,
     }

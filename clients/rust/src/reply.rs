@@ -309,7 +309,9 @@ fn read_result(result: v1::MultiResult, zxid: u64) -> Result<ReadResult, Error> 
     }
 }
 
-pub(crate) fn tree_node(node: v1::TreeNode) -> TreeNode {
-    let mode = CreateMode::from_wire(node.mode(), node.ttl_ms);
-    TreeNode { path: node.path, stat: stat(node.stat), data: node.data, acl: node.acl.map(Acl::from), mode }
+impl From<v1::TreeNode> for TreeNode {
+    fn from(node: v1::TreeNode) -> TreeNode {
+        let mode = CreateMode::from_wire(node.mode(), node.ttl_ms);
+        TreeNode { path: node.path, stat: stat(node.stat), data: node.data, acl: node.acl.map(Acl::from), mode }
+    }
 }

@@ -193,7 +193,9 @@ pub(super) fn wire_role(role: Role) -> v1::Role {
     }
 }
 
-pub(super) fn tree_node(node: TreeNode, with_acl: bool) -> v1::TreeNode {
+/// Converts a znode of a streamed tree to its message.
+#[must_use]
+pub fn tree_node(node: TreeNode, with_acl: bool) -> v1::TreeNode {
     let TreeNode { path, stat, data, acl, kind } = node;
     let (mode, ttl_ms) = match kind.effective(stat.data_length > 0) {
         NodeKind::Persistent => (v1::CreateMode::Persistent, 0),

@@ -70,4 +70,5 @@ mod znode;
 
 pub use api::Api;
 pub use config::Config;
+pub use convert::tree_node;
 pub use health::routes as health_routes;

@@ -3,10 +3,12 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
 use clap::{Args, ValueEnum};
-use futures_util::StreamExt as _;
-use quorate_client::{Acl, Client, Tree, TreeNode};
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
+use quorate_client::{Acl, Client, Error, TreeNode};
+use tokio::task::coop::consume_budget;
 
 use crate::commands::export_document::{End, EndLine, Head, Node};
 use crate::commands::export_tar::TarEncoder;
@@ -30,6 +32,7 @@ has the zxid; its last line marks the end of a complete export.";
 /// Top of the servers' own znodes. An export from a znode above leaves them out.
 const RESERVED: &str = "/zookeeper";
 
+/// The arguments of `export`.
 #[derive(Args, Debug)]
 pub struct Export {
     /// Top znode of the subtree
@@ -177,39 +180,87 @@ fn cannot_write(file: &Path, error: &std::io::Error) -> Failure {
 }
 
 impl Export {
+    /// Returns the top znode of the subtree.
+    #[must_use]
+    pub fn path(&self) -> &str {
+        &self.path
+    }
+
     /// Runs the export as the only command of this process: a signal that asks the process to end also deletes the
-    /// incomplete file. `quorate shell` calls [`Export::run`] instead, because the signal handlers would remain.
-    pub(crate) async fn run_until_interrupted(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    /// incomplete file. `quorate shell` does without this, because the signal handlers would remain.
+    pub(crate) async fn until_interrupted(
+        &self,
+        run: impl Future<Output = Result<(), Failure>>,
+    ) -> Result<(), Failure> {
         if self.file.is_none() {
-            return self.run(client, printer).await;
+            return run.await;
         }
         let mut signals = Signals::new()?;
         tokio::select! {
-            result = self.run(client, printer) => result,
+            result = run => result,
             _ = signals.interrupted() => Err(Failure::Other("interrupted: nothing was written".to_owned())),
         }
     }
 
-    pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    pub(crate) async fn run(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        self.check_output(printer)?;
+        let tree = client.stream_tree(&self.path).with_data().with_acl().await?;
+        let cluster_id = client.last_header().map_or(0, |header| header.cluster_id);
+        self.deliver(&Head::new(&self.path, tree.zxid(), cluster_id), tree, has_chroot(client), printer).await
+    }
+
+    /// Exports `nodes`, which are what a server would have sent to `client` at `zxid`. Calls no server.
+    ///
+    /// # Errors
+    /// The export cannot be written.
+    pub async fn run_offline(
+        &self,
+        zxid: u64,
+        cluster_id: u64,
+        nodes: impl Iterator<Item = TreeNode>,
+        client: &Client,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
+        self.check_output(printer)?;
+        // Nothing else in this stream waits, so no signal would be noticed.
+        let tree = pin!(stream::iter(nodes).then(|node| consume_budget().map(|()| Ok(node))));
+        let head = Head::new(&self.path, zxid, cluster_id);
+        self.until_interrupted(self.deliver(&head, tree, has_chroot(client), printer)).await
+    }
+
+    fn check_output(&self, printer: &Printer) -> Result<(), Failure> {
         if self.format == Format::Tar && self.file.is_none() && printer.is_terminal() {
             return Err(Failure::Usage("cannot write an archive to a terminal: use --file".to_owned()));
         }
-        let tree = client.stream_tree(&self.path).with_data().with_acl().await?;
-        let cluster_id = client.last_header().map_or(0, |header| header.cluster_id);
-        let head = Head::new(&self.path, tree.zxid(), cluster_id);
-        let has_chroot = has_chroot(client);
+        Ok(())
+    }
+
+    /// Writes the export to its file, or to standard output.
+    async fn deliver(
+        &self,
+        head: &Head,
+        tree: impl Stream<Item = Result<TreeNode, Error>> + Unpin,
+        has_chroot: bool,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
         let Some(file) = &self.file else {
-            return self.write(&mut Sink::Stdout(printer), &head, tree, has_chroot).await.map(|_| ());
+            return self.write(&mut Sink::Stdout(printer), head, tree, has_chroot).await.map(|_| ());
         };
         let mut partial = PartialFile::create(file)?;
-        let znodes = self.write(&mut Sink::File(&mut partial), &head, tree, has_chroot).await?;
+        let znodes = self.write(&mut Sink::File(&mut partial), head, tree, has_chroot).await?;
         partial.finish(file).map_err(|error| cannot_write(file, &error))?;
         print_message(format_args!("{} exported to {}", count_of(znodes, "znode"), file.display()));
         Ok(())
     }
 
     /// Writes the export, and returns the number of its znodes.
-    async fn write(&self, sink: &mut Sink<'_>, head: &Head, mut tree: Tree, has_chroot: bool) -> Result<u64, Failure> {
+    async fn write(
+        &self,
+        sink: &mut Sink<'_>,
+        head: &Head,
+        mut tree: impl Stream<Item = Result<TreeNode, Error>> + Unpin,
+        has_chroot: bool,
+    ) -> Result<u64, Failure> {
         let failed = |error: io::Error| Failure::Other(format!("cannot export: {error}"));
         let mut encoder = Encoder::new(self.format);
         sink.write(&encoder.encode_head(head).map_err(failed)?)?;

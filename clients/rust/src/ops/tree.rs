@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use quorate_proto::v1;
 
 use super::streamed::{Batch, Streamed};
-use crate::reply::{self, TreeNode};
+use crate::reply::TreeNode;
 use crate::{CallOptions, Client, Error};
 
 impl Client {
@@ -97,7 +97,7 @@ impl Stream for Tree {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let polled = self.0.poll_next(context);
-        polled.map_ok(|node| reply::tree_node(v1::TreeNode { path: self.0.client.root.to_client(node.path), ..node }))
+        polled.map_ok(|node| TreeNode::from(v1::TreeNode { path: self.0.client.root.to_client(node.path), ..node }))
     }
 }
 
