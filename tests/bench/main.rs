@@ -13,6 +13,7 @@
 //! | `unary` | one operation per call, over gRPC and over REST |
 //! | `latency` | one client, one operation at a time, compared with the disk |
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
+//! | `undo` | a deleted subtree, put back from a backup of a million znodes |
 //! | `checks` | what the checks of memory and files cost an idle server, and a reader |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
@@ -70,6 +71,7 @@ mod tenants;
 mod threads;
 mod tokens;
 mod unary;
+mod undo;
 mod watches;
 mod zookeeper;
 mod zookeeper_api;
@@ -99,6 +101,8 @@ enum Group {
     Latency,
     /// A million znodes: load, memory, snapshot, restart.
     Million,
+    /// A deleted subtree, put back from a backup of a million znodes.
+    Undo,
     /// A snapshot of ten million znodes. Needs 3 GiB of memory and 15 GiB of disk.
     Snapshot,
     /// The checks of memory and files in an idle server.
@@ -282,6 +286,9 @@ fn main() {
         }
         if is_selected(Group::Million) {
             million::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Undo) {
+            undo::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Snapshot) {
             million::measure_large_snapshot(&plan, &mut table).await;

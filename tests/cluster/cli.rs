@@ -24,6 +24,7 @@ mod temporary;
 mod text_files;
 mod transcripts;
 mod trouble;
+mod undo;
 mod versions;
 mod watching;
 mod write_gate;

@@ -19,9 +19,8 @@ Examples:
   quorate snapshot replay all.snapshot --log ./quorate-data --to 0x10000000f --out then.snapshot
   quorate snapshot replay --log ./quorate-data --to-time 2026-11-21T09:08:35Z --out then.snapshot
 
-No server is needed. To inspect the old state, or to `export` a lost znode,
-restore the new file into a temporary server. `quorate restore` takes the same
-options and restores the old state as a whole.";
+No server is needed. With the same options, `quorate export` reads a subtree of
+the old state, and `quorate restore` restores that state as a whole.";
 
 #[derive(Args, Debug)]
 pub(crate) struct Replay {
