@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Client, EventKind, Reason};
+use quorate_client::{Acl, Client, Event, EventKind, Reason};
 use quorate_storage::sim::Rng;
 use quorate_tests::harness::{Server, WAIT_MAX};
 
@@ -72,4 +72,65 @@ async fn pages_of_a_history_have_each_change_once() {
     server.kill();
     server.restart();
     assert_eq!(history(&self::client(&server)).await, expected, "the log brings the history back");
+}
+
+/// All changes at and below `/a` with their times, and the length of each page.
+async fn subtree_history(client: &Client) -> (Vec<(Event, i64)>, Vec<usize>) {
+    let request = || client.history("/a").recursive(true).limit(1_000);
+    let (mut page, mut changes, mut lengths) = (request().await.unwrap(), Vec::new(), Vec::new());
+    loop {
+        lengths.push(page.changes.len());
+        changes.extend(page.changes.into_iter().zip(page.times_ms));
+        let Some(zxid) = page.next_before else { return (changes, lengths) };
+        page = request().before(zxid).before_index(page.next_before_index).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn large_txns_of_a_deleted_subtree_come_in_bounded_pages() {
+    let mut server = Server::start();
+    let client = client(&server);
+    let paths = ["/a".to_owned(), "/ab".to_owned()].into_iter().chain((0..1_500).map(|at| format!("/a/{at}")));
+    paths.fold(client.multi(), |multi, path| multi.add(client.create(path, "x"))).await.unwrap();
+    let before = client.create("/before", "").await.unwrap().stat.ctime_ms;
+    client.delete("/a").recursive(10_000).await.unwrap();
+    let after = client.create("/after", "").await.unwrap().stat.ctime_ms;
+    let (changes, lengths) = subtree_history(&client).await;
+    assert_eq!(lengths, [1_000, 1_000, 1_000, 2]);
+    assert!(changes.is_sorted_by(|(newer, _), (older, _)| (newer.zxid, newer.index) > (older.zxid, older.index)));
+    let (deleted, created) = changes.split_at(1_501);
+    assert!(deleted.iter().all(|(change, ms)| change.kind == EventKind::Deleted && (before..=after).contains(ms)));
+    assert!(created.iter().all(|(change, ms)| change.kind == EventKind::Created && change.stat.ctime_ms == *ms));
+
+    server.kill();
+    server.restart();
+    let client = self::client(&server);
+    assert_eq!(subtree_history(&client).await.0, changes, "the log brings the times back");
+    for path in ["/a", "/a/b", "/a/c"] {
+        client.create(path, vec![0; 600_000]).await.unwrap();
+    }
+    client.delete("/a").recursive(10_000).await.unwrap();
+    assert_eq!(subtree_history(&client).await.1[..3], [2, 2, 2], "a page ends at 1 MiB");
+}
+
+#[tokio::test]
+async fn history_of_a_subtree_hides_what_the_caller_may_not_read() {
+    let server = Server::start();
+    let client = client(&server);
+    let acl = |text: &str| text.parse::<Acl>().unwrap();
+    let unreadable = || acl("world:anyone:cdwa");
+    for path in ["/a", "/a/closed", "/a/closed/name", "/a/closed/name/deep"] {
+        client.create(path, "").await.unwrap();
+    }
+    client.set_acl("/a/closed", unreadable()).await.unwrap();
+    client.create("/a/gone", "").acl(unreadable()).await.unwrap();
+    client.create("/a/gone/name", "").await.unwrap();
+    client.multi().add(client.delete("/a/gone/name")).add(client.delete("/a/gone")).await.unwrap();
+    // Checking these takes more work than a server does for one page.
+    let long = acl(&Vec::from_iter((0..128).map(|at| format!("ip:10.0.0.{at}:r"))).join(","));
+    let hidden = (0..600).map(|at| client.create(format!("/a/{at}"), "").acl(long.clone()));
+    hidden.fold(client.multi().add(client.create("/a/open", "")), |multi, create| multi.add(create)).await.unwrap();
+    let (changes, lengths) = subtree_history(&client).await;
+    assert_eq!(Vec::from_iter(changes.iter().map(|(change, _)| &change.path)), ["/a/open", "/a"]);
+    assert_eq!(lengths, [0, 2]);
 }

@@ -38,6 +38,33 @@ test("a first visitor needs one click for a value, and two for its history", asy
   await showsValue(page, "hello");
 });
 
+test("the changes of a deleted subtree are grouped by transaction", async (t) => {
+  const server = await Server.start(t);
+  const client = new Client(server.http);
+  await client.put({ "/app/color": "green", "/apple": "" });
+  for (let shade = 0; shade < 10; shade++) await client.put({ "/app/color": `blue ${shade}` });
+  await client.multi(Array.from({ length: 1500 }, (_, at) => ({ op: "create", path: `/app/n${at}`, data: "" })));
+  const page = await openConsole(t, server.http, "#/tree/app");
+  await link(page, "Changes").click();
+  const txns = page.locator(".transaction");
+  await shows(txns.first(), /^zxid 0x\w+: 1,500 created$/);
+  await shows(txns.nth(1), "blue 8");
+  await client.delete("/app");
+  await button(page, "Refresh").click();
+  await shows(txns.first(), /: 1,502 deleted$/);
+
+  await page.reload();
+  await shows(txns.first(), /^2\d{3}-\d\d-\d\d /);
+  await shows(page, /history of this subtree after zxid 0x/);
+  await button(txns.first(), "Show more of this transaction").click();
+  await txns.first().getByRole("listitem").nth(209).waitFor();
+  await button(page, "Show older changes").click();
+  await shows(txns.last(), /: 2 created$/);
+  assert.equal(await txns.count(), 13);
+  await link(txns.last(), "/app/color").click();
+  await shows(page, "Version 10");
+});
+
 test("the tree follows changes, also across a killed server and in a tab that was hidden", async (t) => {
   const server = await Server.start(t);
   const client = new Client(server.http);

@@ -96,6 +96,8 @@ test("views of the tree", async (t) => {
   await button(page, "Take theirs").click();
   await link(page, "History").click();
   await check(page, "history", "Restore version 1");
+  await link(page, "Changes").click();
+  await check(page, "changes", "history of this subtree");
   await link(page, "Stat").click();
   await check(page, "stat", "The txn that wrote it");
   await link(page, "ACL").click();

@@ -116,7 +116,7 @@ pub enum Command {
     /// Find znodes whose name or data contains a text
     #[command(after_help = search::EXAMPLES, after_long_help = with_exit_codes(search::EXAMPLES))]
     Search(search::Search),
-    /// Print the recent changes of a znode
+    /// Print the recent changes of a znode or a subtree
     #[command(after_help = history::EXAMPLES, after_long_help = with_exit_codes(history::EXAMPLES))]
     History(history::History),
     /// List the open sessions, or end one

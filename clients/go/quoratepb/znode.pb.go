@@ -1585,9 +1585,13 @@ type ListChangesRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// List the changes before this txn: `next_before_zxid` of the previous page. Absent for the first page.
 	BeforeZxid *uint64 `protobuf:"varint,2,opt,name=before_zxid,json=beforeZxid,proto3,oneof" json:"before_zxid,omitempty"`
-	// Number of changes at which the page ends: at most 1,000; 0 for 100. It also ends when its data reaches 1 MiB, but
-	// never within a txn.
+	// Number of changes at which the page ends: at most 1,000; 0 for 100. It also ends when its data reaches 1 MiB. Only
+	// with `recursive` can it end within a txn.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// List the changes of all descendants too, as far as the caller may read them. Check `recursive` in the response.
+	Recursive bool `protobuf:"varint,4,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	// Also list the changes of the txn `before_zxid` that have a lower index: `next_before_index` of the previous page.
+	BeforeIndex uint32 `protobuf:"varint,5,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1645,6 +1649,20 @@ func (x *ListChangesRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListChangesRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+func (x *ListChangesRequest) GetBeforeIndex() uint32 {
+	if x != nil {
+		return x.BeforeIndex
+	}
+	return 0
+}
+
 func (x *ListChangesRequest) GetOptions() *RequestOptions {
 	if x != nil {
 		return x.Options
@@ -1663,8 +1681,15 @@ type ListChangesResponse struct {
 	SinceZxid uint64 `protobuf:"varint,3,opt,name=since_zxid,json=sinceZxid,proto3" json:"since_zxid,omitempty"`
 	// Present if there may be earlier changes, even if this page has none.
 	NextBeforeZxid *uint64 `protobuf:"varint,4,opt,name=next_before_zxid,json=nextBeforeZxid,proto3,oneof" json:"next_before_zxid,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Not 0 if the page ends within the txn `next_before_zxid`.
+	NextBeforeIndex uint32 `protobuf:"varint,5,opt,name=next_before_index,json=nextBeforeIndex,proto3" json:"next_before_index,omitempty"`
+	// Whether descendants are included. Servers up to 0.1.4 ignore `recursive` in the request, and leave this false.
+	Recursive bool `protobuf:"varint,6,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	// For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch. Servers up
+	// to 0.1.4 send none.
+	TimesMs       []int64 `protobuf:"varint,7,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListChangesResponse) Reset() {
@@ -1723,6 +1748,27 @@ func (x *ListChangesResponse) GetNextBeforeZxid() uint64 {
 		return *x.NextBeforeZxid
 	}
 	return 0
+}
+
+func (x *ListChangesResponse) GetNextBeforeIndex() uint32 {
+	if x != nil {
+		return x.NextBeforeIndex
+	}
+	return 0
+}
+
+func (x *ListChangesResponse) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+func (x *ListChangesResponse) GetTimesMs() []int64 {
+	if x != nil {
+		return x.TimesMs
+	}
+	return nil
 }
 
 // See ZnodeService.GetAcl.
@@ -4016,22 +4062,27 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\aexcerpt\x18\x04 \x01(\fH\x00R\aexcerpt\x88\x01\x01\x12%\n" +
 	"\x0eexcerpt_offset\x18\x05 \x01(\rR\rexcerptOffsetB\n" +
 	"\n" +
-	"\b_excerpt\"\xbb\x01\n" +
+	"\b_excerpt\"\xfc\x01\n" +
 	"\x12ListChangesRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\vbefore_zxid\x18\x02 \x01(\x04H\x00R\n" +
 	"beforeZxid\x88\x01\x01\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\x129\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1c\n" +
+	"\trecursive\x18\x04 \x01(\bR\trecursive\x12!\n" +
+	"\fbefore_index\x18\x05 \x01(\rR\vbeforeIndex\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\x0e\n" +
 	"\f_before_zxidB\n" +
 	"\n" +
-	"\b_options\"\xd6\x01\n" +
+	"\b_options\"\xbb\x02\n" +
 	"\x13ListChangesResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.quorate.v1.EventR\achanges\x12\x1d\n" +
 	"\n" +
 	"since_zxid\x18\x03 \x01(\x04R\tsinceZxid\x12-\n" +
-	"\x10next_before_zxid\x18\x04 \x01(\x04H\x00R\x0enextBeforeZxid\x88\x01\x01B\x13\n" +
+	"\x10next_before_zxid\x18\x04 \x01(\x04H\x00R\x0enextBeforeZxid\x88\x01\x01\x12*\n" +
+	"\x11next_before_index\x18\x05 \x01(\rR\x0fnextBeforeIndex\x12\x1c\n" +
+	"\trecursive\x18\x06 \x01(\bR\trecursive\x12\x19\n" +
+	"\btimes_ms\x18\a \x03(\x03R\atimesMsB\x13\n" +
 	"\x11_next_before_zxid\"j\n" +
 	"\rGetAclRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +

@@ -67,8 +67,8 @@ type ZnodeServiceClient interface {
 	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
 	// the limits of StreamTree.
 	Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SearchResponse], error)
-	// Lists the changes of a znode that the server's history still has, newest first. The history is the one from which
-	// watches resume. Needs READ on the znode, now and at the time of each change.
+	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
+	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
 	// Reads the ACL.
 	GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error)
@@ -336,8 +336,8 @@ type ZnodeServiceServer interface {
 	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
 	// the limits of StreamTree.
 	Search(*SearchRequest, grpc.ServerStreamingServer[SearchResponse]) error
-	// Lists the changes of a znode that the server's history still has, newest first. The history is the one from which
-	// watches resume. Needs READ on the znode, now and at the time of each change.
+	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
+	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
 	// Reads the ACL.
 	GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error)

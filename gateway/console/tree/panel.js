@@ -20,6 +20,7 @@ import { importZnodes } from "./actions/import.js";
 import { draftOf } from "./drafts.js";
 import { passwordOffer } from "./password.js";
 import { aclTab } from "./tabs/acl.js";
+import { changesTab } from "./tabs/changes.js";
 import { childrenTable } from "./tabs/children.js";
 import { historyTab } from "./tabs/history.js";
 import { quotaTab } from "./tabs/quota.js";
@@ -51,6 +52,7 @@ const TABS = [
   { name: "", title: "Value", show: overviewTab },
   { name: "space", title: "Space", show: spaceTab },
   { name: "history", title: "History", show: historyTab },
+  { name: "changes", title: "Changes", show: changesTab },
   { name: "stat", title: "Stat", show: statTab },
   { name: "acl", title: "ACL", show: aclTab },
   { name: "quota", title: "Quota", show: quotaTab },
@@ -148,8 +150,8 @@ export class ZnodePanel {
       }),
     );
     const { name, show } = this.#tab;
-    const hasContent =
-      this.znode || (isDenied ? name === "acl" : name === "history" || (name === "" && draftOf(this.path)));
+    const isOfPast = name === "history" || name === "changes";
+    const hasContent = this.znode || (isDenied ? name === "acl" : isOfPast || (name === "" && draftOf(this.path)));
     const tab = hasContent ? show : isDenied ? deniedTab : missingTab;
     if (this.#shown?.tab !== tab) {
       this.#body.replaceChildren();

@@ -4,6 +4,8 @@
 //! mistyped, truncated or made for another znode is rejected instead of skipping children silently. A token depends on
 //! no state or key of a gateway, so all gateways accept it.
 
+use std::str::FromStr;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -32,12 +34,12 @@ pub(crate) fn decode(parent: &str, token: &str) -> Option<String> {
 }
 
 /// As [`encode`], for a list that is ordered by a zxid or by another id.
-pub(crate) fn encode_id(list: &str, last: u64) -> String {
-    encode(list, &last.to_string())
+pub(crate) fn encode_id(list: &str, last: impl Into<u128>) -> String {
+    encode(list, &last.into().to_string())
 }
 
 /// Returns the id after which the page of `list` begins.
-pub(crate) fn decode_id(list: &str, token: &str) -> Result<u64, Problem> {
+pub(crate) fn decode_id<Id: FromStr>(list: &str, token: &str) -> Result<Id, Problem> {
     let id = decode(list, token).and_then(|id| id.parse().ok());
     id.ok_or_else(|| Problem::bad_arguments("invalid page_token: send the next_page_token of a page of this list"))
 }

@@ -1,4 +1,4 @@
-//! `/v1/history/{path}`: the changes of a znode that a server still has, in pages.
+//! `/v1/history/{path}`: the changes of a znode or a subtree that a server still has, in pages.
 
 use axum::extract::Request;
 use axum::response::Response;
@@ -24,8 +24,11 @@ const LIMIT: u32 = 100;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct HistoryParameters {
-    /// Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB, but never
-    /// within a txn.
+    /// List the changes of all descendants too, as far as the caller may read them.
+    #[serde(default)]
+    recursive: bool,
+    /// Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB. Only with
+    /// `recursive` can it end within a txn.
     #[param(minimum = 1, maximum = 1_000, example = 10)]
     limit: Option<u32>,
     /// Start of the page: the `next_page_token` of the previous page.
@@ -53,7 +56,7 @@ pub(crate) struct HistoryPage<'a> {
     next_page_token: Option<String>,
 }
 
-/// List the past changes of a znode.
+/// List the past changes of a znode or a subtree.
 ///
 /// Servers keep the newest changes of all znodes in memory, so that watches can resume. The znode need not exist any
 /// more. The caller needs READ on it, now and at the time of each change.
@@ -69,18 +72,22 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let path = path::from_url(parts.uri.path(), PREFIX)?;
     let parameters: HistoryParameters = query::parse(&parts.uri)?;
     let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
-    let list = format!("{PREFIX}{path}");
+    let list = format!("{}{PREFIX}{path}", if parameters.recursive { "recursive " } else { "" });
     let mut call = gateway.client.history(&*path).options(options).limit(query::limit(parameters.limit, LIMIT)?);
+    call = call.recursive(parameters.recursive);
     if let Some(token) = &parameters.page_token {
-        call = call.before(page_token::decode_id(&list, token)?);
+        let position: u128 = page_token::decode_id(&list, token)?;
+        call = call.before(position as u64).before_index((position >> u64::BITS) as u32);
     }
     let history = call.send().await.map_err(|error| Problem::from(error).with_path(&path))?;
     let values = Values::default();
+    let position = |zxid| u128::from(history.next_before_index) << u64::BITS | u128::from(zxid);
+    let change = |at| ChangeDocument::new(&history, at, |data| values.text(data));
     let document = HistoryPage {
         path: &path,
         since_zxid: Hex(history.since),
-        changes: history.changes.iter().map(|change| ChangeDocument::new(change, |data| values.text(data))).collect(),
-        next_page_token: history.next_before.map(|zxid| page_token::encode_id(&list, zxid)),
+        changes: (0..history.changes.len()).map(change).collect(),
+        next_page_token: history.next_before.map(|zxid| page_token::encode_id(&list, position(zxid))),
     };
     Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK)
         .no_store()

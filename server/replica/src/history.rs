@@ -143,7 +143,7 @@ impl ChangeHistory {
     }
 
     /// Appends the changes of a txn, and drops the oldest segments above the limit.
-    pub fn push(&mut self, zxid: Zxid, changes: Vec<Change>) {
+    pub fn push(&mut self, zxid: Zxid, time_ms: i64, changes: Vec<Change>) {
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
         self.end = zxid;
         if changes.is_empty() {
@@ -161,7 +161,7 @@ impl ChangeHistory {
         if changes.iter().map(content_bytes).sum::<usize>() > self.bytes_max.min(STORED_TXN_BYTES_MAX) {
             return self.clear(zxid);
         }
-        self.open_segment().push(zxid, changes);
+        self.open_segment().push(zxid, time_ms, changes);
         self.next += 1;
         while self.bytes() > self.bytes_max {
             self.drop_oldest_segment();
@@ -169,14 +169,14 @@ impl ChangeHistory {
     }
 
     /// Appends changes that `tree` already contains, and whose data are parts of a batch of the log.
-    pub(crate) fn push_logged(&mut self, zxid: Zxid, mut changes: Vec<Change>, tree: &Tree) {
+    pub(crate) fn push_logged(&mut self, zxid: Zxid, time_ms: i64, mut changes: Vec<Change>, tree: &Tree) {
         for Change { path, data, .. } in &mut changes {
             if let Some(data) = data.as_mut().filter(|data| data.len() >= SHARED_VALUE_BYTES) {
                 let stored = Path::new_long(path.as_str()).ok().and_then(|path| tree.data(&path)?);
                 *data = stored.filter(|stored| *stored == *data).unwrap_or_else(|| Bytes::copy_from_slice(data));
             }
         }
-        self.push(zxid, changes);
+        self.push(zxid, time_ms, changes);
     }
 
     /// Returns the segment for the next txn.

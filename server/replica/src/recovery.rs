@@ -118,13 +118,13 @@ impl Recovery {
                 self.watch_history.add_protections(frame.zxid(), &txn);
                 self.watch_history.add_unknown_acl_changes(frame.zxid(), &txn);
                 match txn.changes(frame.zxid()) {
-                    Some(changes) => self.watch_history.push_logged(frame.zxid(), changes, &self.tree),
+                    Some(changes) => self.watch_history.push_logged(frame.zxid(), txn.time_ms, changes, &self.tree),
                     // The record does not list its changes, so no watch can resume from before it.
                     None => self.watch_history.push_gap(frame.zxid()),
                 }
             }
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
-                self.watch_history.push(frame.zxid(), Vec::new());
+                self.watch_history.push(frame.zxid(), 0, Vec::new());
             }
         }
         Ok(())
@@ -140,12 +140,12 @@ impl Recovery {
                 self.watch_history.add_protections(zxid, &txn);
                 match txn.replaces_state() {
                     true => self.watch_history.push_gap(zxid),
-                    false => self.watch_history.push(zxid, changes),
+                    false => self.watch_history.push(zxid, txn.time_ms, changes),
                 }
             }
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
                 self.tree.advance(zxid);
-                self.watch_history.push(zxid, Vec::new());
+                self.watch_history.push(zxid, 0, Vec::new());
             }
         }
         Ok(())

@@ -200,7 +200,7 @@ impl Watches {
             self.live.emit(tree.tenants(), Changes::Applied(&changes), &mut self.fanout, out);
             self.discard_for_closed(first, out);
         }
-        self.history.push(zxid, changes);
+        self.history.push(zxid, tree.last_time_ms(), changes);
     }
 
     /// Creates, removes or checks watches. Operations on streaming watches return `None`: an item of the watch answers

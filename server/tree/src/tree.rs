@@ -430,6 +430,13 @@ impl Tree {
         self.lookup(path).map(|id| self.acl_of(id).clone())
     }
 
+    /// The ACLs from the root down to `path`, as far as these znodes exist.
+    pub fn acls_along(&self, path: &str) -> impl Iterator<Item = &Acl> {
+        let mut names = path::components(path);
+        let child = move |parent: &ZnodeId| self.index.find(&self.slab, *parent, names.next()?.as_bytes());
+        core::iter::successors(Some(ZnodeId::ROOT), child).map(|id| self.acl_of(id))
+    }
+
     /// The data of a znode, without an ACL check. The outer `None` means that there is no such znode, the inner `None`
     /// is null data.
     #[must_use]

@@ -123,15 +123,18 @@ pub enum Reply {
     },
 }
 
-/// Changes of one znode.
+/// Changes of a znode or a subtree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryPage {
     /// Newest first, with the data after and before each change.
     pub changes: Vec<Event>,
+    /// The time of each change's txn.
+    pub times_ms: Vec<i64>,
+    pub recursive: bool,
     /// The history has all changes after this txn.
     pub since: Zxid,
     /// Where the next page begins; `None` for the last one.
-    pub next_before: Option<Zxid>,
+    pub next_before: Option<(Zxid, u32)>,
 }
 
 /// A session, as ZooKeeper's commands show it.

@@ -521,13 +521,14 @@ pub struct StreamTree {
     pub search: Option<Box<Search>>,
 }
 
-/// A request for a page of the changes of a znode, newest first.
+/// A request for a page of the changes of a znode or a subtree, newest first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HistoryQuery {
     /// The znode need not exist.
     pub path: Path,
-    /// The page begins before this txn.
-    pub before: Zxid,
-    /// The page ends with the txn in which it reaches this number of changes.
+    pub recursive: bool,
+    /// The page begins before the change with this zxid and index.
+    pub before: (Zxid, u32),
+    /// The page ends at this number of changes; unless it is `recursive`, only at the end of a txn.
     pub limit: u32,
 }

@@ -60,6 +60,7 @@ const HTTP: &[(Method, &str, &str)] = &[
     (Method::GET, "/v1/tree~", ""),
     (Method::GET, "/v1/search~?text=h", ""),
     (Method::GET, "/v1/history~", ""),
+    (Method::GET, "/v1/history~?recursive=true", ""),
     (Method::GET, "/v1/sizes~", ""),
     (Method::GET, "/v1/locks~", ""),
     (Method::POST, "/v1/locks~", ""),
@@ -75,6 +76,7 @@ const SWEEPS: &[&str] = &[
     "quorate export / --ephemerals",
     "quorate search hush",
     "quorate tree /",
+    "quorate history -R /",
     "quorate du / -n 1000; quorate du /billing || true; quorate du /opened",
 ];
 

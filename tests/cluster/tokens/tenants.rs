@@ -139,6 +139,9 @@ async fn sessions_searches_and_histories_stay_in_their_tenant() {
     assert_eq!(alice.run("quorate search needle"), "/key \"needle\"\n");
     assert_eq!(bob.run("quorate search needle\nquorate history /key") + &operator.run("quorate search needle"), "");
     operator.fail("quorate history /tenants/shop/key", 5, "this znode belongs to a tenant");
+    let [own, others, outside] = [&alice, &bob, &operator].map(|user| user.run("quorate history -R /"));
+    assert!(own.contains("  created /key version=0 data=\"needle\"\n"), "{own}");
+    assert!(!others.contains("key") && !outside.contains("shop"), "{others}{outside}");
 
     let list = "quorate sessions --output json";
     alice.fail(list, 5, "tenant:admin");

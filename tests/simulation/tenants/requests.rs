@@ -121,8 +121,9 @@ impl Client {
             88..92 => draw_session_op(rng),
             92 => LocalOp::Tenants(TenantQuery::Own).into(),
             93 => LocalOp::Size(quorate_types::SizeQuery { path: self.draw_path(rng), limit: 2 }).into(),
-            94..96 => {
-                LocalOp::History(HistoryQuery { path: self.draw_path(rng), before: Zxid(u64::MAX), limit: 1 }).into()
+            drawn @ 94..96 => {
+                let (path, recursive) = (self.draw_path(rng), drawn == 95);
+                LocalOp::History(HistoryQuery { path, recursive, before: (Zxid(u64::MAX), 0), limit: 1 }).into()
             }
             96 => LeaderOp::Sessions(SessionQuery::Page { after: SessionId::NONE, limit: 100 }).into(),
             _ => draw_operator_op(rng),

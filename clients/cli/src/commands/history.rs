@@ -13,6 +13,7 @@ use crate::text::data_on_a_line;
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorate history /app/color          newest first; also of a deleted znode
+  quorate history -R /app             of a subtree, grouped by transaction
   quorate history /app/color -n 1 --output json
 
 Servers keep the newest changes of all znodes in memory: `history_bytes`.
@@ -23,6 +24,10 @@ pub struct History {
     /// Path of the znode
     path: String,
 
+    /// Print the changes of all descendants too, grouped by transaction
+    #[arg(short = 'R', long)]
+    recursive: bool,
+
     /// Maximum number of changes [default: all]
     #[arg(short = 'n', long, value_name = "COUNT")]
     limit: Option<usize>,
@@ -31,36 +36,50 @@ pub struct History {
 impl History {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let mut remaining = self.limit.unwrap_or(usize::MAX);
-        let mut page = client.history(&self.path).await?;
+        let request = || client.history(&self.path).recursive(self.recursive);
+        let (mut page, mut txn) = (request().await?, None);
         loop {
-            for change in page.changes.iter().take(remaining) {
-                match printer.is_json() {
-                    true => printer.json(&ChangeDocument::new(change, data_text))?,
-                    false => printer.line(&line(change))?,
+            for (at, change) in page.changes.iter().enumerate().take(remaining) {
+                if printer.is_json() {
+                    printer.json(&ChangeDocument::new(&page, at, data_text))?;
+                    continue;
                 }
+                if self.recursive && txn.replace(change.zxid) != Some(change.zxid) {
+                    let time = page.times_ms.get(at).map(|ms| format!(" time={}", Timestamp(*ms)));
+                    printer.line(&format!("zxid={}{}", hex(change.zxid), time.unwrap_or_default()))?;
+                }
+                printer.line(&self.line(change))?;
+            }
+            // A group that is cut short must not pass for the whole txn.
+            if self.recursive && page.changes.len() > remaining {
+                printer.flush()?;
+                print_message(format_args!("there are more changes: raise --limit to see them"));
+                break;
             }
             remaining = remaining.saturating_sub(page.changes.len());
             match page.next_before {
-                _ if remaining == 0 => return Ok(()),
-                Some(zxid) => page = client.history(&self.path).before(zxid).await?,
+                _ if remaining == 0 && !self.recursive => return Ok(()),
+                Some(zxid) => page = request().before(zxid).before_index(page.next_before_index).await?,
                 None => break,
             }
         }
         printer.flush()?;
-        if printer.is_terminal() {
+        if self.recursive || printer.is_terminal() {
             print_message(format_args!("the server has the changes after zxid {}", hex(page.since)));
         }
         Ok(())
     }
-}
 
-fn line(Event { kind, zxid, stat, data, previous_data, .. }: &Event) -> String {
-    let (kind, is_deleted) = (kind.as_str(), *kind == EventKind::Deleted);
-    let start = format!("{kind:<7} zxid={}", hex(*zxid));
-    if is_deleted {
-        // The stat of a deletion has only the time of the change before.
-        return previous_data.iter().fold(start, |start, last| format!("{start} previous={}", data_on_a_line(last)));
+    fn line(&self, Event { kind, zxid, path, stat, data, previous_data, .. }: &Event) -> String {
+        let (kind, is_deleted, zxid) = (kind.as_str(), *kind == EventKind::Deleted, hex(*zxid));
+        let data = data.as_ref().map_or_else(|| "null".to_owned(), data_on_a_line);
+        let new = format!("version={} data={data}", stat.version);
+        let old = previous_data.as_ref().map(|data| format!(" previous={}", data_on_a_line(data))).unwrap_or_default();
+        match (self.recursive, is_deleted) {
+            (true, true) => format!("  {kind} {path}{old}"),
+            (true, false) => format!("  {kind} {path} {new}{old}"),
+            (false, true) => format!("{kind} zxid={zxid}{old}"),
+            (false, false) => format!("{kind} zxid={zxid} time={} {new}", Timestamp(stat.mtime_ms)),
+        }
     }
-    let data = data.as_ref().map_or_else(|| "null".to_owned(), data_on_a_line);
-    format!("{start} time={} version={} data={data}", Timestamp(stat.mtime_ms), stat.version)
 }

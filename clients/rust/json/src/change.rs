@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use quorate_client::Event;
+use quorate_client::History;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Encoding, Hex, StatDocument};
+use crate::{Encoding, Hex, StatDocument, Timestamp};
 
 /// A past change of a znode.
 #[derive(Serialize, ToSchema)]
@@ -16,12 +16,19 @@ pub struct ChangeDocument<'a> {
     /// `created`, `changed` or `deleted`.
     #[schema(example = "changed")]
     r#type: &'static str,
+    /// The znode. Servers up to 0.1.4 leave it out.
+    #[schema(required = false, example = "/app/color")]
+    path: &'a str,
     /// The txn of the change.
     #[schema(value_type = String, example = "0x10000000a", pattern = "^0x[0-9a-f]{1,16}$")]
     zxid: Hex,
     /// Index of the change within its txn.
     #[schema(example = 0)]
     index: u32,
+    /// Time of the txn, on the leader's clock. Servers up to 0.1.4 leave it out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = String, required = false, format = DateTime, example = "2026-11-21T09:10:02.007Z")]
+    time: Option<Timestamp>,
     /// The metadata after the change; for a deletion, the last one.
     stat: StatDocument,
     /// The data after the change, in the given `encoding`; null for null data and for a deletion.
@@ -46,17 +53,19 @@ struct PreviousDocument<'a> {
 }
 
 impl<'a> ChangeDocument<'a> {
-    /// `data_text` encodes data: see [`crate::data_text`].
+    /// The change at the position `at` of a page. `data_text` encodes data: see [`crate::data_text`].
     pub fn new(
-        change: &'a Event,
+        page: &'a History,
+        at: usize,
         data_text: impl Fn(Option<&'a Bytes>) -> (Option<Cow<'a, str>>, Encoding),
     ) -> ChangeDocument<'a> {
+        let (change, time) = (&page.changes[at], page.times_ms.get(at).copied().map(Timestamp));
         let (data, encoding) = data_text(change.data.as_ref());
         let previous = change.previous_data.as_ref().map(|previous| {
             let (data, encoding) = data_text(Some(previous));
             PreviousDocument { data, encoding }
         });
         let (r#type, zxid, stat) = (change.kind.as_str(), Hex(change.zxid), StatDocument::from(&change.stat));
-        ChangeDocument { r#type, zxid, index: change.index, stat, data, encoding, previous }
+        ChangeDocument { r#type, path: &change.path, zxid, index: change.index, time, stat, data, encoding, previous }
     }
 }

@@ -387,7 +387,8 @@ impl ZnodeService for FakeServer {
         &self,
         _: Request<v1::ListChangesRequest>,
     ) -> Result<Response<v1::ListChangesResponse>, Status> {
-        unimplemented()
+        // As a server of 0.1.4, which ignores `recursive`.
+        Ok(Response::new(v1::ListChangesResponse::default()))
     }
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {

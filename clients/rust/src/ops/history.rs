@@ -1,8 +1,9 @@
-//! `ListChanges`: the changes of a znode that a server still has.
+//! `ListChanges`: the changes of a znode or a subtree that a server still has.
 
 use std::time::Duration;
 
 use quorate_proto::v1;
+use tonic::Status;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_channel::AuthorizedChannel;
@@ -38,7 +39,21 @@ impl Rpc<ListChanges> {
         self
     }
 
-    /// Sets the number of changes at which the page ends: at most 1,000. Default: 100. A page has whole txns.
+    /// Also lists the changes of the txn of [`Self::before`] that have a lower index: [`History::next_before_index`].
+    pub fn before_index(mut self, index: u32) -> Rpc<ListChanges> {
+        self.operation.0.before_index = index;
+        self
+    }
+
+    /// Sets whether the changes of all descendants are listed too. A page can then end within a txn, so the next one
+    /// needs [`Self::before_index`]. With a server up to 0.1.4, this fails with [`crate::Reason::Unimplemented`].
+    pub fn recursive(mut self, recursive: bool) -> Rpc<ListChanges> {
+        self.operation.0.recursive = recursive;
+        self
+    }
+
+    /// Sets the number of changes at which the page ends: at most 1,000. Default: 100. A page of a single znode has
+    /// whole txns.
     pub fn limit(mut self, limit: u32) -> Rpc<ListChanges> {
         self.operation.0.limit = limit;
         self
@@ -51,16 +66,20 @@ impl Rpc<ListChanges> {
     }
 }
 
-/// A page of the changes of a znode.
+/// A page of the changes of a znode or a subtree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct History {
     /// Newest first, with their data and, if known, the previous data.
     pub changes: Vec<Event>,
+    /// For each change, the time of its txn in milliseconds since the Unix epoch. Servers up to 0.1.4 send none.
+    pub times_ms: Vec<i64>,
     /// The server has all changes after this txn.
     pub since: u64,
     /// Where the next page begins; `None` for the last one.
     pub next_before: Option<u64>,
+    /// Not 0 if the page ends within the txn `next_before`.
+    pub next_before_index: u32,
 }
 
 impl RpcOperation for ListChanges {
@@ -70,10 +89,16 @@ impl RpcOperation for ListChanges {
 
     async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<History> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        let recursive = self.0.recursive;
         let response: v1::ListChangesResponse =
             streaming::unary(channel, "/quorate.v1.ZnodeService/ListChanges", timeout, self.0).await?;
+        if recursive && !response.recursive {
+            return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
+        }
         let event = |event: v1::Event| v1::Event { path: client.root.to_client(event.path), ..event }.into();
         let changes = response.changes.into_iter().map(event).collect();
-        Ok((response.header, History { changes, since: response.since_zxid, next_before: response.next_before_zxid }))
+        let v1::ListChangesResponse { header, times_ms, since_zxid, next_before_zxid, next_before_index, .. } =
+            response;
+        Ok((header, History { changes, times_ms, since: since_zxid, next_before: next_before_zxid, next_before_index }))
     }
 }

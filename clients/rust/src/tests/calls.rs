@@ -621,3 +621,12 @@ async fn calls_in_the_process_are_not_encoded() {
         assert!(error.unwrap().message().contains("handed over"));
     }
 }
+
+#[tokio::test]
+async fn history_of_a_subtree_fails_if_the_server_ignores_the_descendants() {
+    for_each_access(async |_fake, client| {
+        assert_eq!(client.history("/a").await.unwrap().changes, []);
+        assert_eq!(client.history("/a").recursive(true).await.unwrap_err().reason(), Reason::Unimplemented);
+    })
+    .await;
+}

@@ -78,12 +78,13 @@ pub(crate) fn search(request: v1::SearchRequest) -> Result<(ParsedRequest, Searc
 }
 
 pub(crate) fn list_changes(request: v1::ListChangesRequest) -> Result<ParsedRequest, Refusal> {
-    let v1::ListChangesRequest { path, before_zxid, limit, options } = request;
+    let v1::ListChangesRequest { path, recursive, before_zxid, before_index, limit, options } = request;
     if limit > HISTORY_PAGE_MAX {
         return Err(Refusal::bad("limit", format!("must be at most {HISTORY_PAGE_MAX}")));
     }
-    let (before, limit) = (Zxid(before_zxid.unwrap_or(u64::MAX)), if limit == 0 { HISTORY_PAGE } else { limit });
-    Ok(ParsedRequest::new(LocalOp::History(HistoryQuery { path: parse_path(path)?, before, limit }), options))
+    let (path, before) = (parse_path(path)?, (Zxid(before_zxid.unwrap_or(u64::MAX)), before_index));
+    let limit = if limit == 0 { HISTORY_PAGE } else { limit };
+    Ok(ParsedRequest::new(LocalOp::History(HistoryQuery { path, recursive, before, limit }), options))
 }
 
 pub(crate) fn get_size(request: v1::GetSizeRequest) -> Result<ParsedRequest, Refusal> {

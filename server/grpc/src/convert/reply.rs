@@ -134,8 +134,15 @@ pub(crate) mod response {
         let Reply::History(page) = reply else { return None };
         // The paths of a reply are already those of the caller's tenant.
         let changes = page.changes.iter().map(|change| watch::event(None, change)).collect();
-        let next_before_zxid = page.next_before.map(|zxid| zxid.0);
-        Some(v1::ListChangesResponse { header, changes, since_zxid: page.since.0, next_before_zxid })
+        Some(v1::ListChangesResponse {
+            header,
+            changes,
+            since_zxid: page.since.0,
+            next_before_zxid: page.next_before.map(|(zxid, _)| zxid.0),
+            next_before_index: page.next_before.map_or(0, |(_, index)| index),
+            recursive: page.recursive,
+            times_ms: page.times_ms,
+        })
     }
 
     pub(crate) fn get_size(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::GetSizeResponse> {

@@ -1,12 +1,12 @@
 //! `Segment`: the changes of consecutive txns, packed together.
 //!
 //! ```text
-//! txns     zxid, end of its changes                  index from txns to changes
+//! txns     zxid, time, end of its changes            index from txns to changes
 //! changes  kind, end of its path, end of its body    fields for matching watches, readable without unpacking
 //! paths    text
 //! bodies   flags | ACLs | stat | previous data | data
 //! ```
-//! A change of an ordinary znode takes about 45 bytes besides its path and data, and shares four allocations.
+//! A change of an ordinary znode takes about 55 bytes besides its path and data, and shares four allocations.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -61,6 +61,8 @@ pub(super) struct Segment {
 #[derive(Clone, Copy, Debug)]
 struct TxnHeader {
     zxid: Zxid,
+    /// The stat of a deletion does not tell when it happened.
+    time_ms: i64,
     /// Index after the txn's last change in [`Segment::changes`].
     changes_end: u32,
 }
@@ -94,7 +96,7 @@ impl Segment {
         }
     }
 
-    pub(super) fn push(&mut self, zxid: Zxid, mut changes: Vec<Change>) {
+    pub(super) fn push(&mut self, zxid: Zxid, time_ms: i64, mut changes: Vec<Change>) {
         if let (true, Some(change)) = (self.changes.is_empty(), changes.first()) {
             self.time_ms = change.stat.mtime_ms;
         }
@@ -103,7 +105,7 @@ impl Segment {
             assert!(is_next, "change {index} of {zxid:?} is marked as change {} of {:?}", change.index, change.zxid);
             self.push_change(change);
         }
-        self.txns.push(TxnHeader { zxid, changes_end: self.changes.len() as u32 });
+        self.txns.push(TxnHeader { zxid, time_ms, changes_end: self.changes.len() as u32 });
     }
 
     /// Moves large data out of the change, and copies the rest.
@@ -222,9 +224,17 @@ impl Segment {
     #[inline]
     pub(super) fn changes(&self, sequence: u64, from: u32) -> Option<(Zxid, Packed<'_>)> {
         let at = (sequence - self.first) as usize;
-        let TxnHeader { zxid, changes_end: end } = *self.txns.get(at)?;
+        let TxnHeader { zxid, changes_end: end, .. } = *self.txns.get(at)?;
         let txn_start = self.changes_before(at);
         Some((zxid, Packed { segment: self, zxid, txn_start, start: txn_start.saturating_add(from).min(end), end }))
+    }
+
+    /// The zxid, the time and the changes of each txn, newest first.
+    pub(super) fn newest_txns(&self) -> impl Iterator<Item = (Zxid, i64, Packed<'_>)> {
+        self.txns.iter().enumerate().rev().map(|(at, &TxnHeader { zxid, time_ms, changes_end: end })| {
+            let start = self.changes_before(at);
+            (zxid, time_ms, Packed { segment: self, zxid, txn_start: start, start, end })
+        })
     }
 
     /// Number of changes before the txn at this index.

@@ -111,7 +111,7 @@ proptest! {
                     let number = |(index, change)| Change { zxid, index, ..change };
                     let changes: Vec<Change> = (0..).zip(changes).map(number).collect();
                     log.extend(changes.iter().cloned());
-                    history.push(zxid, changes);
+                    history.push(zxid, 0, changes);
                     zxid
                 }
                 Push::Gap(ahead) => {
