@@ -1,50 +1,67 @@
 //! The command `apply`.
 
+mod archive;
 mod directory;
+mod exclusions;
+mod guard;
 mod output;
+mod patterns;
 mod plan;
 mod present;
 mod transaction;
+mod wanted;
 
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_client::{Client, CreateMode};
+use quorate_client::{Client, CreateMode, Error, Reason};
 
+use self::guard::Guard;
 use self::plan::{Change, Plan};
 use self::present::Present;
-use self::transaction::Writer;
+use self::transaction::{Outcome, Writer};
+use self::wanted::Wanted;
 use super::export_document::ImportedZnode;
 use super::import::destination::Destination;
 use super::import::rehearsal;
-use super::import::source::{self, Source};
 use crate::acl_entries::acl_bytes;
+use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorate apply config/ --to /app --dry-run    config/db/host is /app/db/host
-  quorate apply config/ --to /app --prune
-  quorate apply config/ --to /app --prune --dry-run --exit-code
+  quorate apply config/ --to /app --gitignore --exclude '.*' --dry-run
+  git archive HEAD:config | quorate apply - --to /app --exclude '.*' --prune
   quorate apply staging.ndjson --to /prod/app --inherit-acl
 
 Only what differs is written, in one transaction. It fails if someone changes
-one of those znodes meanwhile. Existing znodes keep their ACLs. In a directory,
-the file %data has the data of the directory's own znode, and .git is skipped.";
+one of those znodes meanwhile. Existing znodes keep their ACLs. The file
+config/db/host is /app/db/host, and config/db/%data has the data of /app/db.";
+
+/// Of simultaneous runs, at least one succeeds with each attempt.
+const ATTEMPTS_MAX: usize = 20;
 
 /// Exit code of a dry run that has found a difference. No failure has it.
 const EXIT_DRIFT: u8 = 9;
 
 #[derive(Args, Debug)]
 pub struct Apply {
-    /// Directory, or file of `quorate export`; `-` is standard input
+    /// Directory, tar archive of one, or file of `quorate export`; `-` is standard input
     source: PathBuf,
 
-    /// Znode that stands for the directory, or for the top of the export; created if missing
+    /// Znode that stands for the source; created if missing [default for an export: its own top]
     #[arg(long, value_name = "PATH", value_parser = parse_top)]
-    to: String,
+    to: Option<String>,
+
+    /// Neither write nor prune what matches this pattern, written as in .gitignore; can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    exclude: Vec<String>,
+
+    /// Exclude what the .gitignore files of the directory's checkout match
+    #[arg(long)]
+    gitignore: bool,
 
     /// Delete the configuration that the source lacks. Locks, registrations and the like stay
     #[arg(long)]
@@ -77,58 +94,98 @@ impl Apply {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let is_directory = !self.reads_stdin() && self.source.is_dir();
-        let mut wanted = self.read_source(client, is_directory).await?;
-        let present = Present::read(client, &self.to).await?;
-        let destination = Destination::read(client, &wanted, present.znodes.is_empty()).await?;
+        let mut wanted = Wanted::read(client, &self).await?;
+        let mut present = Present::read(client, &wanted.top).await?;
+        let destination = Destination::read(client, &wanted.nodes, present.znodes.is_empty()).await?;
         match self.inherit_acl {
-            true => destination.inherit(&mut wanted)?,
-            false => destination.warn_of_gains(&wanted),
+            true => destination.inherit(&mut wanted.nodes)?,
+            false => destination.warn_of_gains(&wanted.nodes),
         }
-        let new = wanted.iter().filter(|node| !present.znodes.contains_key(&node.path));
+        let new = wanted.nodes.iter().filter(|node| !present.znodes.contains_key(&node.path));
         rehearsal::check_znodes(client, &self.source.display().to_string(), new).await?;
-        wanted.extend(present.missing_ancestors.iter().cloned().map(plain_znode));
-        // A directory without a file for its data lacks that data, as it may lack a znode.
-        for node in wanted.iter_mut().filter(|node| is_directory && node.data.is_none()) {
-            let data = present.znodes.get(&node.path).and_then(|znode| znode.data.clone());
-            node.data = data.filter(|data| data.is_empty() || !self.prune || present.belongs_to_others(&node.path));
-        }
 
-        let plan = Plan::new(&wanted, &present, self.prune)?;
-        output::warn_of_exposure(&plan, &present, self.dry_run);
-        let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
-        let inherited_bytes = inherited.map(acl_bytes).max().unwrap_or(0);
-        let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes };
-        let written = writer.write(&plan.changes, &destination, self.allow_steps).await;
-        if !self.dry_run && written.is_ok() {
-            let created = plan.changes.iter().filter(|change| matches!(change, Change::Create(_)));
-            warn_if_any_open(client, created.map(Change::path)).await;
+        // A closed output must not hide a failure or a difference, so its error comes last.
+        let (mut made, mut printed) = (0, Ok(()));
+        for attempt in 0..ATTEMPTS_MAX {
+            let checked = wanted.nodes.iter().try_for_each(|node| plan::check_place(node, &present));
+            checked.map_err(|failure| after(made, failure))?;
+            let plan = Plan::new(&wanted, &present, self.prune);
+            let written = self.write(client, &plan, &present, &destination, attempt).await;
+            if self.dry_run {
+                output::warn_of_exposure(&plan, &present, true);
+                printed = output::print(&plan, &self, written.is_ok(), printer);
+                written?;
+                let message = Some(format!("{} differs from {}", wanted.top, self.source.display()));
+                let is_drift = self.exit_code && !plan.changes.is_empty();
+                return if is_drift { Err(Failure::Ended { code: EXIT_DRIFT, message }) } else { printed };
+            }
+            let outcome = written.map_err(|failure| after(made, failure))?;
+            if outcome != Outcome::Overtaken {
+                printed = printed.and(self.report(client, &plan, &present, made > 0, printer).await);
+                made += plan.changes.len() as u64;
+            }
+            // Only one run can create the top.
+            if outcome == Outcome::Done || present.znodes.is_empty() && outcome != Outcome::Overtaken {
+                return printed;
+            }
+            // A guard cannot see every write, so the run that commits last looks at the result.
+            let now = Present::read(client, &wanted.top).await.map_err(|error| Failure::Apply { made, error })?;
+            if let Outcome::Committed(zxid) = outcome
+                && !Plan::new(&wanted, &now, self.prune).changes.iter().any(|it| it.was_due_at(zxid, &present, &now))
+            {
+                return printed;
+            }
+            present = now;
         }
-        let is_shown = self.dry_run || written.is_ok();
-        let printed = if is_shown { output::print(&plan, &self, written.is_ok(), printer) } else { Ok(()) };
-        // A closed output must not hide a failure or a difference.
-        written?;
-        if self.exit_code && !plan.changes.is_empty() {
-            let message = format!("{} differs from {}", self.to, self.source.display());
-            return Err(Failure::Ended { code: EXIT_DRIFT, message: Some(message) });
-        }
-        printed
+        Err(Failure::Apply { made, error: Error::new(Reason::BadVersion, "others keep changing the subtree") })
     }
 
-    async fn read_source(&self, client: &Client, is_directory: bool) -> Result<Vec<ImportedZnode>, Failure> {
-        let reader = if is_directory { directory::read } else { source::read_export };
-        let Source { nodes, .. } =
-            Source::read(client, &self.source, Some(&self.to), reader).await.map_err(without_value)?;
-        source::check_unique(&self.source, &nodes)?;
-        let is_content = |node: &ImportedZnode| match is_directory {
-            true => node.data.is_some() && !node.path[self.to.trim_end_matches('/').len()..].contains("/.git"),
-            false => node.path != self.to || node.data.as_ref().is_some_and(|data| !data.is_empty()),
+    async fn write(
+        &self,
+        client: &Client,
+        plan: &Plan<'_>,
+        present: &Present,
+        destination: &Destination<'_>,
+        attempt: usize,
+    ) -> Result<Outcome, Failure> {
+        let guard = match self.dry_run {
+            true => Guard::default(),
+            // An ancestor that changes all the time is not the top of another run.
+            false => Guard::new(client, plan, present, attempt < ATTEMPTS_MAX / 4).await?,
         };
-        if self.prune && !nodes.iter().any(is_content) {
-            let (source, advice) = (self.source.display(), "if you want that, use `quorate deleteall`");
-            return Err(Failure::Other(format!("{source} is empty, so --prune would delete everything: {advice}")));
+        let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
+        let inherited_bytes = inherited.map(acl_bytes).max().unwrap_or(0);
+        let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes, guard: Some(&guard) };
+        writer.write(&plan.changes, destination, self.allow_steps).await
+    }
+
+    /// Shows what was written. Standard output has only one plan, since it may be a JSON document.
+    async fn report(
+        &self,
+        client: &Client,
+        plan: &Plan<'_>,
+        present: &Present,
+        is_repeated: bool,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
+        output::warn_of_exposure(plan, present, false);
+        let created = plan.changes.iter().filter(|change| matches!(change, Change::Create(_)));
+        warn_if_any_open(client, created.map(Change::path)).await;
+        if !is_repeated {
+            return output::print(plan, self, true, printer);
         }
-        Ok(nodes)
+        let paths = plan.changes.iter().map(|change| change.path().to_owned()).collect();
+        print_list("these had changed meanwhile, so a further transaction has made them equal to the source", &paths);
+        Ok(())
+    }
+}
+
+/// Counts the changes of earlier attempts in a failure.
+fn after(earlier: u64, failure: Failure) -> Failure {
+    match failure {
+        Failure::Apply { made, error } => Failure::Apply { made: earlier + made, error },
+        Failure::Client(error) if earlier > 0 => Failure::Apply { made: earlier, error },
+        other => other,
     }
 }
 
@@ -136,13 +193,6 @@ impl Apply {
 fn parse_top(text: &str) -> Result<String, &'static str> {
     let top = text.strip_suffix('/').filter(|top| top.len() > 1).unwrap_or(text);
     top.starts_with('/').then(|| top.to_owned()).ok_or("a path begins with `/`")
-}
-
-/// The parser of JSON quotes a value of the wrong type.
-fn without_value(failure: Failure) -> Failure {
-    let Failure::Other(text) = &failure else { return failure };
-    let parts = text.split_once("invalid type").zip(text.rsplit_once(", expected"));
-    parts.map(|((place, _), (_, wanted))| format!("{place}expected{wanted}")).map_or(failure, Failure::Other)
 }
 
 fn plain_znode(path: String) -> ImportedZnode {

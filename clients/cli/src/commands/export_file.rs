@@ -19,7 +19,7 @@ use super::export_tar;
 /// Size of the header of a tar archive.
 const TAR_HEADER_BYTES: u64 = 512;
 
-const GZIP: &[u8] = b"\x1f\x8b";
+pub(super) const GZIP: &[u8] = b"\x1f\x8b";
 
 /// The first bytes of compressed files, and the commands that unpack them.
 const PACKED: [(&[u8], &str); 5] = [

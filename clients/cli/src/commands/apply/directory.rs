@@ -5,26 +5,27 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::exclusions::Exclusions;
 use super::plain_znode;
 use crate::commands::export_document::{Contents, DataLimit, Head, ImportedZnode, check_data_size};
 use crate::commands::export_tar::{DATA, HEAD};
 use crate::text::escape_line;
 
-const GIT: &str = ".git";
+pub(super) const GIT: &str = ".git";
 
 /// In a mounted ConfigMap or Secret: the link to the present version, which Kubernetes replaces at each change.
 const MOUNTED_VERSION: &str = "..data";
 
 /// A few links to directories can stand for more files than any server holds.
-const ZNODES_MAX: usize = 1_000_000;
+pub(super) const ZNODES_MAX: usize = 1_000_000;
 
-pub(super) fn read(directory: &Path, limit: DataLimit<'_>) -> Result<Contents, String> {
+pub(super) fn read(directory: &Path, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<Contents, String> {
     if directory.join(HEAD).exists() {
         return Err(at(directory, "this is an unpacked export: name the archive, or a directory in `znodes`"));
     }
     let root = directory.canonicalize().map_err(|error| at(directory, error))?;
-    let mut walk = Walk { root: &root, limit, nodes: Vec::new(), open: Vec::new() };
-    walk.add_directory(&root, "/".to_owned())?;
+    let mut walk = Walk { root: &root, limit, exclusions, nodes: Vec::new(), open: Vec::new() };
+    walk.add_directory(&root, "/")?;
     Ok(Contents { head: Head::new("/", 0, 0), nodes: walk.nodes })
 }
 
@@ -32,48 +33,50 @@ pub(super) fn read(directory: &Path, limit: DataLimit<'_>) -> Result<Contents, S
 struct Walk<'a> {
     root: &'a Path,
     limit: DataLimit<'a>,
+    exclusions: &'a mut Exclusions,
     nodes: Vec<ImportedZnode>,
     /// The directories that are being read.
     open: Vec<PathBuf>,
 }
 
 impl Walk<'_> {
-    fn add_directory(&mut self, directory: &Path, znode: String) -> Result<(), String> {
+    /// `path` leads from the root to the directory, possibly through links.
+    fn add_directory(&mut self, directory: &Path, path: &str) -> Result<(), String> {
         self.open.push(directory.to_owned());
         let link = directory.join(MOUNTED_VERSION);
         if link.is_symlink() {
             let version = self.follow(&link)?;
-            self.add_directory(&version, znode)?;
+            self.add_directory(&version, path)?;
             if self.follow(&link)? != version {
                 return Err(at(directory, "it has changed while it was read: run the command again"));
             }
         } else {
             let parent = self.nodes.len();
-            self.nodes.push(plain_znode(znode));
+            self.nodes.push(plain_znode(znode_of(path)));
+            self.exclusions.enter(self.root, path)?;
             for entry in fs::read_dir(directory).map_err(|error| at(directory, error))? {
-                self.add_entry(&entry.map_err(|error| at(directory, error))?, parent)?;
+                self.add_entry(&entry.map_err(|error| at(directory, error))?, path, parent)?;
             }
         }
         self.open.pop();
         Ok(())
     }
 
-    fn add_entry(&mut self, entry: &fs::DirEntry, parent: usize) -> Result<(), String> {
+    fn add_entry(&mut self, entry: &fs::DirEntry, directory: &str, parent: usize) -> Result<(), String> {
         let (name, file) = (entry.file_name(), entry.path());
-        let name = name.to_str().ok_or_else(|| at(&file, "its name is not UTF-8"))?;
-        if name == GIT {
+        let failed = |error| at(&file, error);
+        let (path, kind) = (child_of(directory, &name.to_string_lossy()), entry.file_type().map_err(failed)?);
+        if name == GIT || self.exclusions.skips(&path, kind.is_dir() || kind.is_symlink() && file.is_dir()) {
             return Ok(());
         }
+        let name = name.to_str().ok_or_else(|| at(&file, "its name is not UTF-8"))?;
         if self.nodes.len() > ZNODES_MAX {
             return Err(at(self.root, format_args!("it has more than {ZNODES_MAX} files: apply it in parts")));
         }
-        let plain = name.strip_prefix('%').filter(|rest| rest.starts_with('%')).unwrap_or(name);
-        let znode = format!("{}/{plain}", self.nodes[parent].path.trim_end_matches('/'));
-        let failed = |error| at(&file, error);
-        let target = if entry.file_type().map_err(failed)?.is_symlink() { self.follow(&file)? } else { file.clone() };
+        let target = if kind.is_symlink() { self.follow(&file)? } else { file.clone() };
         let metadata = target.metadata().map_err(failed)?;
         if metadata.is_dir() {
-            return self.add_directory(&target, znode);
+            return self.add_directory(&target, &path);
         }
         if !metadata.is_file() {
             return Err(at(&file, "it is neither a file nor a directory"));
@@ -82,7 +85,7 @@ impl Walk<'_> {
         let data = Some(fs::read(target).map_err(failed)?.into());
         match name {
             DATA => self.nodes[parent].data = data,
-            _ => self.nodes.push(ImportedZnode { data, ..plain_znode(znode) }),
+            _ => self.nodes.push(ImportedZnode { data, ..plain_znode(znode_of(&path)) }),
         }
         Ok(())
     }
@@ -95,10 +98,18 @@ impl Walk<'_> {
             Ok(_) if self.open.contains(&target) => "in a circle",
             Ok(_) => return Ok(target),
         };
-        Err(at(link, format_args!("the link leads {place}: remove it, or replace it with a copy")))
+        Err(at(link, format_args!("the link leads {place}: remove it, use --exclude, or replace it with a copy")))
     }
 }
 
-fn at(file: &Path, error: impl std::fmt::Display) -> String {
+pub(super) fn child_of(directory: &str, name: &str) -> String {
+    format!("{}/{name}", directory.trim_end_matches('/'))
+}
+
+pub(super) fn znode_of(file: &str) -> String {
+    file.replace("/%%", "/%")
+}
+
+pub(super) fn at(file: &Path, error: impl std::fmt::Display) -> String {
     format!("{}: {error}", escape_line(&file.to_string_lossy()))
 }

@@ -10,6 +10,7 @@ use similar::TextDiff;
 use super::Apply;
 use super::plan::{Change, Plan};
 use super::present::Present;
+use crate::acl_entries::masked;
 use crate::acl_rewrite::print_list;
 use crate::document::data_text;
 use crate::exit::Failure;
@@ -22,10 +23,14 @@ use crate::text::{data_on_a_line, escape_line};
 const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer: &mut Printer) -> Result<(), Failure> {
-    let Plan { changes, unchanged, kept } = plan;
+    let Plan { changes, unchanged, dropped_acls, kept } = plan;
+    let unchanged = unchanged.len();
+    let dropped =
+        dropped_acls.iter().map(|(path, acl)| (path, Vec::from_iter(acl.0.iter().cloned().map(masked)).join(",")));
     if printer.is_json() {
         return printer.json(&json!({
             "changes": Value::from_iter(changes.iter().map(|change| document(change, options.show_values))),
+            "dropped_acls": Value::from_iter(dropped.map(|(path, acl)| json!({ "path": path, "acl": acl }))),
             "kept": Value::from_iter(kept.iter().map(|(path, reason)| json!({ "path": path, "reason": reason }))),
             "unchanged": unchanged,
             "dry_run": options.dry_run,
@@ -37,6 +42,9 @@ pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer
         for line in values.split_terminator('\n') {
             printer.line(&format!("  {}", escape_line(line)))?;
         }
+    }
+    for (path, acl) in dropped {
+        printer.line(&escape_line(&format!("drop   {path}: its ACL {acl}")))?;
     }
     for (path, kept) in kept {
         printer.line(&format!("keep   {}: {}", escape_line(path), kept.as_str()))?;
@@ -69,6 +77,10 @@ pub(super) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: b
     let warning =
         "warning: these may be open to all, although their source or a parent is private; see `quorate protect`";
     print_list(warning, &exposed.map(|change| change.path().to_owned()).collect());
+    if plan.changes.iter().any(|change| matches!(change, Change::Create(new) if new.acl.is_none())) {
+        let warning = "warning: these are deleted with their ACLs, which the znode of a renamed file does not get";
+        print_list(warning, &plan.dropped_acls.keys().map(|path| (*path).to_owned()).collect());
+    }
 }
 
 fn action(change: &Change<'_>) -> &'static str {

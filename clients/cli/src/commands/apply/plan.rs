@@ -6,10 +6,12 @@ use bytes::Bytes;
 use quorate_client::{Acl, CreateMode, Error, Reason, TreeNode};
 
 use super::present::{Kept, Present};
+use super::wanted::Wanted;
+use crate::acl_entries::for_descendants;
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::destination::unprotected;
 use crate::exit::Failure;
-use crate::exposure::lineage_of;
+use crate::exposure::{lineage_of, parent_of};
 
 #[derive(Clone, Copy)]
 pub(super) enum Change<'a> {
@@ -23,6 +25,17 @@ impl<'a> Change<'a> {
         match self {
             Change::Create(new) => &new.path,
             Change::Update(old, _) | Change::Delete(old) => &old.path,
+        }
+    }
+
+    /// Whether the difference is certain to have existed at this zxid, which lies between the two readings.
+    pub(super) fn was_due_at(&self, zxid: u64, before: &Present, now: &Present) -> bool {
+        match self {
+            Change::Update(old, _) | Change::Delete(old) => old.stat.mzxid < zxid,
+            Change::Create(new) => {
+                let parent = parent_of(&new.path).and_then(|parent| now.znodes.get(parent));
+                before.znodes.contains_key(&new.path) && parent.is_some_and(|parent| parent.stat.pzxid <= zxid)
+            }
         }
     }
 
@@ -40,34 +53,42 @@ impl<'a> Change<'a> {
 pub(super) struct Plan<'a> {
     /// Creates and updates with parents first, then deletes with children first.
     pub(super) changes: Vec<Change<'a>>,
-    pub(super) unchanged: usize,
+    pub(super) unchanged: Vec<&'a TreeNode>,
+    /// The ACLs of deleted znodes that a new znode in the same place would not get.
+    pub(super) dropped_acls: BTreeMap<&'a str, &'a Acl>,
     /// What `--prune` leaves.
     pub(super) kept: BTreeMap<&'a str, Kept>,
 }
 
 impl<'a> Plan<'a> {
-    pub(super) fn new(wanted: &'a [ImportedZnode], present: &'a Present, prune: bool) -> Result<Plan<'a>, Failure> {
+    pub(super) fn new(wanted: &'a Wanted, present: &'a Present, prune: bool) -> Plan<'a> {
+        // A directory without a file for its data lacks that data, as it may lack a znode.
+        let keeps_data = |TreeNode { path, stat, .. }: &TreeNode| {
+            !prune || stat.data_length == 0 || present.belongs_to_others(path) || wanted.excludes_data_of(path)
+        };
         let mut plan = Plan::default();
-        for new in wanted {
-            check_place(new, present)?;
+        for new in wanted.nodes.iter().chain(&present.missing_ancestors) {
             match present.znodes.get(&new.path) {
                 None => plan.changes.push(Change::Create(new)),
-                Some(old) if old.data != new.data => plan.changes.push(Change::Update(old, new)),
-                Some(_) => plan.unchanged += 1,
+                Some(old) if old.data == new.data => plan.unchanged.push(old),
+                Some(old) if wanted.has_files && new.data.is_none() && keeps_data(old) => plan.unchanged.push(old),
+                Some(old) => plan.changes.push(Change::Update(old, new)),
             }
         }
         plan.changes.sort_unstable_by_key(Change::path);
         if prune {
-            plan.prune(&wanted.iter().flat_map(|node| lineage_of(&node.path)).collect(), present);
+            plan.prune(wanted, present);
         }
-        Ok(plan)
+        plan
     }
 
-    fn prune(&mut self, wanted: &HashSet<&str>, present: &'a Present) {
-        // Some clients make all parents containers, so one that the source has is an ordinary directory.
-        let foreign = |path: &'a str| match *present.foreign.get(path)? {
-            Kept::Container | Kept::Ttl if wanted.contains(path) => None,
-            kept => Some((path, kept)),
+    fn prune(&mut self, source: &Wanted, present: &'a Present) {
+        let wanted: HashSet<&str> = source.nodes.iter().flat_map(|node| lineage_of(&node.path)).collect();
+        let foreign = |path: &'a str| match present.foreign.get(path) {
+            // Some clients make all parents containers, so one that the source has is an ordinary directory.
+            None | Some(Kept::Container | Kept::Ttl) if wanted.contains(path) => None,
+            None => source.excludes(present.znodes.get(path)?).then_some((path, Kept::Excluded)),
+            Some(kept) => Some((path, *kept)),
         };
         let all = present.foreign.keys().chain(present.znodes.keys().rev());
         for path in all.filter(|path| !wanted.contains(path.as_str())) {
@@ -75,14 +96,17 @@ impl<'a> Plan<'a> {
                 let parents = lineage_of(top).skip(1).take_while(|parent| !wanted.contains(parent));
                 self.kept.extend(parents.map(|parent| (parent, Kept::Parent)).chain([(top, kept)]));
             } else if !self.kept.contains_key(path.as_str()) {
-                self.changes.push(Change::Delete(&present.znodes[path]));
+                let (old, place) = (&present.znodes[path], lineage_of(path).find(|path| wanted.contains(path)));
+                let usual = place.and_then(|place| present.inherited(place)).map_or_else(Acl::open, for_descendants);
+                self.dropped_acls.extend(old.acl.iter().filter(|acl| **acl != usual).map(|acl| (path.as_str(), acl)));
+                self.changes.push(Change::Delete(old));
             }
         }
     }
 }
 
 /// Checks that a present znode can hold the wanted data.
-fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), Failure> {
+pub(super) fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), Failure> {
     let (path, is_protected) = (&new.path, |acl: &Option<Acl>| acl.as_ref().is_some_and(Acl::is_for_subtree));
     if is_protected(&new.acl) && present.znodes.get(path).is_some_and(|old| !is_protected(&old.acl)) {
         return Err(unprotected(path));
@@ -96,6 +120,6 @@ fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), Failure> {
             let advice = "delete the znode, or remove it from the source";
             Err(Failure::Other(format!("{path} would not last, because {}: {advice}", kept.as_str())))
         }
-        None | Some(Kept::Container | Kept::Protected | Kept::Reserved | Kept::Parent) => Ok(()),
+        None | Some(Kept::Container | Kept::Protected | Kept::Reserved | Kept::Excluded | Kept::Parent) => Ok(()),
     }
 }

@@ -6,6 +6,8 @@ use futures_util::TryStreamExt as _;
 use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Reason, TreeNode};
 use serde::Serialize;
 
+use super::plain_znode;
+use crate::commands::export_document::ImportedZnode;
 use crate::exposure::{lineage_of, parent_of};
 
 /// Why a znode is not deleted.
@@ -18,6 +20,7 @@ pub(super) enum Kept {
     Unreadable,
     Protected,
     Reserved,
+    Excluded,
     Parent,
 }
 
@@ -30,6 +33,7 @@ impl Kept {
             Kept::Unreadable => "you may not read it",
             Kept::Protected => "it is a protected subtree",
             Kept::Reserved => "it belongs to the servers",
+            Kept::Excluded => "it is excluded",
             Kept::Parent => "a znode below it stays",
         }
     }
@@ -41,22 +45,28 @@ pub(super) struct Present {
     pub(super) znodes: BTreeMap<String, TreeNode>,
     /// The tops of the subtrees that are not configuration.
     pub(super) foreign: BTreeMap<String, Kept>,
-    pub(super) missing_ancestors: Vec<String>,
-    /// The ACLs of the other ancestors; empty if the caller may not read one.
+    pub(super) missing_ancestors: Vec<ImportedZnode>,
+    /// The mzxids of ancestors, from before the subtree was read.
+    pub(super) ancestors: Vec<(String, u64)>,
+    /// The ACLs of the ancestors that exist; empty if the caller may not read one.
     above: HashMap<String, Acl>,
 }
 
 impl Present {
     pub(super) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
-        let mut present = Present::read_subtree(client, top).await?;
+        let mut present = Present::default();
         for path in lineage_of(top).skip(1).map(str::to_owned) {
-            match client.acl(&path).await {
-                Err(error) if error.reason() == Reason::NoNode => present.missing_ancestors.push(path),
+            match client.acl(&path).options(latest()).await {
+                Err(error) if error.reason() == Reason::NoNode => present.missing_ancestors.push(plain_znode(path)),
                 Err(error) if error.reason() != Reason::NoAuth => return Err(error),
-                found => present.above.extend([(path, found.map(|found| found.acl).unwrap_or_default())]),
+                found => {
+                    present.ancestors.extend(found.iter().map(|found| (path.clone(), found.stat.mzxid)));
+                    present.above.insert(path, found.map(|found| found.acl).unwrap_or_default());
+                }
             }
         }
-        Ok(present)
+        let Present { znodes, foreign, .. } = Present::read_subtree(client, top).await?;
+        Ok(Present { znodes, foreign, ..present })
     }
 
     /// The ACLs at and above a path, the nearest first.
@@ -74,9 +84,7 @@ impl Present {
     }
 
     async fn read_subtree(client: &Client, top: &str) -> Result<Present, Error> {
-        // An older state could be equal to the source although the present one is not.
-        let options = CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() };
-        let mut tree = match client.stream_tree(top).with_data().with_acl().options(options).await {
+        let mut tree = match client.stream_tree(top).with_data().with_acl().options(latest()).await {
             Err(error) if error.reason() == Reason::NoNode => return Ok(Present::default()),
             tree => tree?,
         };
@@ -100,6 +108,11 @@ impl Present {
         }
         Ok(Present { znodes, foreign, ..Present::default() })
     }
+}
+
+/// An older state could be equal to the source although the present one is not.
+fn latest() -> CallOptions {
+    CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() }
 }
 
 fn classify(client: &Client, znode: &TreeNode, top: &str) -> Option<Kept> {

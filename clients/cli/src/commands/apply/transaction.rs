@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use quorate_client::{Acl, AclEntry, Client, Error, Perms, Reason};
 
+use super::guard::Guard;
 use super::plan::Change;
 use crate::acl_entries::{acl_bytes, for_descendants, only_for_top};
 use crate::commands::import::destination::Destination;
@@ -14,7 +15,7 @@ use crate::commands::import::progress_bar;
 use crate::exit::Failure;
 use crate::exposure::{lineage_of, parent_of};
 
-/// Those of a multi, without the check of a rehearsal.
+/// Those of a multi, without the check of a rehearsal or the first operation of a guard.
 const CHANGES_MAX: usize = 4_095;
 
 /// Of a txn, unless the servers accept larger values than usual. A rehearsal ends before the servers check this limit.
@@ -35,12 +36,23 @@ struct FinalAcl<'a> {
     is_inherited: bool,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Outcome {
+    /// All changes are in the txn with this zxid.
+    Committed(u64),
+    /// The guard has failed, so nothing was written.
+    Overtaken,
+    /// There were no changes, or they were rehearsed, or written in steps.
+    Done,
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Writer<'a> {
     pub(super) client: &'a Client,
     pub(super) is_rehearsal: bool,
     /// Of the longest ACL that a new znode inherits.
     pub(super) inherited_bytes: usize,
+    pub(super) guard: Option<&'a Guard<'a>>,
 }
 
 impl Writer<'_> {
@@ -49,22 +61,36 @@ impl Writer<'_> {
         changes: &[Change<'_>],
         destination: &Destination<'_>,
         allows_steps: bool,
-    ) -> Result<(), Failure> {
-        let mut sent = self.send(changes, &Opened::new()).await;
+    ) -> Result<Outcome, Failure> {
+        let mut sent = self.send_whole(changes, &Opened::new()).await;
         if sent.as_ref().is_err_and(|error| error.reason() == Reason::NoAuth && !error.maybe_applied())
             && let opened = parents_to_open(changes, destination)
             && !opened.is_empty()
         {
-            sent = self.send(changes, &opened).await;
+            sent = self.send_whole(changes, &opened).await;
         }
         match sent {
-            Err(error) if error.reason() == Reason::TooLarge && allows_steps => self.write_in_steps(changes).await,
+            Err(error) if error.reason() == Reason::TooLarge && allows_steps => {
+                Writer { guard: None, ..self }.write_in_steps(changes).await.map(|()| Outcome::Done)
+            }
             Err(error) if error.reason() == Reason::TooLarge => {
                 let advice = "with --allow-steps it takes several, between which others see a part of it";
                 let text = format!("the change is too large for one transaction ({}); {advice}", error.message());
                 Err(Error::new(Reason::TooLarge, text).into())
             }
             sent => sent.map_err(|error| Failure::Apply { made: 0, error }),
+        }
+    }
+
+    async fn send_whole(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<Outcome, Error> {
+        match self.send(changes, opened).await {
+            // The changes alone may be just within the limit.
+            Err(error)
+                if matches!(error.reason(), Reason::TooLarge | Reason::QuotaExceeded) && !error.maybe_applied() =>
+            {
+                Writer { guard: None, ..self }.send(changes, opened).await
+            }
+            sent => sent,
         }
     }
 
@@ -107,7 +133,7 @@ impl Writer<'_> {
                 Change::Delete(_) if !tried.insert(parent) => {}
                 Change::Delete(old) if old.stat.num_children > 0 => match self.send(&[*change], &Opened::new()).await {
                     Err(error) if error.reason() == Reason::NotEmpty => {}
-                    sent => sent?,
+                    sent => sent.map(drop)?,
                 },
                 Change::Delete(_) | Change::Update(..) => independent.push(*change),
             }
@@ -135,8 +161,8 @@ impl Writer<'_> {
         CHANGE_BYTES + change.path().len() + change.data()[1].map_or(0, |data| data.len()) + acl
     }
 
-    async fn send(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<(), Error> {
-        let Some(first) = changes.first() else { return Ok(()) };
+    async fn send(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<Outcome, Error> {
+        let Some(first) = changes.first() else { return Ok(Outcome::Done) };
         let (client, count) = (self.client, changes.len() + opened.len());
         let bytes: usize = changes.iter().map(|change| self.bytes_of(change)).sum();
         let largest = changes.iter().filter_map(|change| Some(change.data()[1]?.len())).max().unwrap_or(0);
@@ -167,8 +193,22 @@ impl Writer<'_> {
             let exists = client.check(first.path());
             multi = multi.add(if matches!(first, Change::Delete(_)) { exists } else { exists.not_exists() });
         }
+        // The guard comes last: a conflict in the changes themselves ends the run, and is not overwritten.
+        if let Some(Guard { marker, checks }) = self.guard {
+            if let Some(znode) = marker {
+                multi = multi.add(client.set(&znode.path, znode.data.clone()).mzxid(znode.stat.mzxid));
+            }
+            let fitting = checks.iter().take((CHANGES_MAX + 1).saturating_sub(multi.len()));
+            multi = fitting.fold(multi, |multi, (path, mzxid)| multi.add(client.check(*path).mzxid(*mzxid)));
+        }
         let reply = multi.await?;
-        if reply.first_failure() == Some(count) { Ok(()) } else { reply.into_result().map(drop) }
+        let (zxid, are_changes_valid) = (reply.zxid, reply.first_failure() >= Some(count));
+        let is_conflict = |error: &Error| matches!(error.reason(), Reason::BadVersion | Reason::NoNode);
+        match reply.into_result() {
+            Err(_) if are_changes_valid && self.is_rehearsal => Ok(Outcome::Done),
+            Err(error) if are_changes_valid && is_conflict(&error) => Ok(Outcome::Overtaken),
+            result => result.map(|_| Outcome::Committed(zxid)),
+        }
     }
 }
 

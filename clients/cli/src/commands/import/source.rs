@@ -13,9 +13,6 @@ use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
 use crate::commands::export_file;
 use crate::exit::Failure;
 
-/// Its errors name the file.
-type Reader = fn(&Path, DataLimit<'_>) -> Result<Contents, String>;
-
 pub(crate) struct Source {
     /// Exported path of the top znode.
     pub(crate) top: String,
@@ -26,11 +23,12 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    /// The errors of `reader` name the file.
     pub(crate) async fn read(
         client: &Client,
         file: &Path,
         to: Option<&str>,
-        reader: Reader,
+        reader: impl FnOnce(&Path, DataLimit<'_>) -> Result<Contents, String> + Send + 'static,
     ) -> Result<Source, Failure> {
         let with_file_name = |text: String| Failure::Other(format!("{}: {text}", file.display()));
         let (file, client) = (file.to_owned(), client.clone());
@@ -66,7 +64,11 @@ pub(crate) fn read_export(file: &Path, limit: DataLimit<'_>) -> Result<Contents,
 }
 
 /// Blocks, also while it asks the servers for their limit of data.
-fn read_within_limit(client: &Client, file: &Path, reader: Reader) -> Result<Contents, Failure> {
+fn read_within_limit(
+    client: &Client,
+    file: &Path,
+    reader: impl FnOnce(&Path, DataLimit<'_>) -> Result<Contents, String>,
+) -> Result<Contents, Failure> {
     let (probe, failure) = (RefCell::new(DataProbe::new()), RefCell::new(None));
     let limit = |bytes| {
         let limit = Handle::current().block_on(probe.borrow_mut().limit_for(client, bytes));

@@ -1,0 +1,129 @@
+//! Reads a tar archive of ordinary files, such as that of `git archive`, by the rules for a [directory](super::directory).
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+
+use bytes::Bytes;
+use tar::{Archive, EntryType};
+
+use super::directory::{GIT, ZNODES_MAX, child_of, znode_of};
+use super::exclusions::Exclusions;
+use super::plain_znode;
+use crate::commands::export_document::{Contents, DataLimit, Head, ImportedZnode, check_data_size};
+use crate::commands::export_tar::{DATA, HEAD, is_tar};
+use crate::exposure::{lineage_of, parent_of};
+use crate::text::escape_line;
+
+/// The archive is held in memory.
+const BYTES_MAX: u64 = 2 << 30;
+
+/// An archive ends with two empty blocks.
+const BLOCK_BYTES: u64 = 512;
+
+/// Links on the way to one file, as in Linux.
+const LINKS_MAX: usize = 40;
+
+enum Entry {
+    Directory,
+    File(Bytes),
+    Link(String),
+}
+
+/// By path, which begins with a slash.
+type Entries = BTreeMap<String, Entry>;
+
+/// Whether these first bytes are those of an archive that is not an export.
+pub(super) fn has_files(start: &[u8]) -> bool {
+    let mut archive = Archive::new(start);
+    let first = archive.entries().ok().and_then(|mut entries| entries.next()?.ok());
+    is_tar(start) && first.is_some_and(|entry| *entry.path_bytes() != *HEAD.as_bytes())
+}
+
+pub(super) fn read(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<Contents, String> {
+    let mut input = input.take(BYTES_MAX);
+    let entries = read_entries(&mut input, limit, exclusions).map_err(|error| match input.limit() {
+        0 => format!("it has more than {BYTES_MAX} bytes: apply it in parts"),
+        _ => escape_line(&error).to_string(),
+    })?;
+    // Each directory has its path, the path without links, and the number of links between the two.
+    let (mut nodes, mut directories) = (Vec::new(), vec![("/".to_owned(), "/".to_owned(), 0)]);
+    while let Some((directory, real, links)) = directories.pop() {
+        let (parent, prefix) = (nodes.len(), child_of(&real, ""));
+        nodes.push(plain_znode(znode_of(&directory)));
+        let below = entries.range(prefix.clone()..).map_while(|(path, _)| path.strip_prefix(&prefix));
+        for name in below.filter(|name| !name.is_empty() && !name.contains('/')) {
+            let (path, mut links) = (child_of(&directory, name), links);
+            let target = resolve(&entries, &real, name, &mut links).ok_or_else(|| {
+                let link = child_of(&real, name);
+                format!("{}: the link leads in a circle, or to nothing that is applied", escape_line(&link[1..]))
+            })?;
+            let data = if let Entry::File(data) = &entries[&target] { Some(data.clone()) } else { None };
+            match data {
+                _ if exclusions.skips(&path, data.is_none()) => {}
+                None => directories.push((path, target, links)),
+                Some(_) if name == DATA => nodes[parent].data = data,
+                Some(_) => nodes.push(ImportedZnode { data, ..plain_znode(znode_of(&path)) }),
+            }
+        }
+        if nodes.len() + directories.len() > ZNODES_MAX {
+            return Err(format!("it has more than {ZNODES_MAX} files: apply it in parts"));
+        }
+    }
+    Ok(Contents { head: Head::new("/", 0, 0), nodes })
+}
+
+fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<Entries, String> {
+    let damaged = |error| format!("it is damaged or cut off: {error}");
+    let (mut archive, mut entries) = (Archive::new(input), Entries::new());
+    for entry in archive.entries().map_err(damaged)? {
+        let mut entry = entry.map_err(damaged)?;
+        let name = String::from_utf8(entry.path_bytes().into_owned()).map_err(|_| "a name in it is not UTF-8")?;
+        let names: Vec<&str> = name.split('/').filter(|name| !["", "."].contains(name)).collect();
+        let (path, kind) = (format!("/{}", names.join("/")), entry.header().entry_type());
+        let found = match kind {
+            // `git archive` names its commit there.
+            EntryType::XGlobalHeader => continue,
+            _ if names.contains(&"..") => return Err(format!("{name} is outside of the archive")),
+            _ if names == [HEAD] => return Err(format!("an export has to begin with {HEAD}")),
+            _ if names.contains(&GIT) || exclusions.skips(&path, kind.is_dir()) => continue,
+            EntryType::Directory => Entry::Directory,
+            EntryType::Symlink => {
+                Entry::Link(String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned())
+            }
+            EntryType::Regular => {
+                check_data_size(&name, entry.size() as usize, limit)?;
+                let mut data = Vec::new();
+                entry.read_to_end(&mut data).map_err(damaged)?;
+                Entry::File(data.into())
+            }
+            _ => return Err(format!("{name} is neither a file nor a directory, but {kind:?}")),
+        };
+        let parents = lineage_of(&path).skip(1).map(|parent| (parent, Entry::Directory));
+        for (path, new) in parents.chain([(&*path, found)]) {
+            let is_directory = matches!(new, Entry::Directory);
+            if entries.insert(path.to_owned(), new).is_some_and(|old| !is_directory || !matches!(old, Entry::Directory))
+            {
+                return Err(format!("{} occurs twice", &path[1..]));
+            }
+        }
+    }
+    // The library stops after the first empty block, and also at a cut between two entries.
+    let rest = io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
+    if rest < BLOCK_BYTES { Err("it is cut off: its end is missing".to_owned()) } else { Ok(entries) }
+}
+
+/// Follows a relative path from a directory to a file or a directory.
+fn resolve(entries: &Entries, from: &str, path: &str, links: &mut usize) -> Option<String> {
+    let start = (!path.starts_with('/') && *links <= LINKS_MAX).then(|| from.to_owned())?;
+    path.split('/').try_fold(start, |directory, name| match name {
+        "" | "." => Some(directory),
+        ".." => parent_of(&directory).map(str::to_owned),
+        _ => match entries.get_key_value(&child_of(&directory, name))? {
+            (_, Entry::Link(target)) => {
+                *links += 1;
+                resolve(entries, &directory, target, links)
+            }
+            (path, Entry::Directory | Entry::File(_)) => Some(path.clone()),
+        },
+    })
+}

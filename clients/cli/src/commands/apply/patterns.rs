@@ -1,0 +1,87 @@
+//! `Patterns`: the rules of `--exclude`, or of a checkout's `.gitignore` files.
+//!
+//! Paths are relative to the top of the source, and begin with a slash.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+
+use super::directory::{GIT, at};
+use crate::exposure::lineage_of;
+
+#[derive(Default)]
+pub(super) struct Patterns {
+    /// The directory of the source.
+    top: PathBuf,
+    by_directory: HashMap<PathBuf, Rules>,
+}
+
+struct Rules {
+    globs: Gitignore,
+    /// The rules of the directories above do not reach into a checkout.
+    is_checkout: bool,
+}
+
+impl Patterns {
+    pub(super) fn of_options(patterns: &[String]) -> Result<Patterns, ignore::Error> {
+        let mut builder = GitignoreBuilder::new(".");
+        for pattern in patterns {
+            // Only files have comments.
+            add(&mut builder, &format!("{}{pattern}", if pattern.starts_with('#') { "\\" } else { "" }))?;
+        }
+        let rules = Rules { globs: builder.build()?, is_checkout: false };
+        Ok(Patterns { top: PathBuf::new(), by_directory: [(PathBuf::new(), rules)].into() })
+    }
+
+    /// Adds the rules that git has for a directory of the source. Its parent must have been entered.
+    pub(super) fn enter(&mut self, top: &Path, path: &str) -> Result<(), String> {
+        top.clone_into(&mut self.top);
+        let above = (path == "/").then(|| top.ancestors().position(|it| it.join(GIT).exists())).flatten();
+        top.join(&path[1..]).ancestors().take(1 + above.unwrap_or(0)).try_for_each(|directory| self.load(directory))
+    }
+
+    fn load(&mut self, directory: &Path) -> Result<(), String> {
+        let (mut builder, git) = (GitignoreBuilder::new("."), directory.join(GIT));
+        // In a submodule or a further work tree, files name the real directory.
+        let named = |file: &Path| {
+            Some(file.with_file_name(fs::read_to_string(file).ok()?.trim_start_matches("gitdir: ").trim_end()))
+        };
+        let own = named(&git).unwrap_or_else(|| git.clone());
+        let shared = named(&own.join("commondir")).unwrap_or(own);
+        for file in [shared.join("info/exclude"), directory.join(".gitignore")].iter().filter(|it| it.is_file()) {
+            let bytes = fs::read(file).map_err(|error| at(file, error))?;
+            for line in String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines() {
+                // For git, an invalid pattern matches nothing.
+                let _ = add(&mut builder, line);
+            }
+        }
+        let globs = builder.build().map_err(|error| at(directory, error))?;
+        self.by_directory.insert(directory.to_owned(), Rules { globs, is_checkout: git.exists() });
+        Ok(())
+    }
+
+    /// Whether the path matches, or a directory between it and the top.
+    pub(super) fn covers(&self, path: &str, is_directory: bool) -> bool {
+        lineage_of(path).any(|part| part != "/" && self.matches(part, is_directory || part != path))
+    }
+
+    pub(super) fn matches(&self, path: &str, is_directory: bool) -> bool {
+        let file = self.top.join(&path[1..]);
+        for directory in file.ancestors().skip(1) {
+            let Some(rules) = self.by_directory.get(directory) else { continue };
+            let found = rules.globs.matched(file.strip_prefix(directory).unwrap_or(&file), is_directory);
+            if !found.is_none() || rules.is_checkout {
+                return found.is_ignore();
+            }
+        }
+        false
+    }
+}
+
+/// Braces are plain characters for git, but not for the library.
+fn add(builder: &mut GitignoreBuilder, pattern: &str) -> Result<(), ignore::Error> {
+    let pattern = pattern.replace("\\{", "{").replace("\\}", "}").replace('{', "\\{").replace('}', "\\}");
+    builder.add_line(None, &pattern).map(drop)
+}

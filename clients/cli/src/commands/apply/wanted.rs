@@ -1,0 +1,121 @@
+//! `Wanted`: what the source says about the subtree.
+
+use std::collections::HashSet;
+use std::fs::File;
+use std::io::{self, Cursor, Read};
+use std::path::Path;
+use std::sync::mpsc;
+
+use flate2::read::MultiGzDecoder;
+use quorate_client::{Client, TreeNode};
+
+use super::directory::child_of;
+use super::exclusions::Exclusions;
+use super::{Apply, archive, directory};
+use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
+use crate::commands::export_file::{self, GZIP};
+use crate::commands::export_tar::DATA;
+use crate::commands::import::source::{self, Source};
+use crate::exit::Failure;
+use crate::exposure::parent_of;
+
+/// Enough for the headers of an archive's first entry.
+const START_BYTES: u64 = 64 * 1024;
+
+pub(super) struct Wanted {
+    pub(super) top: String,
+    pub(super) nodes: Vec<ImportedZnode>,
+    /// Whether the source is a directory or an archive of one, and not an export.
+    pub(super) has_files: bool,
+    exclusions: Exclusions,
+}
+
+impl Wanted {
+    pub(super) async fn read(client: &Client, options: &Apply) -> Result<Wanted, Failure> {
+        let (file, name) = (&options.source, options.source.display());
+        let is_directory = !options.reads_stdin() && file.is_dir();
+        let mut exclusions = Exclusions::new(&options.exclude, options.gitignore)?;
+        let (sender, receiver) = mpsc::channel();
+        let reader = move |file: &Path, limit: DataLimit<'_>| {
+            let read = match is_directory {
+                true => directory::read(file, limit, &mut exclusions).map(|contents| (contents, true)),
+                false => read_file(file, limit, &mut exclusions),
+            };
+            exclusions.warn_of_ignored();
+            let (contents, has_files) = read?;
+            let _ = sender.send((exclusions, has_files));
+            Ok(contents)
+        };
+        let Source { top, mut nodes, .. } =
+            Source::read(client, file, options.to.as_deref(), reader).await.map_err(without_value)?;
+        let (mut exclusions, has_files) = receiver.recv().expect("the reader has succeeded");
+        if has_files && options.to.is_none() {
+            return Err(Failure::Usage(format!("{name} is not an export, so it needs --to PATH")));
+        }
+        if options.gitignore && !is_directory {
+            return Err(Failure::Usage(format!("--gitignore needs a directory: use --exclude for {name}")));
+        }
+        source::check_unique(file, &nodes)?;
+        let top = options.to.clone().unwrap_or(top);
+        if !has_files && !options.exclude.is_empty() {
+            let parents: HashSet<String> = nodes.iter().filter_map(|it| Some(parent_of(&it.path)?.into())).collect();
+            nodes
+                .retain(|it| !exclusions.skips(below(&top, &it.path), it.data.is_none() || parents.contains(&it.path)));
+        }
+        let is_content = |node: &ImportedZnode| match has_files {
+            true => node.data.is_some() && !below(&top, &node.path).contains("/.git"),
+            false => node.path != top || node.data.as_ref().is_some_and(|data| !data.is_empty()),
+        };
+        if options.prune && !nodes.iter().any(is_content) {
+            let advice = "if you want that, use `quorate deleteall`";
+            return Err(Failure::Other(format!("{name} is empty, so --prune would delete everything: {advice}")));
+        }
+        Ok(Wanted { top, nodes, has_files, exclusions })
+    }
+
+    /// A znode without children and data may stand for a file or for a directory.
+    pub(super) fn excludes(&self, znode: &TreeNode) -> bool {
+        let (path, is_leaf) = (below(&self.top, &znode.path), znode.stat.num_children == 0);
+        [path, &path.replace("/%", "/%%")].iter().any(|path| {
+            self.exclusions.covers(path, !is_leaf) || znode.stat.data_length == 0 && self.exclusions.covers(path, true)
+        })
+    }
+
+    pub(super) fn excludes_data_of(&self, directory: &str) -> bool {
+        self.exclusions.covers(&child_of(below(&self.top, directory), DATA), false)
+    }
+}
+
+/// The path that a znode would have if the top were the root.
+fn below<'a>(top: &str, path: &'a str) -> &'a str {
+    path.strip_prefix(top.trim_end_matches('/')).filter(|rest| !rest.is_empty()).unwrap_or("/")
+}
+
+/// Also returns whether the file is an archive of ordinary files.
+fn read_file(file: &Path, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<(Contents, bool), String> {
+    let (start, rest) = open(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    let (has_files, input) = (archive::has_files(&start), start.as_slice().chain(rest));
+    let read = if has_files { archive::read(input, limit, exclusions) } else { export_file::read(input, limit) };
+    Ok((read.map_err(|text| format!("{}: {text}", file.display()))?, has_files))
+}
+
+/// Returns the first bytes and the rest, both unpacked.
+fn open(file: &Path) -> io::Result<(Vec<u8>, Box<dyn Read>)> {
+    let split = |mut input: Box<dyn Read>| {
+        let mut start = Vec::new();
+        input.by_ref().take(START_BYTES).read_to_end(&mut start).map(|_| (start, input))
+    };
+    match split(if file.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(file)?) })? {
+        (start, rest) if start.starts_with(GZIP) => {
+            split(Box::new(MultiGzDecoder::new(Cursor::new(start).chain(rest))))
+        }
+        plain => Ok(plain),
+    }
+}
+
+/// The parser of JSON quotes a value of the wrong type.
+fn without_value(failure: Failure) -> Failure {
+    let Failure::Other(text) = &failure else { return failure };
+    let parts = text.split_once("invalid type").zip(text.rsplit_once(", expected"));
+    parts.map(|((place, _), (_, wanted))| format!("{place}expected{wanted}")).map_or(failure, Failure::Other)
+}
