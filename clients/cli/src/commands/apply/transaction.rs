@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use quorate_client::{Acl, AclEntry, Client, Error, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Client, Error, MultiResult, Perms, Reason};
 
 use super::guard::Guard;
 use super::plan::Change;
@@ -202,7 +202,13 @@ impl Writer<'_> {
             multi = fitting.fold(multi, |multi, (path, mzxid)| multi.add(client.check(*path).mzxid(*mzxid)));
         }
         let reply = multi.await?;
-        let (zxid, are_changes_valid) = (reply.zxid, reply.first_failure() >= Some(count));
+        // The reply itself may have the zxid of a later state.
+        let zxid = reply.results.iter().flatten().find_map(|result| match result {
+            MultiResult::Created(created) => Some(created.stat.mzxid),
+            MultiResult::Updated(updated) => Some(updated.stat.mzxid),
+            MultiResult::Deleted(_) | MultiResult::AclSet(_) | MultiResult::Checked => None,
+        });
+        let (zxid, are_changes_valid) = (zxid.unwrap_or(reply.zxid), reply.first_failure() >= Some(count));
         let is_conflict = |error: &Error| matches!(error.reason(), Reason::BadVersion | Reason::NoNode);
         match reply.into_result() {
             Err(_) if are_changes_valid && self.is_rehearsal => Ok(Outcome::Done),
