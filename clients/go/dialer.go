@@ -76,7 +76,7 @@ func (d *dialer) dial(ctx context.Context, server address) (*connection, error) 
 		return connection, nil
 	}
 	err = fmt.Errorf("cannot connect to %v: %w", server, err)
-	if proxy := findProxy(server); proxy != nil {
+	if proxy := findProxy(server); proxy != nil && ctx.Err() == nil {
 		return d.dialThrough(ctx, proxy, server, config, err)
 	}
 	return nil, err

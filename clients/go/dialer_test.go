@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -69,6 +70,32 @@ func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
 	}
 }
 
+func TestNextAddressIsTriedWhileTheFirstAttemptGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := newFakeNetwork()
+		network.listen(t, "hangs:1")
+		(&fakeServer{get: echoPath}).serve(t, network.listen(t, "near:1"))
+		(&fakeServer{get: echoPath}).serve(t, network.listen(t, "far:1"))
+		client := network.connect(t, Config{FailFast: true})
+		client.pool.dialer.addresses = []address{{hostPort: "hangs:1"}, {hostPort: "near:1"}, {hostPort: "far:1"}}
+		client.pool.dialer.network.dial = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			if address == "far:1" {
+				time.Sleep(time.Second)
+			}
+			return network.dial(ctx, kind, address)
+		}
+		// The near server does not overtake the far one after the client has left it.
+		for _, expected := range []time.Duration{250 * time.Millisecond, time.Second} {
+			took := timeOf(func() { mustGet(t, client, "/a") })
+			synctest.Wait()
+			if took.Truncate(50*time.Millisecond) != expected || network.open.Load() != 1 {
+				t.Errorf("connected after %v, not %v; %d sockets", took, expected, network.open.Load())
+			}
+			client.pool.calls.leave(client.pool.calls.current)
+		}
+	})
+}
+
 func TestEachIPAddressOfANameHasItsOwnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, server := newFakeNetwork(), &fakeServer{get: echoPath}
@@ -77,7 +104,7 @@ func TestEachIPAddressOfANameHasItsOwnTime(t *testing.T) {
 		network.listen(t, "hangs:1")
 		server.serve(t, network.listen(t, "works:1"))
 		client := network.connect(t, Config{FailFast: true})
-		if took := timeOf(func() { mustGet(t, client, "/a") }); took != 2*nextIPDelay {
+		if took := timeOf(func() { mustGet(t, client, "/a") }); took != 2*nextAddressDelay {
 			t.Errorf("connected after %v", took)
 		}
 		synctest.Wait()

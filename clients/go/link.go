@@ -3,6 +3,7 @@ package quorate
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,10 @@ import (
 // lookingMax is the time after which the client leaves a server that looks for a leader. Elections are shorter, so the
 // server is probably partitioned from the others.
 const lookingMax = time.Second
+
+// distrust is the time for which a server that the client has left is tried only when the addresses before it have
+// failed. Otherwise, a near server that cannot serve would overtake the distant ones again and again.
+const distrust = time.Minute
 
 // deadlineSlack is the tolerance for comparing the silence of a server with the stall timeout. The time limit of a call
 // begins slightly before the call is sent. So if the limit equals the stall timeout, the server has been silent for
@@ -34,6 +39,8 @@ type link struct {
 	dialing *dialRound
 	// nextAddress is the index of the address to dial next.
 	nextAddress int
+	// leftAt has the time at which the client last left each server.
+	leftAt map[address]time.Time
 	// failures counts failed rounds and left servers since the last reply.
 	failures int
 	// leaderless counts the servers that were left for lack of a leader, since the last reply of a server with one.
@@ -108,6 +115,8 @@ func (l *link) dial(round *dialRound, wait time.Duration) {
 	l.current, l.dialing, l.lastFailure, round.err = connection, nil, err, err
 	close(round.done)
 	if connection != nil {
+		l.nextAddress += slices.Index(l.inTurn(), connection.server) + 1
+		l.nextAddress %= len(l.dialer.addresses)
 		connection.channels.record = func(header *quoratepb.ReplyHeader, hasProgress bool) {
 			if hasProgress {
 				l.record(connection, header)
@@ -129,8 +138,8 @@ func (l *link) dialAll(wait time.Duration) (*connection, error) {
 		return nil, err
 	}
 	var failures []string
-	for range l.dialer.addresses {
-		connection, err := l.dialer.dial(l.closed, l.next())
+	for _, servers := range l.races() {
+		connection, err := race(l.closed, servers, l.dialer.dial)
 		if err == nil {
 			return connection, nil
 		}
@@ -139,13 +148,22 @@ func (l *link) dialAll(wait time.Duration) (*connection, error) {
 	return nil, errors.New(strings.Join(failures, "; "))
 }
 
-// next returns the address to dial.
-func (l *link) next() address {
+// inTurn returns all addresses, beginning with the next one.
+func (l *link) inTurn() []address {
+	return slices.Concat(l.dialer.addresses[l.nextAddress:], l.dialer.addresses[:l.nextAddress])
+}
+
+// races returns all addresses in groups whose attempts may overlap.
+func (l *link) races() (races [][]address) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	server := l.dialer.addresses[l.nextAddress]
-	l.nextAddress = (l.nextAddress + 1) % len(l.dialer.addresses)
-	return server
+	for _, server := range l.inTurn() {
+		if races == nil || time.Since(l.leftAt[server]) < distrust {
+			races = append(races, nil)
+		}
+		races[len(races)-1] = append(races[len(races)-1], server)
+	}
+	return races
 }
 
 // release ends the use of a connection.
@@ -167,7 +185,7 @@ func (l *link) leaveLocked(c *connection) {
 	if c == nil || l.current != c {
 		return
 	}
-	l.current = nil
+	l.current, l.leftAt[c.server] = nil, time.Now()
 	l.failures++
 	c.leave()
 	l.closeIfUnused(c)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 )
 
 // streamsMax is the maximum number of long-lived streams on one connection. Servers and proxies allow at least 100
@@ -35,7 +36,8 @@ func newPool(closed context.Context, dialer *dialer, observed *observedState) *p
 
 func (p *pool) newLink() *link {
 	closed, cancel := context.WithCancel(p.closed)
-	return &link{dialer: p.dialer, observed: p.observed, closed: closed, cancel: cancel}
+	leftAt := make(map[address]time.Time)
+	return &link{dialer: p.dialer, observed: p.observed, closed: closed, cancel: cancel, leftAt: leftAt}
 }
 
 // lease returns a link for one stream. The caller has to call free at the end of the stream.

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// nextIPDelay is the time after which the client also tries the next IP address of a name (RFC 8305).
-const nextIPDelay = 250 * time.Millisecond
+// nextAddressDelay is the time after which the client also tries the next address, or IP address of a name (RFC 8305).
+const nextAddressDelay = 250 * time.Millisecond
 
 // route opens a socket to a server, each time by the same way: to one IP address, or through one of a proxy.
 type route func(context.Context) (net.Conn, error)
@@ -42,10 +42,10 @@ func (n network) routes(ctx context.Context, hostPort string) ([]route, error) {
 	return routes, err
 }
 
-// race returns the first connection that one of the routes gives. Each attempt starts nextIPDelay after the one before,
-// or when an attempt fails.
-func race(ctx context.Context, routes []route,
-	connect func(context.Context, route) (*connection, error)) (*connection, error) {
+// race returns the first connection that one of the candidates gives. Each attempt starts nextAddressDelay after the
+// one before, or when an attempt fails.
+func race[T any](ctx context.Context, candidates []T,
+	connect func(context.Context, T) (*connection, error)) (*connection, error) {
 	type result struct {
 		connection *connection
 		err        error
@@ -54,8 +54,8 @@ func race(ctx context.Context, routes []route,
 	defer cancel()
 	results, hasEnded := make(chan result), make(chan struct{})
 	defer close(hasEnded)
-	attempt := func(route route) {
-		connection, err := connect(ctx, route)
+	attempt := func(candidate T) {
+		connection, err := connect(ctx, candidate)
 		select {
 		case results <- result{connection, err}:
 		case <-hasEnded:
@@ -65,12 +65,12 @@ func race(ctx context.Context, routes []route,
 		}
 	}
 	var failures []string
-	for started := 0; len(failures) < len(routes); {
+	for started := 0; len(failures) < len(candidates); {
 		var next <-chan time.Time
-		if started < len(routes) {
-			go attempt(routes[started])
+		if started < len(candidates) {
+			go attempt(candidates[started])
 			started++
-			next = time.After(nextIPDelay)
+			next = time.After(nextAddressDelay)
 		}
 		select {
 		case <-next:
@@ -81,5 +81,5 @@ func race(ctx context.Context, routes []route,
 			failures = append(failures, result.err.Error())
 		}
 	}
-	return nil, errors.New(strings.Join(slices.Compact(failures), ", "))
+	return nil, errors.New(strings.Join(slices.Compact(failures), "; "))
 }

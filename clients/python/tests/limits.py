@@ -2,7 +2,7 @@
 
 from waits import WAIT_MAX
 
-from quorate_client import aio, calls, connections, session, testing
+from quorate_client import aio, calls, connections, race, session, testing
 from quorate_client.recipes import candidate, lock, services
 from quorate_client.transport import lane, route
 
@@ -11,7 +11,7 @@ LONG = 300
 
 
 def lengthen():
-    change(CONNECT_TIMEOUT=LONG, PROBE_TIMEOUT=LONG, STOP_TIMEOUT=WAIT_MAX)
+    change(CONNECT_TIMEOUT=LONG, NEXT_ADDRESS_DELAY=LONG, PROBE_TIMEOUT=LONG, STOP_TIMEOUT=WAIT_MAX)
     change(CLOSE_TIMEOUT=LONG, LEAVE_TIMEOUT=LONG, RELEASE_TIMEOUT=LONG)
     aio.Client.__init__.__kwdefaults__["timeout"] = WAIT_MAX
     aio.Client.session.__defaults__ = (LONG,)
@@ -21,7 +21,7 @@ def lengthen():
 
 def change(**limits):
     """Sets constants of `lengthen` for the rest of the test, also in the modules that have imported them."""
-    for module in (calls, candidate, connections, lane, lock, route, session, testing):
+    for module in (calls, candidate, connections, lane, lock, race, route, session, testing):
         vars(module).update({name: seconds for name, seconds in limits.items() if hasattr(module, name)})
 
 

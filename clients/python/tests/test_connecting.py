@@ -5,6 +5,7 @@ import select
 import socket
 import ssl
 import subprocess
+import threading
 from contextlib import ExitStack
 
 import grpc
@@ -113,14 +114,45 @@ def test_invalid_name_is_unreachable():
 def test_next_ip_address_is_tried_while_the_first_drops_packets(
     start_fake, resolve, dropping_address, refused_addresses
 ):
+    limits.change(NEXT_ADDRESS_DELAY=0.25)
     resolve(dropping_address, *refused_addresses, start_fake(HANDLERS).address)
     assert read("server.test:1") == b"x"
 
 
 def test_next_server_is_tried_if_the_first_drops_packets(start_fake, dropping_address, in_order):
-    limits.change(CONNECT_TIMEOUT=1)
+    limits.change(NEXT_ADDRESS_DELAY=0.25)
     with Client([dropping_address, start_fake(HANDLERS).address]) as client:
         assert client.get("/a").data == b"x"
+
+
+@pytest.mark.parametrize("is_one_name", [False, True])
+def test_server_that_hangs_is_passed_and_its_socket_is_closed(start_fake, resolve, in_order, is_one_name):
+    limits.change(NEXT_ADDRESS_DELAY=0.25)
+    with socket.create_server(("127.0.0.1", 0)) as hanging:
+        addresses = [f"127.0.0.1:{hanging.getsockname()[1]}", start_fake(HANDLERS).address]
+        resolve(*addresses)
+        with Client("server.test:1" if is_one_name else addresses) as client:
+            assert client.get("/a", timeout=limits.WAIT_MAX).data == b"x"
+            with hanging.accept()[0] as accepted:
+                accepted.settimeout(limits.WAIT_MAX)
+                while accepted.recv(65_536):
+                    pass
+
+
+def test_first_attempt_goes_on_while_the_next_server_is_tried(start_fake, in_order, monkeypatch):
+    limits.change(NEXT_ADDRESS_DELAY=0.25)
+    resolver, is_next_tried = socket.getaddrinfo, threading.Event()
+
+    def getaddrinfo(host, *arguments, **options):
+        if host == "next.test":
+            is_next_tried.set()
+            raise socket.gaierror("unknown name")
+        assert is_next_tried.wait(limits.WAIT_MAX)
+        return resolver(host, *arguments, **options)
+
+    distant = start_fake(HANDLERS).address
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    assert read([distant, "next.test:1"]) == b"x"
 
 
 def test_certificates_are_files_or_bytes(start_tls, pems, monkeypatch):

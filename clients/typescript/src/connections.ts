@@ -9,6 +9,7 @@ import { QuorateError } from "./errors.js";
 import type { Freshness } from "./freshness.js";
 import type { Logger } from "./options.js";
 import { Role } from "./proto/quorate/v1/common_pb.js";
+import { race } from "./race.js";
 import { Backoff } from "./retry.js";
 import { Silence } from "./silence.js";
 import type { Header, Transport } from "./transport.js";
@@ -32,13 +33,23 @@ export type Dial = (address: Address, signal: AbortSignal, freshness: Freshness)
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** Runs `connect` with a signal that also aborts when it is time to try another way, or another server. */
-export function withinDialLimit<T>(signal: AbortSignal, connect: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const timeoutError = () => new Error(`no reply within ${DIAL_TIMEOUT_MS} ms`);
+export function withinDialLimit<T>(
+  signal: AbortSignal,
+  connect: (signal: AbortSignal) => Promise<T>,
+  advice = "",
+): Promise<T> {
+  const timeoutError = () => new Error(`no reply within ${DIAL_TIMEOUT_MS} ms${advice}`);
   return runWithin({ signals: [signal], timeoutMs: DIAL_TIMEOUT_MS, timeoutError }, connect);
 }
 
 /** Elections are shorter. So a server without a leader for this time is probably cut off from the others. */
 const LOOKING_MAX_MS = 1_000;
+
+/**
+ * For this time, a server that the client has left is tried only when the addresses before it have failed. Otherwise, a
+ * near server that cannot serve would overtake the distant ones again and again.
+ */
+const DISTRUST_MS = 60_000;
 
 /** Servers and proxies allow at least 100 streams on a connection. The rest is for calls. */
 const STREAMS_MAX = 64;
@@ -64,6 +75,7 @@ export class ConnectionManager {
   #current?: Connection;
   #dialing?: Promise<Connection>;
   #nextAddress = 0;
+  readonly #leftAt = new Map<Address, number>();
   /** Number of failures since the last reply: retired connections, and rounds in which all addresses failed. */
   #failures = 0;
   /** Time of the first reply that showed that the server has no leader. */
@@ -95,18 +107,22 @@ export class ConnectionManager {
     const { signal } = this.#closing;
     await sleep(Backoff.dial.waitMs(this.#failures), signal);
     const problems: string[] = [];
-    while (problems.length < addresses.length) {
-      const address = addresses[this.#nextAddress++ % addresses.length]!;
+    const attempt = (address: Address, signal: AbortSignal) =>
+      dial(address, signal, freshness).catch((cause: Error) => {
+        throw new Error(`cannot connect to ${address.text}: ${cause.message}`, { cause });
+      });
+    for (const candidates of this.#races()) {
       try {
-        const connection = await dial(address, signal, freshness);
+        const connection = await race(candidates, signal, attempt, (late) => late.close());
         if (signal.aborted) connection.close();
         signal.throwIfAborted();
+        this.#nextAddress = addresses.indexOf(connection.address) + 1;
         this.silence = new Silence();
         this.#lookingSince = this.lastFailure = undefined;
         return (this.#current = connection);
       } catch (error) {
         signal.throwIfAborted();
-        problems.push(`cannot connect to ${address.text}: ${error instanceof Error ? error.message : String(error)}`);
+        problems.push((error as Error).message);
       }
     }
     this.#failures++;
@@ -114,10 +130,23 @@ export class ConnectionManager {
     throw this.lastFailure;
   }
 
+  /** Returns all addresses in their turn, in groups whose attempts may overlap. */
+  #races(): Address[][] {
+    const { addresses } = this.settings;
+    const races: Address[][] = [];
+    for (const address of [...addresses.slice(this.#nextAddress), ...addresses.slice(0, this.#nextAddress)]) {
+      const leftAt = this.#leftAt.get(address) ?? -Infinity;
+      if (races.length === 0 || performance.now() - leftAt < DISTRUST_MS) races.push([]);
+      races.at(-1)!.push(address);
+    }
+    return races;
+  }
+
   /** Stops using the connection. The next request goes to the next address. */
   retire(connection: Connection, reason: string): void {
     if (connection === this.#current) {
       this.#current = undefined;
+      this.#leftAt.set(connection.address, performance.now());
       this.#failures++;
       this.settings.logger?.debug(`leaving ${connection.address.text}: ${reason}`);
     }

@@ -5,6 +5,7 @@ import { test } from "node:test";
 
 import { Client } from "@quorate/client";
 
+import { sleep } from "../src/abort.js";
 import { parseAddress } from "../src/address.js";
 import { type Connection, ConnectionManager, type Dial } from "../src/connections.js";
 import { QuorateError } from "../src/errors.js";
@@ -25,6 +26,32 @@ test("a client waits for an election only at the first server of a round", async
     assert.equal(manager.current(0) === connection, waits);
     manager.onRejection(connection, refusal, 2_000);
   }
+});
+
+test("the next address overtakes a slow one after 250 ms, unless the client has just left it", async (context) => {
+  Clock.running(context);
+  let delaysMs = [1_000, 0];
+  const closed: string[] = [];
+  const manager = managerWith(async (address) => {
+    await sleep(delaysMs[addresses.indexOf(address)]!);
+    return { address, isOpen: true, close: () => void closed.push(address.text) } as Connection;
+  });
+  const began = performance.now();
+  const near = await manager.get();
+  assert.deepEqual([near.address, performance.now() - began], [addresses[1], 250]);
+  await sleep(1_000);
+  assert.deepEqual(closed, ["127.0.0.1:1"]);
+  manager.retire(near, "for the test");
+  const far = await manager.get();
+  assert.equal(far.address, addresses[0]);
+  manager.retire(far, "for the test");
+
+  // The first attempt goes on while the second one runs.
+  await sleep(60_000);
+  [delaysMs, closed.length] = [[1_000, 1_000], 0];
+  assert.equal((await manager.get()).address, addresses[1]);
+  await sleep(1_000);
+  assert.deepEqual(closed, ["127.0.0.1:1"]);
 });
 
 test("a closed client dials no further address", async () => {

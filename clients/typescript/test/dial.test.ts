@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
@@ -78,6 +78,20 @@ test("a client tries the next IP address of a name after 250 ms", needsLinux, as
   assert.equal(peer.counts.connections, 0);
   clock.advance(1);
   assert.equal(await authority, `server.test:${peer.port}`);
+});
+
+test("a client passes an IP address that accepts connections but hangs", needsLinux, async (context) => {
+  const peer = await Peer.start(context);
+  const hanging = createServer().listen(peer.port, "127.0.0.2");
+  context.after(() => hanging.close());
+  await once(hanging, "listening");
+  const clock = new Clock(context);
+  mockNames(context, { "server.test": ["127.0.0.2", "127.0.0.1"] });
+  const authority = authorityOf(peer, `server.test:${peer.port}`);
+  const [socket] = (await once(hanging, "connection")) as [Socket];
+  await once(socket, "data");
+  clock.advance(250);
+  await Promise.all([authority, once(socket, "close")]);
 });
 
 test("the proxy is that of the environment, unless NO_PROXY covers the server", () => {

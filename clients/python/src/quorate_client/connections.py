@@ -16,17 +16,23 @@ from quorate_client.future import Future
 from quorate_client.health import Watchdog
 from quorate_client.messages import HEALTH, REFLECTION, Method
 from quorate_client.observed_state import ObservedState
+from quorate_client.race import Dialed, race
 from quorate_client.runtime import Runtime
+from quorate_client.transport import tcp
 from quorate_client.transport.connection import Connection
 from quorate_client.transport.http_proxy import HttpProxy
 from quorate_client.transport.reactor import Reactor
 from quorate_client.transport.route import CONNECT_TIMEOUT, Route
 from quorate_client.transport.status import Code, Status
-from quorate_client.transport.tls import Tls
+from quorate_client.transport.tls import Tls, explain
 
 LOOKING_MAX = 1.0
 """Time in seconds after which the client leaves a server that looks for a leader. Elections are shorter, so the server
 is probably partitioned from the others."""
+
+DISTRUST = 60.0
+"""Seconds for which a server that the client has left is tried only when the addresses before it have failed.
+Otherwise, a near server that cannot serve would overtake the distant ones again and again."""
 
 REFLECTION_REQUEST = b"\x22\x2aquorate.v1.WhoAmIResponse.token_expires_ms"
 """An encoded `ServerReflectionRequest` for a field that only servers with tokens and tenants have."""
@@ -45,12 +51,13 @@ class Connections:
     ) -> None:
         self._runtime = runtime
         self._addresses = random.sample(addresses, len(addresses))
+        self._distrusted_until: dict[Address, float] = {}
         self._tls = tls
         self._observed = observed
         self._has_tenant = has_tenant
         self._lock = threading.RLock()  # a signal handler can make a call while its thread holds the lock
         self._current: Connection | None = None
-        self._dialing: Future[Connection | str] | None = None
+        self._dialing: Future[Dialed] | None = None
         self._failures = 0  # failed rounds and retired connections since the last reply
         self._leaderless = 0  # servers left for lack of a leader, since the last reply of a server with one
         self._last_failure: str | None = None  # of the last round; `None` if it connected
@@ -90,19 +97,20 @@ class Connections:
             raise QuorateError("UNREACHABLE", outcome)
         raise QuorateError("TIMEOUT", "the client was still connecting at the deadline")
 
-    async def _dial_all(self) -> Connection | str:
+    async def _dial_all(self) -> Dialed:
         """Dials the addresses until a server replies. Returns the failures if none does."""
         connection, failures = None, []
         try:
             await self._runtime.wait_any(timeout=retry.DIAL.random_wait(self._failures))
-            for _ in range(len(self._addresses)):
-                address, *others = self._addresses
-                self._addresses = [*others, address]
-                try:
-                    connection = await self._dial(address)
+            self._reactor.start()
+            for addresses in self._races():
+                if isinstance(outcome := await race(self._runtime, addresses, self._dial), Connection):
+                    connection, after = outcome, self._addresses.index(outcome.address) + 1
+                    self._addresses = self._addresses[after:] + self._addresses[:after]
                     break
-                except OSError as error:
-                    failures.append(f"cannot connect to {address}: {error}")
+                failures.append(outcome)
+        except OSError as error:
+            failures.append(f"cannot connect: {error}")
         finally:
             with self._lock:
                 self._current = connection if self._runtime.is_open else None
@@ -111,21 +119,36 @@ class Connections:
                 self._failures += connection is None
         return connection or "; ".join(failures)
 
-    async def _dial(self, address: Address) -> Connection:
-        """Dials directly, then through the proxy of the environment. Raises `OSError`."""
-        self._reactor.start()
-        try:
-            return await self._dial_route(Route(address, self._tls))
-        except ConnectionError as error:
-            failure, proxy = str(error), HttpProxy.find(address)
-            if proxy is None:
-                raise
-        try:
-            return await self._dial_route(Route(address, self._tls, proxy))
-        except ConnectionError as error:
-            raise ConnectionError(f"{failure}; through the proxy {proxy} (HTTPS_PROXY or ALL_PROXY): {error}") from None
+    def _races(self) -> list[list[Address]]:
+        """Returns all addresses in their turn, in groups whose attempts may overlap."""
+        races: list[list[Address]] = []
+        for address in self._addresses:
+            if not races or time.monotonic() < self._distrusted_until.get(address, 0):
+                races.append([])
+            races[-1].append(address)
+        return races
 
-    async def _dial_route(self, route: Route) -> Connection:
+    async def _dial(self, address: Address) -> Dialed:
+        """Dials directly, then through the proxy of the environment."""
+        failure = f"cannot connect to {address}"
+        outcome = await self._dial_host(address, None)
+        if isinstance(outcome, str) and (proxy := HttpProxy.find(address)):
+            failure += f": {outcome}; through the proxy {proxy} (HTTPS_PROXY or ALL_PROXY)"
+            outcome = await self._dial_host(address, proxy)
+        return f"{failure}: {outcome}" if isinstance(outcome, str) else outcome
+
+    async def _dial_host(self, address: Address, proxy: HttpProxy | None) -> Dialed:
+        """Dials the IP addresses of the proxy, or else those of the server."""
+        try:
+            targets = tcp.resolve(*proxy.location()) if proxy else tcp.resolve(address.host, address.port)
+            if not await self._runtime.wait_any(targets, timeout=CONNECT_TIMEOUT):
+                return "the name service does not reply"
+            routes = [Route(address, self._tls, target, proxy) for target in targets.result()]
+        except (OSError, ValueError) as error:
+            return explain(error)
+        return await race(self._runtime, routes, self._dial_route)
+
+    async def _dial_route(self, route: Route) -> Dialed:
         connection = Connection(self._reactor, route, self._observed)
         try:
             status = await self._ask(connection, HEALTH, b"")
@@ -133,6 +156,9 @@ class Connections:
                 raise ConnectionError(status.message)
             if self._has_tenant:
                 await self._check_tenant_support(connection)
+        except OSError as error:
+            connection.retire()
+            return str(error)
         except BaseException:
             connection.retire()
             raise
@@ -165,6 +191,7 @@ class Connections:
             if self._current is not connection:
                 return
             self._current = None
+            self._distrusted_until[connection.address] = time.monotonic() + DISTRUST
             self._failures += 1
         connection.retire()
         log.debug("connection retired address=%s", connection.address)

@@ -39,21 +39,20 @@ export interface DialOptions {
 export async function dialHttp2(address: Address, signal: AbortSignal, options: DialOptions): Promise<Connection> {
   const url = new URL(address.url);
   let isReached = false;
-  const dial = (connect: (signal: AbortSignal) => Promise<Socket>) =>
-    withinDialLimit(signal, async (signal) => {
-      const socket = await connect(signal);
-      isReached = true;
-      return start(address, socket, signal, options).catch((error: Error) => {
-        socket.destroy();
-        throw explain(error);
-      });
+  const handshake = (socket: Socket, signal: AbortSignal) => {
+    isReached = true;
+    return start(address, socket, signal, options).catch((error: Error) => {
+      socket.destroy();
+      throw explain(error);
     });
+  };
   try {
-    return await dial((signal) => connectTcp(url, signal));
+    return await withinDialLimit(signal, (signal) => connectTcp(url, signal, handshake, (late) => late.close()));
   } catch (direct) {
     const proxy = isReached ? undefined : HttpProxy.find(url);
     if (!proxy) throw direct;
-    return dial((signal) => proxy.connect(url, signal)).catch((cause: Error) => {
+    const throughProxy = async (signal: AbortSignal) => handshake(await proxy.connect(url, signal), signal);
+    return withinDialLimit(signal, throughProxy).catch((cause: Error) => {
       throw new Error(`${(direct as Error).message}; through ${proxy.name}: ${cause.message}`, { cause });
     });
   }

@@ -43,16 +43,13 @@ export class HttpProxy {
     const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
     const path = `${server.hostname}:${portOf(server)}`;
     const headers = { host: path, ...((username || password) && { "proxy-authorization": `Basic ${credentials}` }) };
-    const socket = await connectTcp(this.url, signal);
-    try {
+    const handshake = async (socket: Socket, signal: AbortSignal) => {
       const tunnel = request({ method: "CONNECT", path, headers, createConnection: () => socket }).end();
       const [{ statusCode = 0 }] = (await unlessAborted(once(tunnel, "connect"), signal)) as [IncomingMessage];
       if (statusCode < 200 || statusCode > 299) throw new Error(`HTTP status ${statusCode}`);
       return socket;
-    } catch (error) {
-      socket.destroy();
-      throw error;
-    }
+    };
+    return connectTcp(this.url, signal, handshake, (late) => late.destroy());
   }
 }
 

@@ -2,12 +2,11 @@
 // tries the next one, and so never reach a distant server whose last address is dead.
 
 import dns, { type LookupAddress } from "node:dns";
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 
 import { unlessAborted } from "../abort.js";
-
-/** Time after which the next IP address is tried as well. */
-const NEXT_ADDRESS_MS = 250;
+import { race } from "../race.js";
 
 /** Returns the host of a URL as sockets need it: an IPv6 address without its brackets. */
 export function hostOf(url: URL): string {
@@ -19,36 +18,28 @@ export function portOf(url: URL): number {
   return Number(url.port || (url.protocol === "https:" ? 443 : 80));
 }
 
-/** Connects to the first IP address of the host that answers. */
-export async function connectTcp(url: URL, signal: AbortSignal): Promise<Socket> {
-  const addresses = alternateFamilies(await unlessAborted(lookUp(hostOf(url)), signal));
-  const sockets: Socket[] = [];
-  const problems: string[] = [];
-  let timer: NodeJS.Timeout | undefined;
-  let winner: Socket | undefined;
-  const race = new Promise<Socket>((resolve, reject) => {
-    const tryNext = () => {
-      clearTimeout(timer);
-      const next = addresses[sockets.length];
-      if (!next) return;
-      const socket = connect({ host: next.address, port: portOf(url), noDelay: true });
-      sockets.push(socket);
-      socket.once("connect", () => resolve(socket));
-      socket.once("error", ({ message }) => {
-        if (winner) return;
-        if (problems.push(message) === addresses.length) reject(new Error(problems.join(", ")));
-        tryNext();
-      });
-      timer = setTimeout(tryNext, NEXT_ADDRESS_MS);
-    };
-    tryNext();
-  });
-  try {
-    return (winner = await unlessAborted(race, signal));
-  } finally {
-    clearTimeout(timer);
-    for (const socket of sockets) if (socket !== winner) socket.destroy();
-  }
+/**
+ * Connects to the first IP address of the host at which the handshake succeeds. TCP alone proves nothing: the kernel of
+ * a hanging server still accepts connections.
+ */
+export async function connectTcp<T>(
+  url: URL,
+  signal: AbortSignal,
+  handshake: (socket: Socket, signal: AbortSignal) => Promise<T>,
+  discard: (late: T) => void,
+): Promise<T> {
+  const attempt = async ({ address }: LookupAddress, signal: AbortSignal) => {
+    // The handshake reports later errors.
+    const socket = connect({ host: address, port: portOf(url), noDelay: true }).on("error", () => undefined);
+    try {
+      await unlessAborted(once(socket, "connect"), signal);
+      return await handshake(socket, signal);
+    } catch (error) {
+      socket.destroy();
+      throw error;
+    }
+  };
+  return race(alternateFamilies(await unlessAborted(lookUp(hostOf(url)), signal)), signal, attempt, discard);
 }
 
 function lookUp(host: string): Promise<LookupAddress[]> {

@@ -38,12 +38,16 @@ class HttpProxy:
         is_http = scheme.lower() in ("http", "https")
         return cls(location.partition("/")[0], user_and_password, scheme.lower()) if is_http else None
 
-    def connect(self, address: Address, deadline: float) -> socket.socket:
-        """Blocks until the proxy has connected to the server. Raises `OSError`, or `ValueError` for invalid names."""
+    def location(self) -> tuple[str, int]:
+        """Returns the host and the port. Raises `OSError` or `ValueError` if the proxy cannot be used."""
         if self._scheme != "http":
             raise ConnectionError("this client has no TLS to proxies: use a proxy with http://")
         location = urlsplit(f"//{self._host_and_port}")
-        connected = tcp.connect(location.hostname or "", location.port or DEFAULT_PORT, deadline)
+        return location.hostname or "", location.port or DEFAULT_PORT
+
+    def connect(self, target: tcp.Target, address: Address, deadline: float) -> socket.socket:
+        """Blocks until the proxy at `target` has connected to the server. Raises `OSError`."""
+        connected = tcp.connect(target, deadline)
         try:
             connected.settimeout(tcp.time_until(deadline))
             connected.sendall(self._request(address))

@@ -72,7 +72,7 @@ class Link:
                 connected.shutdown(socket.SHUT_RDWR)  # a forked process may have a copy of the socket
 
     def _connect(self, route: Route) -> None:
-        """Runs in a thread of its own, because the resolver blocks."""
+        """Runs in a thread of its own, because connecting blocks."""
         try:
             connected = route.connect()
         except (OSError, ValueError) as error:

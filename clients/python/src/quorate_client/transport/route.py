@@ -19,6 +19,8 @@ CONNECT_TIMEOUT = 2.0
 class Route:
     address: Address
     tls: Tls
+    target: tcp.Target
+    """An IP address of the proxy if there is one, or else of the server."""
     proxy: HttpProxy | None = None
 
     @property
@@ -35,9 +37,9 @@ class Route:
         context = self.tls.context() if address.has_tls else None
         deadline = time.monotonic() + CONNECT_TIMEOUT
         if self.proxy is None:
-            connected = tcp.connect(address.host, address.port, deadline)
+            connected = tcp.connect(self.target, deadline)
         else:
-            connected = self.proxy.connect(address, deadline)
+            connected = self.proxy.connect(self.target, address, deadline)
         if context is None:
             return connected
         with connected:  # `wrap_socket` takes over the file descriptor, unless it fails before

@@ -1,46 +1,45 @@
-"""Connects to the first IP address of a name that answers (RFC 8305)."""
+"""The IP addresses of a name, and TCP connections to them."""
 
 from __future__ import annotations
 
-import errno
 import itertools
-import os
-import selectors
 import socket
 import time
 from typing import Any
 
-from quorate_client.transport.reactor import create_selector
+from quorate_client.future import Future
+from quorate_client.transport.reactor import start_thread
 
-ATTEMPT_DELAY = 0.25
-"""Time in seconds after which the next IP address is tried as well."""
+Target = tuple[int, int, int, str, Any]
+"""A result of `getaddrinfo`."""
 
 
-def connect(host: str, port: int, deadline: float) -> socket.socket:
-    """Blocks until an IP address is connected. Raises `OSError`, or `ValueError` for an invalid name."""
-    untried = _resolve(host, port)
-    attempts: list[socket.socket] = []
-    failure = OSError(f"{host} has no IP address")
+def resolve(host: str, port: int) -> Future[list[Target]]:
+    """Looks a name up in a thread of its own. Fails with `OSError`, or `ValueError` for an invalid name."""
+    found: Future[list[Target]] = Future()
+
+    def look_up() -> None:
+        try:
+            found.set_result(_resolve(host, port))
+        except (OSError, ValueError) as error:
+            found.set_exception(error)
+
+    start_thread("quorate-connect", look_up)
+    return found
+
+
+def connect(target: Target, deadline: float) -> socket.socket:
+    """Blocks until the target is connected. Raises `OSError`."""
+    family, kind, protocol, _, address = target
+    connecting = socket.socket(family, kind, protocol)
     try:
-        with create_selector() as selector:
-            while untried or selector.get_map():
-                remaining = time_until(deadline)
-                try:
-                    if untried:
-                        family, kind, protocol, _, target = untried.pop(0)
-                        attempts.append(socket.socket(family, kind, protocol))
-                        _begin(attempts[-1], target)
-                        selector.register(attempts[-1], selectors.EVENT_WRITE, attempts[-1])
-                    for key, _ in selector.select(min(ATTEMPT_DELAY, remaining) if untried else remaining):
-                        selector.unregister(key.data)
-                        _check(key.data.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
-                        return attempts.pop(attempts.index(key.data))
-                except OSError as error:
-                    failure = error
-        raise failure
-    finally:
-        for attempt in attempts:
-            attempt.close()
+        connecting.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connecting.settimeout(time_until(deadline))
+        connecting.connect(address)
+    except BaseException:
+        connecting.close()
+        raise
+    return connecting
 
 
 def time_until(deadline: float) -> float:
@@ -51,22 +50,9 @@ def time_until(deadline: float) -> float:
     return remaining
 
 
-def _resolve(host: str, port: int) -> list[Any]:
+def _resolve(host: str, port: int) -> list[Target]:
     """Returns the results of `getaddrinfo`. IPv6 and IPv4 alternate, because a network may drop all packets of one."""
-    families: dict[int, list[Any]] = {}
+    families: dict[int, list[Target]] = {}
     for found in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
         families.setdefault(found[0], []).append(found)
     return [found for group in itertools.zip_longest(*families.values()) for found in group if found]
-
-
-def _begin(attempt: socket.socket, target: Any) -> None:
-    attempt.setblocking(False)
-    attempt.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    code = attempt.connect_ex(target)
-    if code not in (errno.EINPROGRESS, errno.EWOULDBLOCK):
-        _check(code)
-
-
-def _check(code: int) -> None:
-    if code:
-        raise OSError(code, os.strerror(code))

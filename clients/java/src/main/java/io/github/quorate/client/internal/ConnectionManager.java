@@ -7,7 +7,10 @@ import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.CommonProto.Role;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -23,8 +26,13 @@ final class ConnectionManager {
    */
   private static final long LOOKING_MAX_NANOS = Duration.ofSeconds(1).toNanos();
 
+  /**
+   * For this time, a server that the client has left is tried only when the addresses before it
+   * have failed. Otherwise, a near server that cannot serve would always overtake distant ones.
+   */
+  private static final long DISTRUST_NANOS = Duration.ofMinutes(1).toNanos();
+
   private final Settings settings;
-  private final List<Address> addresses;
   private final Dialer dialer;
   private final Delays delays;
   private final ObservedState observed;
@@ -32,7 +40,10 @@ final class ConnectionManager {
   /** The connection, or the attempt to connect that all callers wait for. */
   private @Nullable CompletableFuture<Connection> current;
 
-  private int nextAddress;
+  /** Begins with the address to dial next. */
+  private final List<Address> addresses;
+
+  private final Map<Address, Long> leftAt = new HashMap<>();
 
   /** Number of failed rounds through all addresses, plus lost connections, since the last reply. */
   private int failures;
@@ -50,7 +61,7 @@ final class ConnectionManager {
 
   ConnectionManager(Settings settings, Dialer dialer, Delays delays, ObservedState observed) {
     this.settings = settings;
-    this.addresses = settings.addresses();
+    this.addresses = new ArrayList<>(settings.addresses());
     this.dialer = dialer;
     this.delays = delays;
     this.observed = observed;
@@ -73,7 +84,7 @@ final class ConnectionManager {
       current =
           delays
               .after(Backoff.CONNECT.delay(failures))
-              .thenCompose(waited -> dial(addresses.size(), new ArrayList<>()));
+              .thenCompose(waited -> dial(0, new ArrayList<>()));
     }
     // A copy, since callers can cancel their future.
     return current.copy();
@@ -92,30 +103,31 @@ final class ConnectionManager {
     return current.join();
   }
 
-  /** Dials the next addresses until one accepts. */
-  private CompletableFuture<Connection> dial(int remaining, List<String> errors) {
-    if (remaining == 0) {
+  /** Dials the addresses from this index on, until one accepts. */
+  private CompletableFuture<Connection> dial(int first, List<String> errors) {
+    if (first == addresses.size()) {
       var failure = new Failure(Reason.UNREACHABLE, String.join("; ", errors));
       recordFailure(failure);
       return CompletableFuture.failedFuture(QuorateException.of(failure));
     }
-    Address address = nextAddress();
-    return dialer
-        .dial(address)
-        .thenApply(channel -> supervise(new Connection(this, address, channel, settings, delays)))
+    List<Address> candidates = raceFrom(first);
+    return DialRace.run(candidates, dialer::dial, delays)
+        .thenApply(won -> new Connection(this, won.candidate(), won.channel(), settings, delays))
+        .thenApply(this::supervise)
         .exceptionallyCompose(
             failure -> {
               Throwable cause = Futures.cause(failure);
               if (!(cause instanceof ConnectException)) {
                 throw Unexpected.toException(cause);
               }
-              errors.add("cannot connect to %s: %s".formatted(address, cause.getMessage()));
-              return dial(remaining - 1, errors);
+              errors.add(cause.getMessage());
+              return dial(first + candidates.size(), errors);
             });
   }
 
   private synchronized Connection supervise(Connection connection) {
     lastFailure = null;
+    Collections.rotate(addresses, -addresses.indexOf(connection.address()) - 1);
     if (isClosed) {
       connection.close();
     }
@@ -138,10 +150,14 @@ final class ConnectionManager {
     return lastFailure;
   }
 
-  private synchronized Address nextAddress() {
-    Address address = addresses.get(nextAddress);
-    nextAddress = (nextAddress + 1) % addresses.size();
-    return address;
+  /** Returns an address, and those after it that may overtake it. */
+  private synchronized List<Address> raceFrom(int first) {
+    leftAt.values().removeIf(time -> System.nanoTime() - time > DISTRUST_NANOS);
+    int end = first + 1;
+    while (end < addresses.size() && !leftAt.containsKey(addresses.get(end))) {
+      end++;
+    }
+    return List.copyOf(addresses.subList(first, end));
   }
 
   /** Handles the header of a reply. */
@@ -220,6 +236,7 @@ final class ConnectionManager {
   private synchronized void forget(Connection connection) {
     if (isCurrent(connection)) {
       current = null;
+      leftAt.put(connection.address(), System.nanoTime());
       lookingSince = null;
       failures++;
       log.debug("leaving server address={}", connection.address());

@@ -16,6 +16,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Opens connections. Name services and files can block, so the calling thread uses neither. */
 final class Dialer {
+  private interface Connector {
+    CompletableFuture<Http2Connection> connect(Route route);
+  }
+
   private final Settings settings;
   private final ServerProbe probe;
   private final Delays delays;
@@ -29,9 +33,33 @@ final class Dialer {
 
   /**
    * Connects to a server: directly, or else through an HTTP proxy. The future fails with a {@link
-   * ConnectException}, or with something {@link Unexpected}.
+   * ConnectException}, or with something {@link Unexpected}. Cancelling it closes the connection.
    */
   CompletableFuture<Http2Connection> dial(Address address) {
+    var dialed = new CompletableFuture<Http2Connection>();
+    Connector connector =
+        route -> {
+          CompletableFuture<Http2Connection> attempt = connect(address, route);
+          dialed.whenComplete((channel, failure) -> attempt.cancel(true));
+          return attempt;
+        };
+    dialRoutes(address, connector)
+        .whenComplete(
+            (channel, failure) -> {
+              if (failure != null) {
+                dialed.completeExceptionally(
+                    Futures.cause(failure) instanceof ConnectException cause
+                        ? new ConnectException(
+                            "cannot connect to %s: %s".formatted(address, cause.getMessage()))
+                        : failure);
+              } else if (!dialed.complete(channel)) {
+                channel.close();
+              }
+            });
+    return dialed;
+  }
+
+  private CompletableFuture<Http2Connection> dialRoutes(Address address, Connector connector) {
     if (!address.hasValidHost()) {
       return CompletableFuture.failedFuture(
           new ConnectException(
@@ -39,12 +67,13 @@ final class Dialer {
     }
     return resolve(address.host())
         .thenComposeAsync(
-            candidates -> DialRace.run(candidates, each -> dialDirectly(address, each), delays),
+            ips -> DialRace.run(ips, ip -> connector.connect(direct(address, ip)), delays),
             delays.executor())
+        .thenApply(DialRace.Winner::channel)
         .exceptionallyComposeAsync(
             failure ->
                 Futures.cause(failure) instanceof ConnectException direct && address.isEncrypted()
-                    ? dialThroughProxy(address, direct)
+                    ? dialThroughProxy(address, connector, direct)
                     : CompletableFuture.failedFuture(failure),
             delays.executor());
   }
@@ -70,13 +99,12 @@ final class Dialer {
                         : failure));
   }
 
-  private CompletableFuture<Http2Connection> dialDirectly(Address address, InetAddress candidate) {
-    return connect(
-        address, socket -> socket.connect(new InetSocketAddress(candidate, address.port())));
+  private static Route direct(Address address, InetAddress ip) {
+    return socket -> socket.connect(new InetSocketAddress(ip, address.port()));
   }
 
   private CompletableFuture<Http2Connection> dialThroughProxy(
-      Address address, ConnectException direct) {
+      Address address, Connector connector, ConnectException direct) {
     HttpProxy proxy;
     try {
       proxy = HttpProxy.find(address, settings.network().environment()).orElse(null);
@@ -86,7 +114,8 @@ final class Dialer {
     if (proxy == null) {
       throw direct;
     }
-    return connect(address, socket -> proxy.connect(socket, address))
+    return connector
+        .connect(socket -> proxy.connect(socket, address))
         .exceptionallyCompose(
             failure ->
                 CompletableFuture.failedFuture(

@@ -21,6 +21,8 @@ import java.nio.channels.SocketChannel;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -122,6 +124,36 @@ class DialerTest {
       for (SocketChannel waiting : backlog) {
         waiting.close();
       }
+    }
+  }
+
+  @Test
+  void serverThatHangsIsPassedAndItsSocketIsClosed() throws Exception {
+    try (var hanging = new ServerSocket(0, 1, LOOPBACK);
+        var transport =
+            FakeServer.transport(
+                LONG, new Address("127.0.0.1", hanging.getLocalPort(), false), server.address())) {
+      var created = create(transport);
+      try (var accepted = hanging.accept()) {
+        accepted.getInputStream().readAllBytes();
+      }
+      assertEquals("/a", created.get());
+    }
+  }
+
+  @Test
+  void distantServerIsNotOvertakenByOneThatTheClientHasLeft() throws Exception {
+    var far = new Address("far.test", server.address().port(), false);
+    var mayAnswer = new CompletableFuture<List<InetAddress>>();
+    NameService names = host -> host.equals(far.host()) ? mayAnswer.join() : List.of(LOOPBACK);
+    var network = new Network(names, Map.of());
+    var anonymous = new Credentials(null, null);
+    try (var transport =
+        FakeServer.transport(anonymous, LONG, network, FakeServer.PATIENT, far, server.address())) {
+      ConnectionManager manager = transport.connections().forCalls();
+      manager.leave(manager.get().get());
+      mayAnswer.completeOnTimeout(List.of(LOOPBACK), 600, TimeUnit.MILLISECONDS);
+      assertEquals(far, manager.get().get().address());
     }
   }
 
