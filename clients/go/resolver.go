@@ -21,13 +21,14 @@ const emptyListDelay = 5 * time.Second
 
 // Resolver lets a gRPC client call the instances of a service in turn:
 //
-//	channel, err := grpc.NewClient("quorate:///services/search", grpc.WithResolvers(client.Resolver()), credentials)
+//	channel, err := grpc.NewClient("quorate:///services/search", grpc.WithResolvers(client.Resolver()), credentials,
+//		grpc.WithDisableServiceConfig(), grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "quorate_round_robin"}`))
 //
 // The data of an instance is host:port, or Curator's JSON. The last list stays while Quorate is unreachable, and a list
 // that becomes empty takes effect after 5 s. Without instances, calls fail with UNAVAILABLE and the reason.
 //
-// The resolver sets a service config. To use your own, add grpc.WithDisableServiceConfig to
-// grpc.WithDefaultServiceConfig.
+// Add your timeouts and retries to that service config. Without grpc.WithDisableServiceConfig, the resolver's config
+// replaces it, which has only that policy.
 func (c *Client) Resolver() resolver.Builder { return &resolverBuilder{client: c} }
 
 type resolverBuilder struct {
@@ -126,14 +127,14 @@ func (r *serviceResolver) publish(addresses []resolver.Address, stale *Stale) {
 		addresses = last.([]resolver.Address)
 	}
 	r.lists.Store(r.path, addresses)
-	state, policy := resolver.State{Addresses: addresses}, "round_robin"
+	state := resolver.State{Addresses: addresses}
 	if addresses == nil {
 		reason := r.whyEmpty(stale)
-		state.Attributes, policy = state.Attributes.WithValue(failingPolicy, reason), failingPolicy
+		state.Attributes = state.Attributes.WithValue(policyName, &reason)
 		// For a channel with a policy of its own.
 		defer r.channel.ReportError(reason)
 	}
-	state.ServiceConfig = r.channel.ParseServiceConfig(`{"loadBalancingConfig": [{"` + policy + `": {}}]}`)
+	state.ServiceConfig = r.channel.ParseServiceConfig(`{"loadBalancingConfig": [{"` + policyName + `": {}}]}`)
 	// An error asks for another list, which the watch brings as soon as there is one.
 	_ = r.channel.UpdateState(state)
 }

@@ -33,9 +33,16 @@ type instance struct {
 	calls        atomic.Int64
 }
 
-func (i *instance) Check(ctx context.Context, _ *health.HealthCheckRequest) (*health.HealthCheckResponse, error) {
+func (i *instance) Check(ctx context.Context, in *health.HealthCheckRequest) (*health.HealthCheckResponse, error) {
 	if authority := metadata.ValueFromIncomingContext(ctx, ":authority")[0]; authority != "search" {
 		return nil, status.Error(codes.InvalidArgument, authority)
+	}
+	if in.Service == "slow" {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	if in.Service == "flaky" && metadata.ValueFromIncomingContext(ctx, "grpc-previous-rpc-attempts") == nil {
+		return nil, status.Error(codes.Aborted, "the first attempt")
 	}
 	i.calls.Add(1)
 	return &health.HealthCheckResponse{}, nil
@@ -121,6 +128,11 @@ func TestStrictResolverFailsNoCall(t *testing.T) {
 	waitUntil(t, func() bool { return idle.GetState() == connectivity.Idle })
 	check(t, callOn(idle))
 	expectUnavailable(t, late, "Quorate unreachable")
+	survivor := []string{servers[2].Address}
+	newcomer, err := quorate.NewWithConfig(quorate.Config{Addresses: survivor, AllowStaleStart: true})
+	check(t, err)
+	t.Cleanup(func() { newcomer.Close() })
+	check(t, callOn(openChannel(t, newcomer, searchTarget)))
 
 	check(t, servers[0].parent.Signal(syscall.SIGUSR1))
 	waitUntil(t, func() bool { return callOn(late) == nil })
@@ -161,6 +173,54 @@ func TestResolverSaysWhyItHasNoInstances(t *testing.T) {
 
 	channel.Close()
 	waitUntil(t, func() bool { return client.ConnectionUsers() == 0 })
+}
+
+// openAsInManual adds settings for all methods to the manual's example.
+func openAsInManual(t *testing.T, client *quorate.Client, policy, settings string) *grpc.ClientConn {
+	config := fmt.Sprintf(`{"loadBalancingPolicy": %q, "methodConfig": [{"name": [{}], %s}]}`, policy, settings)
+	channel, err := grpc.NewClient(searchTarget, grpc.WithResolvers(client.Resolver()), grpc.WithDisableServiceConfig(),
+		grpc.WithDefaultServiceConfig(config), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	check(t, err)
+	t.Cleanup(func() { channel.Close() })
+	return channel
+}
+
+func TestResolverKeepsTheSettingsOfTheChannel(t *testing.T) {
+	t.Parallel()
+	const retries = `"retryPolicy": {"maxAttempts": 2, "initialBackoff": "0.001s", "maxBackoff": "0.001s",
+		"backoffMultiplier": 1, "retryableStatusCodes": ["ABORTED"]}`
+	client := startServer(t).Client(t)
+	expect := func(channel *grpc.ClientConn, service string, code codes.Code) {
+		t.Helper()
+		_, err := health.NewHealthClient(channel).Check(t.Context(), &health.HealthCheckRequest{Service: service})
+		if status.Code(err) != code {
+			t.Fatalf("%v instead of %v", err, code)
+		}
+	}
+	inTurn := openAsInManual(t, client, "quorate_round_robin", retries)
+	hasty := openAsInManual(t, client, "quorate_round_robin", `"timeout": "0.1s", "waitForReady": true`)
+	expectUnavailable(t, inTurn, "no instances")
+	expect(hasty, "", codes.DeadlineExceeded)
+
+	a, b := startInstance(t, client), startInstance(t, client)
+	bothHaveCalls := func() bool { return a.calls.Load() > 0 && b.calls.Load() > 0 }
+	first := openAsInManual(t, client, "pick_first", retries)
+	for range 20 {
+		expect(first, "flaky", codes.OK)
+	}
+	if bothHaveCalls() {
+		t.Error("pick_first has called both instances")
+	}
+	// The second channel names no policy, so it gets that of the resolver.
+	for _, channel := range []*grpc.ClientConn{
+		inTurn, openChannel(t, client, searchTarget, grpc.WithDefaultServiceConfig("{}")),
+	} {
+		a.calls.Store(0)
+		b.calls.Store(0)
+		waitUntil(t, func() bool { return callOn(channel) == nil && bothHaveCalls() })
+	}
+	expect(inTurn, "flaky", codes.OK)
+	expect(hasty, "slow", codes.DeadlineExceeded)
 }
 
 func TestResolverReadsAddresses(t *testing.T) {

@@ -31,6 +31,19 @@ export function registerResolver(client: Client, scheme = "quorate"): void {
   );
 }
 
+/**
+ * The configuration of a resolver replaces that of the channel, so it has to include it. grpc-js has checked that JSON,
+ * but expects a resolver to parse the timeouts.
+ */
+function serviceConfigOf(options: ChannelOptions): ServiceConfig {
+  const own = JSON.parse(options["grpc.service_config"] ?? "{}") as Partial<ServiceConfig>;
+  const methodConfig = (own.methodConfig ?? []).map(({ timeout, ...rest }) => ({
+    ...rest,
+    timeout: typeof timeout === "string" ? experimental.parseDuration(timeout)! : timeout,
+  }));
+  return { ...own, methodConfig, loadBalancingConfig: [...(own.loadBalancingConfig ?? []), { round_robin: {} }] };
+}
+
 class Resolver implements experimental.Resolver {
   readonly #config: experimental.StatusOr<ServiceConfig>;
   /** Undefined while the channel is idle or closed. */
@@ -51,10 +64,7 @@ class Resolver implements experimental.Resolver {
     private readonly listener: experimental.ResolverListener,
     options: ChannelOptions,
   ) {
-    // The configuration of a resolver replaces that of the channel, so it has to include it.
-    const own = JSON.parse(options["grpc.service_config"] ?? "{}") as Partial<ServiceConfig>;
-    const loadBalancingConfig = [...(own.loadBalancingConfig ?? []), { round_robin: {} }];
-    this.#config = experimental.statusOrFromValue({ methodConfig: [], ...own, loadBalancingConfig });
+    this.#config = experimental.statusOrFromValue(serviceConfigOf(options));
   }
 
   static getDefaultAuthority({ path }: experimental.GrpcUri): string {

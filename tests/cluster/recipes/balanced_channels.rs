@@ -83,6 +83,8 @@ async fn no_call_fails_while_instances_are_replaced_or_the_quorum_is_lost() {
         sleep(SESSION_TIMEOUT + Duration::from_secs(1)).await;
         let _dead = instances.remove(0).stop().await;
         all_get_calls(&instances).await;
+        let newcomer = ensemble.client(&[3]).allow_stale_start().build();
+        call(&BalancedChannel::start(&newcomer, "/services/search")).await.unwrap();
         ensemble.restart(1);
         instances.push(Instance::start(&client).await);
         all_get_calls(&instances).await;
@@ -111,4 +113,18 @@ async fn calls_say_why_there_is_no_instance() {
     until("neither HOST:PORT").await;
     client.set_acl("/services/search", "world:anyone:a".parse().unwrap()).await.unwrap();
     until("not allowed").await;
+}
+
+#[tokio::test]
+async fn timeout_also_ends_a_call_that_waits_for_a_busy_instance() {
+    let (_server, client) = start_server();
+    let address = free_address();
+    let instance = Server::builder().max_concurrent_streams(1).add_service(tonic_health::server::health_reporter().1);
+    tokio::spawn(instance.serve_with_incoming(TcpIncoming::bind(address).unwrap()));
+    client.create("/search/a", address.to_string()).parents().await.unwrap();
+    let mut search = HealthClient::new(BalancedChannel::start(&client, "/search"));
+    let _only_stream = search.watch(HealthCheckRequest::default()).await.unwrap();
+    let mut request = tonic::Request::new(HealthCheckRequest::default());
+    request.set_timeout(Duration::from_millis(100));
+    assert_eq!(search.check(request).await.unwrap_err().message(), "Timeout expired");
 }

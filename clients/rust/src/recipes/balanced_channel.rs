@@ -4,6 +4,7 @@
 
 mod pool;
 
+use std::error::Error;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -82,7 +83,9 @@ impl BalancedChannel {
                 Ok(response) => return Ok(response),
                 Err(error) => error,
             };
-            body = unread.lock().take().ok_or_else(|| Status::from_error(error.into()))?;
+            // Another attempt would have the caller's whole time limit again.
+            let is_late = root_cause(&error).is::<tonic::TimeoutExpired>();
+            body = unread.lock().take().filter(|_| !is_late).ok_or_else(|| Status::from_error(error.into()))?;
             self.0.pool.send_if_modified(|pool| pool.reconnect(&address));
         }
         Err(Status::unavailable("the instances accept connections, but no calls"))
@@ -101,6 +104,11 @@ impl Service<Request<Body>> for BalancedChannel {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         Box::pin(self.clone().send(request))
     }
+}
+
+/// The error itself says only "transport error".
+fn root_cause(error: &transport::Error) -> &(dyn Error + 'static) {
+    std::iter::successors(error.source(), |&cause| cause.source()).last().unwrap_or(error)
 }
 
 /// Until a connection begins to read the body, no instance has seen the call, so another one may get it.

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { describe, test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 
@@ -17,6 +19,12 @@ async function serve(t: TestContext, name: string) {
   const server = new grpc.Server();
   const handle: grpc.handleUnaryCall<string, string> = (call, reply) => reply(null, `${name}@${call.getHost()}`);
   server.register("/Test/Name", handle, encode, String, "unary");
+  const flaky: typeof handle = (call, reply) =>
+    call.metadata.get("grpc-previous-rpc-attempts").length > 0
+      ? reply(null, name)
+      : reply({ code: grpc.status.ABORTED });
+  server.register("/Test/Flaky", flaky, encode, String, "unary");
+  server.register("/Test/Slow", () => undefined, encode, String, "unary");
   const port = await promisify(server.bindAsync.bind(server))("127.0.0.1:0", grpc.ServerCredentials.createInsecure());
   t.after(() => server.forceShutdown());
   return { address: `127.0.0.1:${port}`, stop: promisify(server.tryShutdown.bind(server)) };
@@ -28,9 +36,11 @@ function dial(t: TestContext, client: Client, options?: grpc.ChannelOptions) {
   options = { "grpc.enable_retries": 0, "grpc.enable_http_proxy": 0, ...options };
   const stub = new grpc.Client("quorate:///services/search", grpc.credentials.createInsecure(), options);
   t.after(() => stub.close());
-  const call = () =>
+  const call = (method = "Name") =>
     new Promise<string>((resolve) => {
-      stub.makeUnaryRequest("/Test/Name", encode, String, "?", (error, reply) => resolve(error?.message ?? reply!));
+      stub.makeUnaryRequest(`/Test/${method}`, encode, String, "?", (error, reply) =>
+        resolve(error?.message ?? reply!),
+      );
     });
   return { stub, call, untilResult: (pattern: RegExp) => until(async () => pattern.test(await call())) };
 }
@@ -125,6 +135,49 @@ void describe("the resolver", { ...needsServer, concurrency: true }, () => {
     await owner.create("/services/search/a", (await serve(t, "a")).address.replace("127.0.0.1", "localhost"));
     await untilResult(/^a@/);
     assert.equal(warn.mock.calls.filter((call) => String(call.arguments).includes("search/bad")).length, 1);
+  });
+
+  test("keeps the channel's timeouts and retries", async (t) => {
+    const { client } = await startServer(t);
+    for (const name of "ab") {
+      await client.create(`/services/search/${name}`, (await serve(t, name)).address, { parents: true });
+    }
+    const backoff = { initialBackoff: "0.001s", maxBackoff: "0.001s", backoffMultiplier: 1 };
+    for (const timeout of ["1s", "0.2s", { seconds: 0, nanos: 200e6 }]) {
+      const methodConfig = [
+        { name: [{ service: "Test", method: "Slow" }], timeout },
+        { name: [{}], retryPolicy: { maxAttempts: 2, retryableStatusCodes: ["ABORTED"], ...backoff } },
+      ];
+      const options = { "grpc.enable_retries": 1, "grpc.service_config": JSON.stringify({ methodConfig }) };
+      const { call, untilResult } = dial(t, client, options);
+      for (const reply of [/^a@/, /^b@/]) await untilResult(reply);
+      assert.match(await call("Flaky"), /^[ab]$/);
+      const calledAt = performance.now();
+      assert.match(await call("Slow"), /DEADLINE_EXCEEDED/);
+      assert.ok(performance.now() - calledAt > 150);
+    }
+  });
+
+  test("starts as in the manual with a proxy's variable, and without a quorum", async (t) => {
+    const ensemble = await startEnsemble({ isImpatient: true });
+    t.after(() => ensemble.stop());
+    const survivor = ensemble.addresses[0]!.grpc;
+    using owner = new Client(survivor, patient);
+    await owner.create("/services/search/a", (await serve(t, "a")).address, { parents: true });
+    for (const { pid } of ensemble.addresses.slice(1)) process.kill(pid, "SIGKILL");
+    const page = readFileSync(new URL("../../../../../docs/using/discovery.md", import.meta.url), "utf8");
+    const program = `
+      import grpc, { Client as SearchClient } from "@grpc/grpc-js";
+      import { Client } from "@quorate/client";
+      ${/```js(.*?)```/s.exec(page)![1]}
+      search.makeUnaryRequest("/Test/Name", Buffer.from, String, "?", (error, reply) => {
+        console.log(error?.message ?? reply);
+        process.exit();
+      });`;
+    const proxy = `http://127.0.0.1:${(await forward(t, undefined)).port}`;
+    const options = { cwd: import.meta.dirname, env: { QUORATE_SERVER: survivor, https_proxy: proxy } };
+    const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", program], options);
+    assert.equal(stdout, "a@search\n");
   });
 
   test("keeps the last instance for 5 s", async (t) => {

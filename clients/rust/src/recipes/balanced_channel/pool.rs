@@ -140,10 +140,8 @@ async fn stay_connected(address: Arc<str>, endpoint: Endpoint, pool: watch::Send
     }
 }
 
-/// The error itself says only "transport error".
 fn describe(error: transport::Error) -> String {
-    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |cause| cause.source());
-    causes.last().unwrap_or(&error).to_string()
+    super::root_cause(&error).to_string()
 }
 
 fn address_in(data: &[u8]) -> Result<String, &'static str> {

@@ -169,7 +169,8 @@ public final class QuorateClient implements ZnodeOperations, AutoCloseable {
 
   /**
    * Lets grpc-java resolve targets such as {@code quorate:///services/search}, until this client is
-   * closed. Calls go to the instances in turn.
+   * closed. Calls go to the instances in turn. A channel keeps its own service config and policy if
+   * you build it with {@code disableServiceConfigLookUp()}.
    *
    * @throws IllegalStateException if the scheme {@code quorate} already has a resolver
    */

@@ -4,14 +4,19 @@ import static io.github.quorate.client.Options.withParents;
 import static io.github.quorate.client.Ports.freeAddress;
 import static io.github.quorate.client.Waiting.until;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.HOURS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.parallel.ExecutionMode.CONCURRENT;
 
+import com.google.gson.Gson;
+import com.google.gson.reflect.TypeToken;
 import com.google.protobuf.StringValue;
 import io.github.quorate.client.testing.QuorateServer;
 import io.grpc.CallOptions;
+import io.grpc.Context;
+import io.grpc.Deadline;
 import io.grpc.ManagedChannel;
 import io.grpc.ManagedChannelBuilder;
 import io.grpc.MethodDescriptor;
@@ -52,6 +57,8 @@ class GrpcResolverIT {
   private static final Duration SESSION_TIMEOUT = Duration.ofSeconds(2);
 
   private final Map<String, Server> instances = new HashMap<>();
+  private final AtomicBoolean refusesNext = new AtomicBoolean();
+  private volatile Deadline deadline;
   private ManagedChannel channel;
 
   @AfterEach
@@ -68,6 +75,11 @@ class GrpcResolverIT {
                 NAME,
                 ServerCalls.asyncUnaryCall(
                     (request, reply) -> {
+                      if (refusesNext.getAndSet(false)) {
+                        reply.onError(Status.ABORTED.asException());
+                        return;
+                      }
+                      deadline = Context.current().getDeadline();
                       reply.onNext(StringValue.of(name));
                       reply.onCompleted();
                     }));
@@ -88,6 +100,22 @@ class GrpcResolverIT {
 
   private void open(String target) {
     channel = ManagedChannelBuilder.forTarget(target).usePlaintext().disableRetry().build();
+  }
+
+  private void openAsInManual(String target, String policy) {
+    String config =
+        """
+        {"methodConfig": [{"name": [{}], "timeout": "5400s", "retryPolicy": {
+          "maxAttempts": 2, "initialBackoff": "0.001s", "maxBackoff": "0.001s",
+          "backoffMultiplier": 1, "retryableStatusCodes": ["ABORTED"]}}]}
+        """;
+    channel =
+        ManagedChannelBuilder.forTarget(target)
+            .disableServiceConfigLookUp()
+            .defaultLoadBalancingPolicy(policy)
+            .defaultServiceConfig(new Gson().fromJson(config, new TypeToken<Map<String, ?>>() {}))
+            .usePlaintext()
+            .build();
   }
 
   private String call() {
@@ -149,6 +177,45 @@ class GrpcResolverIT {
       awaitCallsOf(listed.keySet());
       isDone.set(true);
       calling.join();
+    }
+  }
+
+  @Test
+  @Execution(CONCURRENT)
+  void channelKeepsItsTimeoutRetriesAndPolicy() throws Exception {
+    try (var server = new QuorateServer().start()) {
+      QuorateClient client = server.client();
+      client.registerGrpcResolver("own", Map.of());
+      openAsInManual("own:///s", "round_robin");
+      assertTrue(outcome().contains("no instances"), this::outcome);
+      client.create("/s/a", serve("a"), withParents());
+      client.create("/s/b", serve("b"));
+      until(() -> outcome().equals("b"));
+      awaitCallsOf(Set.of("a", "b"));
+      refusesNext.set(true);
+      call();
+      assertEquals(1, deadline.timeRemaining(HOURS));
+
+      channel.shutdown();
+      openAsInManual("own:///s", "pick_first");
+      assertEquals(1, Stream.generate(this::call).limit(20).distinct().count());
+    }
+  }
+
+  @Test
+  @Execution(CONCURRENT)
+  void startsWithoutAQuorum() throws Exception {
+    try (var ensemble = TestEnsemble.start(3);
+        var owner = Waiting.patientClient().addresses(ensemble.addresses()[2]).build()) {
+      owner.create("/s/a", serve("a"), withParents());
+      var builder = QuorateClient.builder().addresses(ensemble.addresses()).allowStaleStart();
+      ensemble.kill(1);
+      ensemble.kill(0);
+      try (var client = builder.build()) {
+        client.registerGrpcResolver("stale", Map.of());
+        openAsInManual("stale:///s", "round_robin");
+        assertEquals("a", call());
+      }
     }
   }
 
