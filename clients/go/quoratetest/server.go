@@ -86,6 +86,17 @@ func (s *Server) Client(t testing.TB) *quorate.Client {
 	return client
 }
 
+// Setenv leads [quorate.FromEnv] and child processes to this server until the end of the test: it sets QUORATE_SERVER,
+// and removes the variables for TLS, credentials and the tenant. As with t.Setenv, the test cannot be parallel.
+func (s *Server) Setenv(t testing.TB) {
+	t.Helper()
+	t.Setenv("QUORATE_SERVER", s.GRPC)
+	for _, name := range []string{"CA", "CERT", "KEY", "SERVER_NAME", "PASSWORD_FILE", "TOKEN_FILE", "TOKEN", "TENANT"} {
+		t.Setenv("QUORATE_"+name, "") // restores it after the test
+		check(t, os.Unsetenv("QUORATE_"+name))
+	}
+}
+
 // EndSessions ends all sessions, so that their owners lose their locks, leadership and ephemeral znodes.
 func (s *Server) EndSessions(t testing.TB) {
 	t.Helper()

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	quorate "github.com/quorate/quorate/clients/go"
 )
 
 func TestMain(m *testing.M) {
@@ -80,6 +82,29 @@ func TestFailedStartSaysWhy(t *testing.T) {
 		output, err := child(t, variables...).CombinedOutput()
 		if err == nil || !strings.Contains(string(output), expected) {
 			t.Errorf("%v: %v: %s", variables, err, output)
+		}
+	}
+}
+
+func TestSetenvRedirectsAServiceForOneTest(t *testing.T) {
+	names := strings.Fields("SERVER CA CERT KEY SERVER_NAME PASSWORD_FILE TOKEN_FILE TOKEN TENANT")
+	for _, name := range names {
+		t.Setenv("QUORATE_"+name, "of production")
+	}
+	t.Run("service", func(t *testing.T) {
+		server := Start(t)
+		server.Setenv(t)
+		service, err := quorate.FromEnv()
+		check(t, err)
+		defer service.Close()
+		_, err = service.Create(t.Context(), "/report", nil)
+		check(t, err)
+		_, err = server.Client(t).Get(t.Context(), "/report")
+		check(t, err)
+	})
+	for _, name := range names {
+		if value := os.Getenv("QUORATE_" + name); value != "of production" {
+			t.Errorf("%s: %q", name, value)
 		}
 	}
 }

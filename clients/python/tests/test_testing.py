@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from waits import eventually
 
-from quorate_client import QuorateError
+from quorate_client import Client, QuorateError
 from quorate_client.address import Address
 from quorate_client.testing import Server, find_program
 
@@ -22,6 +22,17 @@ def test_server_has_three_apis_and_closes_its_clients(quorate):
     assert quorate._process.returncode == 0
     with pytest.raises(QuorateError, match="CLOSED"):
         client.get("/")
+
+
+def test_only_quorate_env_redirects_a_service(request, monkeypatch):
+    for name in ("SERVER", "CA", "CERT", "KEY", "SERVER_NAME", "PASSWORD_FILE", "TOKEN_FILE", "TOKEN", "TENANT"):
+        monkeypatch.setenv(f"QUORATE_{name}", "of production")
+    server = request.getfixturevalue("quorate")
+    assert os.environ["QUORATE_SERVER"] == "of production"
+    assert request.getfixturevalue("quorate_env") is server
+    with Client.from_env() as service:
+        service.create("/report", b"of the test")
+    assert server.client().get("/report").data == b"of the test"
 
 
 def test_more_than_a_page_of_sessions_is_ended(quorate):

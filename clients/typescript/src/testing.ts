@@ -15,6 +15,11 @@ export interface TestServerOptions {
   args?: readonly string[];
   /** Options of the server's `client`, for a server with TLS or tokens. */
   client?: NodeClientOptions;
+  /**
+   * Leads `Client.fromEnv` and child processes to this server: sets `QUORATE_SERVER`, and removes the variables for
+   * TLS, credentials and the tenant. They are not restored, so that a late clean-up cannot reach a real server.
+   */
+  setEnv?: boolean;
   /** Time limit of the start, and of the stop. Default: 30,000 ms. */
   timeoutMs?: number;
 }
@@ -34,9 +39,9 @@ const TIMEOUT_MS = 30_000;
 /** An error shows only the end of the server's log, which says why the server has stopped. */
 const LOG_LENGTH_MAX = 16 * 1024;
 
-/** Starts a server. With the context of a test of `node:test`, it stops after that test; otherwise call `stop`. */
+/** Starts a server. With the context of `node:test` or Vitest, it stops after that test; otherwise call `stop`. */
 export async function startServer(
-  context?: { after(cleanUp: () => Promise<void>): void },
+  context?: { after(cleanUp: () => Promise<void>): void } | { onTestFinished(cleanUp: () => Promise<void>): void },
   options: TestServerOptions = {},
 ): Promise<TestServer> {
   const { args = [], timeoutMs = TIMEOUT_MS } = options;
@@ -69,13 +74,22 @@ export async function startServer(
       child.stdin.destroy();
       return inTime(ended);
     };
-    context?.after(stop);
+    if (context && "onTestFinished" in context) context.onTestFinished(stop);
+    else context?.after(stop);
+    if (options.setEnv) setEnv(addresses.grpc);
     // A server that nobody stops must not keep the tests running.
     for (const handle of [child, ...pipes]) handle.unref();
     return { addresses, client, endSessions: () => endSessions(client), stop, [Symbol.asyncDispose]: stop };
   } catch (error) {
     kill();
     throw error;
+  }
+}
+
+function setEnv(address: string): void {
+  process.env.QUORATE_SERVER = address;
+  for (const name of ["CA", "CERT", "KEY", "SERVER_NAME", "PASSWORD_FILE", "TOKEN_FILE", "TOKEN", "TENANT"]) {
+    delete process.env[`QUORATE_${name}`];
   }
 }
 

@@ -6,6 +6,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 
+import { Client } from "@quorate/client";
 import { startServer } from "@quorate/client/testing";
 
 import { freeAddress, needsServer, patient, scratch, setEnvironment, until } from "../servers.js";
@@ -27,6 +28,27 @@ test("more sessions than a page has are listed and ended", needsServer, async (t
   assert.deepEqual(ids(await server.client.sessions()), ids(sessions));
   await server.endSessions();
   assert.deepEqual(await server.client.sessions(), []);
+});
+
+test("only setEnv redirects a service", needsServer, async (t) => {
+  setEnvironment(t, { ...process.env });
+  for (const name of "SERVER CA CERT KEY SERVER_NAME PASSWORD_FILE TOKEN_FILE TOKEN TENANT".split(" ")) {
+    process.env[`QUORATE_${name}`] = "of production";
+  }
+  await startServer(t);
+  assert.equal(process.env.QUORATE_SERVER, "of production");
+  const server = await startServer(t, { setEnv: true });
+  using service = Client.fromEnv(patient);
+  await service.create("/report", "of the test");
+  assert.equal((await server.client.get("/report")).text, "of the test");
+});
+
+test("the context of Vitest stops the server", needsServer, async () => {
+  const cleanUps: (() => Promise<void>)[] = [];
+  const { client } = await startServer({ onTestFinished: (cleanUp) => cleanUps.push(cleanUp) });
+  await client.get("/");
+  await cleanUps[0]!();
+  await assert.rejects(client.get("/"), { reason: "CLOSED" });
 });
 
 test("a failed start says what to do", needsServer, async (t) => {
