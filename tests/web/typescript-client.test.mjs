@@ -78,3 +78,27 @@ test("a page that the server does not allow is told about CORS", async (t) => {
   }, server.grpc);
   for (const message of messages) assert.match(message, /`cors_origins` of the server allows this page/);
 });
+
+test("a tab without a free connection is told about the browser's limit", async (t) => {
+  const origin = await serveEmptyPages(t, script);
+  const server = await Server.start(t, { args: ["--cors-origins", origin] });
+  const browser = await (await launch(t)).newContext();
+  const [first, second] = [await browser.newPage(), await browser.newPage()];
+  for (const page of [first, second]) await page.goto(origin);
+  await first.evaluate(async (url) => {
+    globalThis.client = new Client(url);
+    for (const name of "abcdef") await globalThis.client.cache(`/${name}`);
+  }, server.grpc);
+  const messages = await second.evaluate((url) => {
+    const calls = [
+      new Client(url).get("/", { timeoutMs: 100 }),
+      new Client(url).cache("/", { startTimeoutMs: 100 }),
+      new Client(url, { timeoutMs: 1_000 }).get("/", { timeoutMs: 1_500 }),
+      new Client(url, { tenant: "shop", failFast: true }).get("/"),
+    ];
+    return Promise.all(calls.map((call) => call.catch((error) => error.message)));
+  }, server.grpc);
+  for (const message of messages) assert.match(message, /only six connections/);
+  await first.close();
+  await second.evaluate(async (url) => void (await new Client(url).get("/")), server.grpc);
+});

@@ -119,7 +119,7 @@ export class Attempt {
   /** Leaves the server, which has not replied until {@link Attempt.stallsAt}. */
   onStall(): void {
     this.abandon();
-    const message = `${this.connection.address.text} does not reply`;
+    const message = `${this.connection.address.text} does not reply${this.core.silenceAdvice}`;
     this.core.pool.calls.retire(this.connection, message);
     this.call.onFailure(new QuorateError("CONNECTION_LOST", message, { maybeApplied: this.isInDoubt }));
   }

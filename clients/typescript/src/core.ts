@@ -20,12 +20,16 @@ export interface Platform {
   openWatch: OpenWatch;
   /** Whether addresses without a scheme use TLS. */
   hasTls: boolean;
+  /** Why a healthy server without TLS may seem silent. */
+  limitWithoutTls?: string;
 }
 
 export class Core {
   readonly timeoutMs: number;
   /** Time without a reply after which a request is sent to another server. */
   readonly stallTimeoutMs: number;
+  /** The end of each message about a missing reply. It may be empty. */
+  readonly silenceAdvice: string;
   readonly failFast: boolean;
   readonly cacheStart: Pick<ClientOptions, "allowStaleStart" | "requireAccess">;
   readonly logger?: Logger;
@@ -38,7 +42,8 @@ export class Core {
   /** Aborts when the client is closed. */
   readonly closed: AbortSignal = this.#closing.signal;
 
-  constructor(addresses: string | readonly string[], options: ClientOptions, { dial, openWatch, hasTls }: Platform) {
+  constructor(addresses: string | readonly string[], options: ClientOptions, platform: Platform) {
+    const { dial, openWatch, hasTls, limitWithoutTls } = platform;
     const { timeoutMs = TIMEOUT_MS, failFast = false, token, tenant, logger } = options;
     const parsed = [addresses]
       .flat()
@@ -48,6 +53,8 @@ export class Core {
     // A client whose calls have no time limit also has to leave a stopped server.
     const sharedMs = timeoutMs === Infinity ? TIMEOUT_MS : timeoutMs;
     this.stallTimeoutMs = Math.max(sharedMs / parsed.length, STALL_TIMEOUT_MIN_MS);
+    const isLimited = limitWithoutTls && parsed.some(({ url }) => url.startsWith("http:"));
+    this.silenceAdvice = isLimited ? `; ${limitWithoutTls}` : "";
     this.failFast = failFast;
     this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess };
     this.logger = logger;
@@ -62,7 +69,7 @@ export class Core {
   timeoutError(timeoutMs: number, earlierFailure?: string): QuorateError {
     if (this.pool.calls.lastFailure) return this.pool.calls.lastFailure;
     if (this.credentials.isWaiting) return new QuorateError("TIMEOUT", "the token function has not returned yet");
-    const cause = earlierFailure ? `; an earlier attempt has failed: ${earlierFailure}` : "";
+    const cause = earlierFailure ? `; an earlier attempt has failed: ${earlierFailure}` : this.silenceAdvice;
     return new QuorateError("TIMEOUT", `the servers did not reply within ${timeoutMs} ms${cause}`);
   }
 

@@ -37,8 +37,6 @@ const START_PATIENCE_MS = 12_000;
 /** Number of failures after which a consumer warns although it has worked for a moment after each. */
 const RELAPSES_MAX = 12;
 
-const unconfirmed = () => new QuorateError("TIMEOUT", "no server has confirmed it");
-
 /** @internal Whether an error goes away without an operator. */
 export function passesSoon(error: unknown): boolean {
   return isTransient(error) || hasReason(error, "SESSION_EXPIRED");
@@ -46,7 +44,7 @@ export function passesSoon(error: unknown): boolean {
 
 /** @internal The side of {@link Health} that a consumer reports to, and the rule by which it tries again. */
 export class Upkeep implements Health {
-  readonly #latest = new Latest<Stale | undefined>({ error: unconfirmed(), since: new Date() });
+  readonly #latest: Latest<Stale | undefined>;
   /** The latest one since the last confirmation. */
   #error?: QuorateError;
   /** Time limit for the next confirmation. */
@@ -67,7 +65,10 @@ export class Upkeep implements Health {
   constructor(
     private readonly subject?: string,
     private readonly logger: Logger = console,
-  ) {}
+    private readonly silenceAdvice = "",
+  ) {
+    this.#latest = new Latest<Stale | undefined>({ error: this.#unconfirmed(), since: new Date() });
+  }
 
   get stale(): Stale | undefined {
     return this.#latest.value;
@@ -84,7 +85,7 @@ export class Upkeep implements Health {
     this.#due = performance.now() + waitMs;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      const error = this.#error ?? unconfirmed();
+      const error = this.#error ?? this.#unconfirmed();
       this.#hasWarned = true;
       this.#publish(error);
       this.logger.warn(`${this.subject} is not current, trying again: ${error.reason}: ${error.message}`);
@@ -129,7 +130,7 @@ export class Upkeep implements Health {
   /** Waits for a start. At its time limit, closes the consumer and throws the reason of the wait. */
   async limitStart(start: Promise<void>, options: StartOptions, closing: AbortController): Promise<void> {
     const { startTimeoutMs: timeoutMs = Infinity } = options;
-    const limits = { signals: [], timeoutMs, timeoutError: () => this.#error ?? unconfirmed() };
+    const limits = { signals: [], timeoutMs, timeoutError: () => this.#error ?? this.#unconfirmed() };
     try {
       await runWithin(limits, (signal) => unlessAborted(start, signal));
     } catch (error) {
@@ -145,6 +146,10 @@ export class Upkeep implements Health {
     );
     this.#hasEnded = true;
     this.#latest.end();
+  }
+
+  #unconfirmed(): QuorateError {
+    return new QuorateError("TIMEOUT", `no server has confirmed it${this.silenceAdvice}`);
   }
 
   #publish(error: QuorateError): void {

@@ -35,7 +35,7 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
 
 /** Opens a stream and returns the items of its replies. If the server cannot serve, the client leaves it. */
 export async function* openStream<I extends DescMessage, O extends DescMessage, T>(
-  { pool, credentials, freshness }: Core,
+  { pool, credentials, freshness, silenceAdvice }: Core,
   method: DescMethodStreaming<I, O>,
   { requests, read, signals, silenceMaxMs, isQuiet }: StreamOptions<I, O, T>,
 ): AsyncGenerator<T, void, undefined> {
@@ -46,7 +46,8 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const limits = {
     signals: [signal, failure.signal],
     timeoutMs: silenceMaxMs,
-    timeoutError: () => new QuorateError("CONNECTION_LOST", `the server has sent nothing for ${silenceMaxMs} ms`),
+    timeoutError: () =>
+      new QuorateError("CONNECTION_LOST", `the server has sent nothing for ${silenceMaxMs} ms${silenceAdvice}`),
   };
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>

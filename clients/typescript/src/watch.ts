@@ -162,7 +162,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     core: Core,
     path: string,
     options: WatchOptions,
-    upkeep = new Upkeep(`the watch of ${path}`, core.logger),
+    upkeep = new Upkeep(`the watch of ${path}`, core.logger, core.silenceAdvice),
   ) {
     const { signal } = this.#closing;
     this.health = upkeep;

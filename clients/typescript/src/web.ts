@@ -16,6 +16,11 @@ import { subscribe } from "./watch.js";
 
 export * from "./common.js";
 
+/** Browsers use HTTP/2 only with TLS. A page cannot see that its request waits for a connection. */
+const LIMIT_WITHOUT_TLS =
+  "without TLS, a browser allows all its tabs only six connections to a server, and each watch or cache keeps one: " +
+  "use https://, or close tabs";
+
 /**
  * Access to an ensemble from a web page. The servers have to allow the origin of the page: see `cors_origins` in their
  * configuration.
@@ -24,8 +29,9 @@ export class Client extends ZnodeClient {
   /** @param addresses URLs of the gRPC ports of any servers, such as `https://a.example:7181`. */
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
     const needsTenants = options.tenant !== undefined;
-    const dial: Dial = (address, signal) => dialWeb(address, signal, needsTenants);
-    const core = new Core(addresses, options, { dial, openWatch: subscribe, hasTls: false });
+    const dial: Dial = (address, signal) => dialWeb(address, signal, needsTenants, core.silenceAdvice);
+    const platform = { dial, openWatch: subscribe, hasTls: false, limitWithoutTls: LIMIT_WITHOUT_TLS };
+    const core = new Core(addresses, options, platform);
     super(new Calls(core, RequestIds.forClient()));
   }
 
@@ -40,8 +46,13 @@ export class Client extends ZnodeClient {
 }
 
 /** Browsers connect by themselves, so the first call shows whether the server can be reached. */
-async function dialWeb(address: Address, signal: AbortSignal, needsTenants: boolean): Promise<Connection> {
-  if (needsTenants) await withinDialLimit(signal, (signal) => checkTenants(address, signal));
+async function dialWeb(
+  address: Address,
+  signal: AbortSignal,
+  needsTenants: boolean,
+  advice: string,
+): Promise<Connection> {
+  if (needsTenants) await withinDialLimit(signal, (signal) => checkTenants(address, signal), advice);
   const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url, fetch: fetchWithAdvice }));
   return { address, transport, isOpen: true, close() {} };
 }

@@ -48,7 +48,7 @@ export class Cache<T = string> {
     private readonly options: CacheOptions<T>,
   ) {
     this.#closing = new LinkedAbortController([core.closed, options.signal]);
-    this.#upkeep = new Upkeep(`the cache of ${path}`, core.logger);
+    this.#upkeep = new Upkeep(`the cache of ${path}`, core.logger, core.silenceAdvice);
     this.#upkeep.rules = { ...core.cacheStart };
   }
 

@@ -65,7 +65,7 @@ export async function findLeader(
 
 /** @internal */
 export function followLeader(calls: Calls, path: string, signal: AbortSignal | undefined): Leaders {
-  const health = new Upkeep(`the leader of ${path}`, calls.core.logger);
+  const health = new Upkeep(`the leader of ${path}`, calls.core.logger, calls.core.silenceAdvice);
   return Object.assign(leaders(calls, path, health, signal), { health });
 }
 
