@@ -1,17 +1,25 @@
 //! `quorate apply`, as its user and the subscribers of the subtree see it.
 
-use std::fs;
+mod checkouts;
+mod simultaneous;
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
+use std::process::Command;
+use std::sync::{Arc, Mutex, mpsc};
+use std::{fs, thread};
 
 use futures_util::StreamExt as _;
 use quorate_client::{Client, CreateMode, WatchEvent, WatchKind};
 use quorate_tests::harness::{Server, WAIT_MAX};
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
 
-use super::{Cli, CommandOutput};
+use super::{Cli, CommandOutput, RunningCommand, run_to_end};
+
+/// The value whose transaction a relay holds back.
+const HELD: &str = "from git";
 
 struct Project {
     dir: tempfile::TempDir,
@@ -41,8 +49,44 @@ impl Project {
     #[track_caller]
     fn apply(&self, options: &str, code: i32, message: &str) -> String {
         let to = if options.contains("--to") { "" } else { "--to /app" };
-        let words = format!("apply {} {to} {options}", self.dir.path().display());
-        check(self.cli.run(&words.split_whitespace().collect::<Vec<_>>()), code, message)
+        self.run(&format!("apply . {to} {options}"), code, message)
+    }
+
+    #[track_caller]
+    fn run(&self, words: &str, code: i32, message: &str) -> String {
+        check(run_to_end(self.command(words), b""), code, message)
+    }
+
+    fn command(&self, words: &str) -> Command {
+        let mut command = self.cli.command(&Vec::from_iter(words.split_whitespace()));
+        command.current_dir(self.dir.path());
+        command
+    }
+
+    /// Returns an address of the server, at which the first request with [`HELD`] waits for `meanwhile`.
+    fn relay(&self, meanwhile: impl FnOnce() + Send + 'static) -> String {
+        let relay = TcpListener::bind("127.0.0.1:0").unwrap();
+        let (address, target) = (relay.local_addr().unwrap().to_string(), self.server.address("grpc").to_owned());
+        let meanwhile = Arc::new(Mutex::new(Some(meanwhile)));
+        thread::spawn(move || {
+            for mut client in relay.incoming().flatten() {
+                let mut server = TcpStream::connect(&target).unwrap();
+                client.set_nodelay(true).and(server.set_nodelay(true)).unwrap();
+                let (mut replies, mut to_client) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+                let (meanwhile, mut bytes) = (meanwhile.clone(), [0; 4096]);
+                thread::spawn(move || io::copy(&mut replies, &mut to_client));
+                thread::spawn(move || {
+                    while let Ok(count @ 1..) = client.read(&mut bytes) {
+                        let is_held = String::from_utf8_lossy(&bytes[..count]).contains(HELD);
+                        if let Some(due) = meanwhile.lock().unwrap().take_if(|_| is_held) {
+                            due();
+                        }
+                        let _ = server.write_all(&bytes[..count]);
+                    }
+                });
+            }
+        });
+        address
     }
 
     async fn zxid(&self) -> u64 {
@@ -82,7 +126,8 @@ async fn only_the_difference_is_written_and_subscribers_get_it_at_once() {
 
     it.write("port", "1").apply("--prune", 0, "1 created, 3 updated, 2 deleted");
     let Some(Ok(WatchEvent::Events(events))) = watch.next().await else { panic!("no events") };
-    assert_eq!(Vec::from_iter(events.iter().map(|event| event.zxid)), [zxid + 1; 6]);
+    // The seventh event is that of the top.
+    assert_eq!(Vec::from_iter(events.iter().map(|event| event.zxid)), [zxid + 1; 7]);
     it.apply("--to /a/b/c/ --prune", 0, "9 created");
     it.apply("--to / --chroot /new -n", 0, "7 to create");
     assert_eq!(it.cli.run_ok(&["ls"]), "a\napp\nzookeeper\n");
@@ -108,39 +153,6 @@ async fn one_refusal_changes_nothing_and_the_dry_run_says_so() {
     it.apply("--prune", 0, "1 created, 0 updated, 1 deleted");
     it.cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa"]);
     it.apply("--to /private/app -n", 0, "open to all");
-}
-
-#[tokio::test]
-async fn change_of_another_client_is_not_overwritten() {
-    let mut it = Project::new();
-    it.write("host", "a").write("port", "1").apply("", 0, "");
-    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (client, target) = (it.client.clone(), it.server.address("grpc").to_owned());
-    it.cli = Cli::at(&relay.local_addr().unwrap().to_string());
-    // Writes just before the transaction reaches the server.
-    tokio::spawn(async move {
-        loop {
-            let (mut requests, mut to_client) = relay.accept().await.unwrap().0.into_split();
-            let (mut replies, mut to_server) = TcpStream::connect(&target).await.unwrap().into_split();
-            let (client, mut bytes) = (client.clone(), [0; 4096]);
-            tokio::spawn(async move { tokio::io::copy(&mut replies, &mut to_client).await });
-            tokio::spawn(async move {
-                while let Ok(count @ 1..) = requests.read(&mut bytes).await {
-                    if String::from_utf8_lossy(&bytes[..count]).contains("from git") {
-                        client.set("/app/port", "by hand").await.unwrap();
-                    }
-                    let _ = to_server.write_all(&bytes[..count]).await;
-                }
-            });
-        }
-    });
-    let run = move || {
-        it.write("host", "from git").write("port", "2").apply("", 4, "/app/port has changed meanwhile");
-        fs::remove_file(it.file("port")).unwrap();
-        it.apply("--prune", 4, "/app/port has changed meanwhile");
-        assert_eq!(it.cli.run_ok(&["get", "/app/host"]).trim(), "a");
-    };
-    tokio::task::spawn_blocking(run).await.unwrap();
 }
 
 #[tokio::test]

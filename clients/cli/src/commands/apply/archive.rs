@@ -1,4 +1,4 @@
-//! Reads a tar archive of ordinary files, such as that of `git archive`, by the rules for a [directory](super::directory).
+//! Reads a tar archive of ordinary files, such as that of `git archive`, by the rules for a directory.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};

@@ -91,7 +91,9 @@ impl Walk<'_> {
     }
 
     fn follow(&self, link: &Path) -> Result<PathBuf, String> {
-        let target = link.canonicalize().map_err(|error| at(link, format_args!("the link leads nowhere: {error}")))?;
+        let target = link
+            .canonicalize()
+            .map_err(|error| at(link, format_args!("the link leads nowhere: {error}; remove it, or use --exclude")))?;
         let place = match target.strip_prefix(self.root) {
             Err(_) => "out of the directory",
             Ok(inside) if inside.iter().any(|name| name == GIT) => "into .git",

@@ -41,8 +41,8 @@ impl Wanted {
                 true => directory::read(file, limit, &mut exclusions).map(|contents| (contents, true)),
                 false => read_file(file, limit, &mut exclusions),
             };
-            exclusions.warn_of_ignored();
             let (contents, has_files) = read?;
+            exclusions.warn_of_ignored();
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };

@@ -1,0 +1,90 @@
+//! Ignored files, renamed files and the archives of git.
+
+use std::io::Write as _;
+
+use flate2::write::GzEncoder;
+use tar::{Builder, EntryType, Header};
+
+use super::*;
+
+#[test]
+fn excluded_files_are_neither_written_nor_pruned() {
+    let it = Project::new();
+    it.write(".git/info/exclude", "*~\n").write(".gitignore", ".env\n*.log\n/config/cache/\n{host,port}\n");
+    it.write("config/db/.gitignore", "!kept.log\n%data\n").write("config/module/.git", "gitdir: ../../.git/m");
+    for file in [".env", "README.md", "#host#", "host", "host~", "a.log", "db/kept.log", "module/b.log"] {
+        it.write(&format!("config/{file}"), "x");
+    }
+    let all = it.run("apply config --to /app -n", 0, "unless you add --gitignore:\n  .env\n  a.log\n  host~\n");
+    assert!(all.contains("create /app/.env\n"), "{all}");
+
+    symlink("user@host.1", it.file("config/.#host")).unwrap();
+    it.run("apply config --to /app", 1, "--exclude");
+    it.cli.run_lines(&["create -p /app/cache/a x", "create /app/db x", "create /app/README.md other"]);
+    it.cli.run_lines(&["create -p /app/old/.env x", "create /app/old/port x"]);
+    let options = "--gitignore --exclude .git* --exclude .#* --exclude #*# --exclude /*.md --prune";
+    let expected = "create /app/db/kept.log\ncreate /app/host\ncreate /app/module\ncreate /app/module/b.log\n\
+                    delete /app/old/port\nkeep   /app/README.md: it is excluded\nkeep   /app/cache: it is excluded\n\
+                    keep   /app/old: a znode below it stays\nkeep   /app/old/.env: it is excluded\n";
+    assert_eq!(it.run(&format!("apply config --to /app {options}"), 0, ""), expected);
+    it.run("apply config --to /app --prune --exclude *", 1, "is empty");
+    it.run("apply config --to /app --exclude [z-a]", 2, "--exclude");
+}
+
+#[test]
+fn export_returns_to_its_place_without_what_is_excluded() {
+    let it = Project::new();
+    it.cli.run_lines(&["create -p /app/db/host x", "create /app/a.key x", "create /app/b.key x"]);
+    let export = it.cli.run_ok(&["export", "/app"]);
+    it.cli.run_lines(&["deleteall --yes /app", "create -p /app/c.key x"]);
+    it.write("cut", &export[..export.rfind("{\"end").unwrap()]).run("apply cut --prune", 1, "cut off");
+    it.run("apply - --prune", 1, "it is empty");
+    it.write("export", export).run("apply export --gitignore", 2, "needs a directory");
+    let plan = it.run("apply export --prune --exclude db/ --exclude *.key --exclude !b.key", 0, "");
+    assert_eq!(plan, "create /app/b.key\nkeep   /app/c.key: it is excluded\n");
+}
+
+#[test]
+fn plan_names_the_acls_that_are_dropped() {
+    let it = Project::new();
+    it.cli.run_lines(&["create -p /app/plain", "create /app/secret x ip:127.0.0.1:r,digest:a:hash:w"]);
+    let plan = it.write("renamed", "x").apply("--prune -n", 0, "does not get:\n  /app/secret\n");
+    assert!(plan.ends_with("/app/plain\ndrop   /app/secret: its ACL ip:127.0.0.1:r,digest:a:x:w\n"), "{plan}");
+    it.cli.run_lines(&["create /p x ip:127.0.0.1:cdrwa,subtree:protected:", "create /p/plain"]);
+    it.cli.run_ok(&["create", "/p/secret", "x", "ip:127.0.0.1:r"]);
+    let plan: Value = serde_json::from_str(&it.apply("--to /p --prune --output json", 0, "")).unwrap();
+    assert_eq!(plan["dropped_acls"], json!([{"path": "/p/secret", "acl": "ip:127.0.0.1:r"}]));
+}
+
+#[test]
+fn archive_of_git_is_applied_as_its_directory() {
+    let it = Project::new();
+    let pack = || {
+        let (mut archive, mut header) = (Builder::new(Vec::new()), Header::new_ustar());
+        header.set_entry_type(EntryType::XGlobalHeader);
+        header.set_size(13);
+        archive.append_data(&mut header, "pax_global_header", &b"13 comment=1\n"[..]).unwrap();
+        archive.follow_symlinks(false);
+        archive.append_dir_all("", it.dir.path()).unwrap();
+        archive.into_inner().unwrap()
+    };
+    let apply = |bytes: &[u8]| run_to_end(it.command("apply - --to /app --prune --exclude *.png"), bytes);
+    it.write("db/host", "a").write("db/%data", "b").write("%%data", "c").write(&"long".repeat(50), "d");
+    symlink("db", it.file("alias")).and(symlink("../alias/host", it.file("db/link"))).unwrap();
+    it.write("logo.png", "e");
+    let archive = pack();
+    for length in [512, 1024, 1536, 1600, archive.len() - 1024] {
+        check(apply(&archive[..length]), 1, "cut off");
+    }
+    check(run_to_end(it.command("apply -"), &archive), 2, "needs --to");
+    check(apply(&archive), 0, "9 created");
+    it.apply("--prune --exclude *.png -n --exit-code", 0, "9 unchanged");
+    let mut packed = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    packed.write_all(&archive).unwrap();
+    check(apply(&packed.finish().unwrap()), 0, "9 unchanged");
+    for target in ["/db", "../db", ".", "bad", "logo.png"] {
+        symlink(target, it.file("bad")).unwrap();
+        check(apply(&pack()), 1, "the link leads");
+        fs::remove_file(it.file("bad")).unwrap();
+    }
+}
