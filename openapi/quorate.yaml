@@ -676,12 +676,20 @@ paths:
         example: '"acl-0x100000002-0x100000002-0"'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: '`return=minimal` for a response without a body.'
@@ -1799,17 +1807,23 @@ paths:
     get:
       tags:
       - znodes
-      summary: List the past changes of a znode.
+      summary: List the past changes of a znode or a subtree.
       description: |-
         Servers keep the newest changes of all znodes in memory, so that watches can resume. The znode need not exist any
         more. The caller needs READ on it, now and at the time of each change.
       operationId: listChanges
       parameters:
+      - name: recursive
+        in: query
+        description: List the changes of all descendants too, as far as the caller may read them.
+        required: false
+        schema:
+          type: boolean
       - name: limit
         in: query
         description: |-
-          Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB, but never
-          within a txn.
+          Number of changes at which the page ends. Default: 100. It also ends when its data reaches 1 MiB. Only with
+          `recursive` can it end within a txn.
         required: false
         schema:
           type: integer
@@ -2580,12 +2594,20 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
@@ -2933,12 +2955,20 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
@@ -3150,12 +3180,20 @@ paths:
         example: '"0x100000002"'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       responses:
         '204':
           description: Deleted
@@ -4072,12 +4110,20 @@ paths:
         example: AAECAwQFBgcICQoLDA0ODw
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: '`return=minimal` for a response without a body.'
@@ -5915,6 +5961,13 @@ paths:
           type: string
           pattern: ^(data|acl)(,(data|acl))*$
         example: data
+      - name: for_copy
+        in: query
+        description: Report the modes with which to create copies. The directory of a lock then has a reserved `ttl_ms`.
+        required: false
+        schema:
+          type: boolean
+        example: false
       - name: consistency
         in: query
         description: 'Required freshness of the state. Default: `session`.'
@@ -6685,12 +6738,20 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
@@ -7052,12 +7113,20 @@ paths:
         example: '*'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       - name: Prefer
         in: header
         description: 'Content of the response: `return=minimal` for no body, `return=representation` for the same body as in a response to GET. Default: the path and the stat.'
@@ -7279,12 +7348,20 @@ paths:
         example: '"0x100000002"'
       - name: Idempotency-Key
         in: header
-        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key. For all callers without a session together, the servers remember only the newest 100,000 writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry is applied again.'
+        description: 'Identifies the write. Once the write is applied, a retry with the same key is not applied again and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. With a session, the key is a number from 1 that grows with every write. Without a session, a key should be random, such as a UUID, so that no other caller uses the same key, and a retry needs `Quorate-In-Doubt-Ms`.'
         required: false
         schema:
           type: string
           pattern: ^[!-~]{1,255}$
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
+      - name: Quorate-In-Doubt-Ms
+        in: header
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        required: false
+        schema:
+          type: string
+          pattern: ^[0-9]{1,9}$
+        example: '1500'
       responses:
         '204':
           description: Deleted
@@ -9314,6 +9391,10 @@ components:
           description: Index of the change within its txn.
           example: 0
           minimum: 0
+        path:
+          type: string
+          description: The znode. Servers up to 0.1.4 leave it out.
+          example: /app/color
         previous:
           oneOf:
           - $ref: '#/components/schemas/PreviousData'
@@ -9322,6 +9403,11 @@ components:
         stat:
           $ref: '#/components/schemas/Stat'
           description: The metadata after the change; for a deletion, the last one.
+        time:
+          type: string
+          format: date-time
+          description: Time of the txn, on the leader's clock. Servers up to 0.1.4 leave it out.
+          example: 2026-11-21T09:10:02.007Z
         type:
           type: string
           description: '`created`, `changed` or `deleted`.'

@@ -28,16 +28,16 @@ type call struct {
 	// isInDoubt is set when an attempt at a write may have taken effect. No later error ends the doubt: servers do not
 	// store refusals, so a delayed attempt can take effect after another one was refused.
 	isInDoubt bool
-	// writeOptions are those in the request of a write; nil for other calls. beganMs is the start of the write by the
-	// wall clock, which goes on while the machine is suspended.
+	// writeOptions are those in the request of a write; nil for other calls. began is the start of the write by the
+	// clock of sessions.
 	writeOptions *quoratepb.RequestOptions
-	beganMs      int64
+	began        time.Time
 }
 
 // stateDoubt tells the server for how long a write without a session may have been applied.
 func (c *call) stateDoubt() {
 	if c.isInDoubt && c.writeOptions != nil && c.writeOptions.Session == nil {
-		c.writeOptions.InDoubtMs = uint64(max(time.Now().UnixMilli()-c.beganMs, 1))
+		c.writeOptions.InDoubtMs = uint64(max(now().Sub(c.began).Milliseconds(), 1))
 	}
 }
 

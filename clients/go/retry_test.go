@@ -39,6 +39,24 @@ func TestWriteIsRepeatedWithItsRequestID(t *testing.T) {
 	})
 }
 
+func TestDoubtIsMeasuredByTheClockOfSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer simulatedSuspension.Store(0)
+		var inDoubtMs uint64
+		server := &fakeServer{}
+		server.create = func(_ context.Context, r *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+			if inDoubtMs = r.Options.InDoubtMs; inDoubtMs == 0 {
+				simulatedSuspension.Add(int64(time.Minute))
+				return nil, serverError(codes.Unavailable, ErrUnavailable, map[string]string{"maybe_applied": "true"})
+			}
+			return &quoratepb.CreateResponse{Header: header(1), Path: r.Path}, nil
+		}
+		if _, err := connectTo(t, Config{}, server).Create(t.Context(), "/a", nil); err != nil || inDoubtMs < 60_000 {
+			t.Errorf("%d ms, %v", inDoubtMs, err)
+		}
+	})
+}
+
 func TestPermanentErrorIsReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0

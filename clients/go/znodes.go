@@ -2,7 +2,6 @@ package quorate
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,7 +44,7 @@ func (z *znodes) write(ctx context.Context, request proto.Message, field **quora
 	// The writes of a session take effect in order, so a write is not sent again once a later one was made.
 	canRepeat := func() bool { return z.session == nil || z.ids.last() == id.Sequence }
 	return z.retry(limited, &call{request: request, response: reply, kind: writes, canRepeat: canRepeat,
-		writeOptions: *field, beganMs: time.Now().UnixMilli()})
+		writeOptions: *field, began: now()})
 }
 
 // options adds the session to the options in a field of a request, and returns them.

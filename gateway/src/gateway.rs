@@ -1,7 +1,6 @@
 //! `Gateway`: the state that all routes share, and the client for the calls of one request.
 
 use std::borrow::Cow;
-use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Deref;
@@ -32,6 +31,7 @@ use crate::middleware::cors::Cors;
 use crate::openapi;
 use crate::openapi::docs;
 use crate::problem::{Limit, Problem, Rejection};
+use crate::request::options;
 use crate::response::ReadValues;
 
 /// Estimated memory of a subscriber, and what its credentials and each of its paths add.
@@ -241,12 +241,15 @@ impl Deref for Gateway {
 pub(crate) struct ForCaller(pub(crate) Gateway);
 
 impl FromRequestParts<Gateway> for ForCaller {
-    type Rejection = Infallible;
+    type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, gateway: &Gateway) -> Result<ForCaller, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, gateway: &Gateway) -> Result<ForCaller, Problem> {
         let mut gateway: Gateway = parts.extensions.remove().unwrap_or_else(|| gateway.clone());
         if let Some(ConnectInfo(address)) = parts.extensions.get::<ConnectInfo<IpAddr>>() {
             gateway.client = gateway.client.forwarded_for(*address);
+        }
+        if let Some(elapsed_ms) = options::parse_in_doubt_ms(&parts.headers)? {
+            gateway.client = gateway.client.in_doubt_for(elapsed_ms);
         }
         gateway.peer = parts.extensions.get().and_then(Connection::peer).map(|address| (address, parts.version));
         Ok(ForCaller(gateway))

@@ -25,6 +25,8 @@ pub(crate) const HOLD: HeaderName = HeaderName::from_static("quorate-hold");
 /// On requests: the tenant that the caller chooses. See [`crate::caller::chosen_tenant`].
 pub(crate) const TENANT: HeaderName = HeaderName::from_static("quorate-tenant");
 pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+/// On a repeated write: the time since its first attempt with this [`IDEMPOTENCY_KEY`].
+pub(crate) const IN_DOUBT_MS: HeaderName = HeaderName::from_static("quorate-in-doubt-ms");
 /// Preferred content of a write's response (RFC 7240).
 pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
 /// The applied part of [`PREFER`].

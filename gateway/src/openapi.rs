@@ -275,11 +275,19 @@ const SHARED_PARAMETERS: &[SharedParameter] = &[
                       and gets the same response. A refusal is not stored: a retry of a refused write is decided anew. \
                       With a session, the key is a number from 1 that grows with every write. \
                       Without a session, a key should be random, such as a UUID, so that no other caller uses the same \
-                      key. For all callers without a session together, the servers remember only the newest 100,000 \
-                      writes, at most 32 MiB. At full load, these are the writes of less than a second. A later retry \
-                      is applied again.",
+                      key, and a retry needs `Quorate-In-Doubt-Ms`.",
         example: "0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11",
         pattern: Some("^[!-~]{1,255}$"),
+    },
+    SharedParameter {
+        name: "Quorate-In-Doubt-Ms",
+        location: ParameterIn::Header,
+        applies_to: |method, path| is_write(method, path),
+        description: "For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first \
+                      attempt was sent. If the servers may have deleted the result of that attempt, the response is \
+                      409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.",
+        example: "1500",
+        pattern: Some("^[0-9]{1,9}$"),
     },
     SharedParameter {
         name: "Prefer",

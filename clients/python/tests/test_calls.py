@@ -50,6 +50,20 @@ def test_write_is_repeated_with_the_same_id(start_fake):
     assert len(first.client_id) == 16
 
 
+def test_doubt_does_not_shrink_when_the_wall_clock_is_set_back(start_fake, monkeypatch):
+    def create(request, context):
+        if request.options.in_doubt_ms == 0:
+            monkeypatch.setattr(time, "time", lambda real=time.time: real() - 60)
+            time.sleep(0.02)
+            unavailable(request, context, maybe_applied="true")
+        return created(request, context)
+
+    server = start_fake({messages.CREATE: create})
+    with Client(server.address) as client:
+        client.create("/a")
+    assert server.requests[-1].options.in_doubt_ms >= 20
+
+
 def test_asyncio_client_repeats_calls(start_fake):
     server = start_fake({messages.CREATE: fail_once(created)})
 

@@ -205,7 +205,7 @@ impl Builder {
         self
     }
 
-    /// Time limit of a connection attempt to one address. Default: 2 s.
+    /// Time limit of a connection attempt to one address. Default: 2 s. After 250 ms, the next one is tried, too.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Builder {
         self.connect_timeout = timeout;
@@ -238,7 +238,7 @@ impl Builder {
     ///
     /// The servers recognize a repeated write by its stored result. All clients without a session share space for
     /// 100,000 results (at most 32 MiB): at full load, the results of less than a second. A write that is sent again
-    /// later takes effect again: a sequential create then creates a second znode. For the writes of a
+    /// later fails with [`crate::Reason::RequestIdForgotten`], and stays in doubt. For the writes of a
     /// [`crate::Session`], the last 256 results are stored until the session ends.
     #[must_use]
     pub fn idempotent_writes(mut self, idempotent: bool) -> Builder {
@@ -303,7 +303,15 @@ impl Builder {
             Access::Unary => CallTransport::Unary,
             Access::Channel => CallTransport::Channels(Arc::default()),
         };
-        Client { core, transport, root: Chroot::default(), timeline_id: None, forwarded_for: None, consistency: None }
+        Client {
+            core,
+            transport,
+            root: Chroot::default(),
+            timeline_id: None,
+            forwarded_for: None,
+            in_doubt_since: None,
+            consistency: None,
+        }
     }
 }
 

@@ -25,6 +25,8 @@ pub struct Client {
     pub(crate) timeline_id: Option<u64>,
     /// Set by [`Client::forwarded_for`].
     pub(crate) forwarded_for: Option<quorate_proto::v1::IpAddress>,
+    /// Set by [`Client::in_doubt_for`], by the clock of sessions.
+    pub(crate) in_doubt_since: Option<tokio::time::Instant>,
     /// Set by [`Client::with_consistency`].
     pub(crate) consistency: Option<crate::Consistency>,
 }
@@ -78,6 +80,15 @@ impl Client {
         self
     }
 
+    /// For a write that you repeat with a [request id of your own](crate::CallOptions::request_id): says how long ago
+    /// its first attempt was sent. If the servers may have deleted the result of that attempt, the write fails with
+    /// [`crate::Reason::RequestIdForgotten`] and is not applied again.
+    #[must_use]
+    pub fn in_doubt_for(self, elapsed_ms: u32) -> Client {
+        let since = crate::session::clock::now() - std::time::Duration::from_millis(elapsed_ms.into());
+        Client { in_doubt_since: Some(since), ..self }
+    }
+
     /// Returns a client whose reads have this consistency unless they name one. With [`crate::Consistency::Local`], its
     /// watches [may start stale](crate::WatchBuilder::allow_stale_start). Do not use such a client for locks.
     #[must_use]
@@ -117,6 +128,15 @@ impl Client {
     #[must_use]
     pub fn with_password(&self, name: &str, password: &str) -> Client {
         self.with_credentials(self.core.credentials.with_password(name, password))
+    }
+
+    /// As [`Client::with_password`], for a password that is worth no more than the data of the calls. It is also sent
+    /// without TLS.
+    #[must_use]
+    pub fn with_throwaway_password(&self, name: &str, password: &str) -> Client {
+        let mut credentials = self.core.credentials.with_password(name, password);
+        credentials.allows_token_without_tls = true;
+        self.with_credentials(credentials)
     }
 
     /// Returns a client for the same caller in this tenant: see [`crate::Builder::tenant`]. Apart from that, it is as

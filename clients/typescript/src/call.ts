@@ -55,8 +55,9 @@ export class Call implements Caller, Alarm, Follower {
   readonly deadline: number;
   ringsAt = Infinity;
   position = -1;
-  /** By the wall clock, which goes on while the machine is suspended. */
-  readonly #beganAt = Date.now();
+  // Browsers lack the clock of sessions. Of theirs, one stops during a suspension, and the other can be set back.
+  readonly #beganAt = performance.now();
+  readonly #beganAtDate = Date.now();
   #hasEnded = false;
   #requestId?: RequestId;
   /** Ends the wait for a request id; undefined unless the call waits for one. */
@@ -146,7 +147,9 @@ export class Call implements Caller, Alarm, Follower {
     const needsBound = this.kind !== "write" && consistency !== Consistency.LOCAL && !minZxid;
     this.#bound = needsBound ? this.core.freshness.newest : undefined;
     const isInDoubt = requestId && !session && this.#retries?.isInDoubt;
-    const inDoubtMs = isInDoubt ? Math.max(Date.now() - this.#beganAt, 1) : undefined;
+    const inDoubtMs = isInDoubt
+      ? Math.max(Math.ceil(performance.now() - this.#beganAt), Date.now() - this.#beganAtDate, 1)
+      : undefined;
     return { consistency, minZxid: minZxid ?? this.#bound, requestId, session, inDoubtMs };
   }
 

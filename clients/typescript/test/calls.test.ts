@@ -19,8 +19,9 @@ import { fakeClient, header, never, stat, status } from "./fake.js";
 
 beforeEach((context) => void Clock.running(context as TestContext));
 
-test("a write goes to another server with the same request id when the first server does not reply", async () => {
+test("a write goes to another server with the same request id when the first server does not reply", async (t) => {
   const requests: RequestOptions[] = [];
+  t.mock.method(Date, "now", () => 1e12 - requests.length * 60_000);
   const client = fakeClient(
     (router) =>
       router.service(ZnodeService, {
@@ -35,6 +36,7 @@ test("a write goes to another server with the same request id when the first ser
   assert.equal(requests.length, 2);
   assert.deepEqual(requests[0]?.requestId, requests[1]?.requestId);
   assert.equal(requests[0]?.requestId?.clientId.length, 16);
+  assert.ok(requests[1]!.inDoubtMs > 500, "the wall clock was set back meanwhile");
 });
 
 test("a large write gets more time when it is repeated", async () => {

@@ -28,13 +28,14 @@ const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 const VARY_ORIGIN: HeaderValue = HeaderValue::from_static("origin");
 
 /// Request headers that pages may send, besides those that are safelisted for all origins.
-const REQUEST_HEADERS: [HeaderName; 16] = [
+const REQUEST_HEADERS: [HeaderName; 17] = [
     AUTHORIZATION,
     CONTENT_TYPE,
     IF_MATCH,
     IF_NONE_MATCH,
     header::HOLD,
     header::IDEMPOTENCY_KEY,
+    header::IN_DOUBT_MS,
     header::LAST_EVENT_ID,
     header::MIN_ZXID,
     header::PREFER,

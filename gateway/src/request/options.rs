@@ -106,6 +106,15 @@ fn parse_request_id(headers: &HeaderMap, session: Option<&SessionCredential>) ->
     }
 }
 
+/// Parses `Quorate-In-Doubt-Ms`. A first attempt may send 0.
+pub(crate) fn parse_in_doubt_ms(headers: &HeaderMap) -> Result<Option<u32>, Problem> {
+    let Some(value) = headers.get(header::IN_DOUBT_MS) else { return Ok(None) };
+    let invalid =
+        || Problem::bad_arguments("invalid Quorate-In-Doubt-Ms: send the whole milliseconds since the first attempt");
+    let elapsed_ms: u32 = value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(invalid)?;
+    Ok((elapsed_ms > 0).then_some(elapsed_ms))
+}
+
 /// Removes the quotes around a key, which RFC 9651 requires for strings. Keys without quotes are valid too.
 fn unquoted(key: &[u8]) -> &[u8] {
     key.strip_prefix(b"\"").and_then(|rest| rest.strip_suffix(b"\"")).unwrap_or(key)

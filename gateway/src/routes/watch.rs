@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use http::StatusCode;
 use http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
@@ -280,7 +280,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let client = gateway.client_for_timeline(start_point.timeline());
     // The gateway's own certificate is no reason for a reset at another gateway.
     let names_caller = config.passes_tokens || config.passes_passwords && parts.headers.contains_key(AUTHORIZATION);
-    let mut earlier_caller = None;
+    let (mut checks_caller, mut earlier_caller) = (true, None);
     let (watches, encoder, zxid) = loop {
         let builders = parameters.path.iter().enumerate().map(|(index, path)| {
             let watch = client.watch(path).kind(kind).options(options.clone());
@@ -306,11 +306,14 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         let may_need_turn = matches!(start_point, StartPoint::Initial | StartPoint::Reset | StartPoint::Resume(..));
         let started = tokio::select! {
             biased;
-            started = await_start(&start_point, earlier_caller.is_none(), &mut watches, &mut encoder) => started?,
+            started = await_start(&start_point, checks_caller, &mut watches, &mut encoder) => started?,
             problem = give_up_start(&gateway, may_need_turn) => return Err(problem),
         };
+        checks_caller = false;
         match started {
             Some(zxid) => break (watches, encoder, zxid),
+            None if matches!(start_point, StartPoint::From(..))
+                && Box::pin(denial_decides(&gateway, &parameters)).await => {}
             // An event id has too little of the hash for the server to compare. But the server decides what follows
             // from a difference, so the second attempt names a caller that differs.
             None => earlier_caller = watches.caller_id().map(|id| !id),
@@ -324,6 +327,16 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         .field((VARY, ACCEPT))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))
         .finish())
+}
+
+/// Whether the ACLs of the watched znodes alone decide about all events, so that a position's mark of denial says enough
+/// about its caller. A missing znode does not show whether the caller may learn of its deletion.
+async fn denial_decides(gateway: &Gateway, parameters: &WatchParameters) -> bool {
+    if parameters.recursive || parameters.children && parameters.data {
+        return false;
+    }
+    let found = join_all(parameters.path.iter().map(|path| gateway.client.exists(path).into_future())).await;
+    found.into_iter().all(|found| found.map_or_else(|error| error.reason() == Reason::NoAuth, |it| it.stat.is_some()))
 }
 
 /// Returns when a watch has taken too long to start. At a server that works, an initial state may wait for its turn.

@@ -26,8 +26,15 @@ async fn allowed_origin_passes_preflight_and_request() {
     assert_eq!(allowed.header("access-control-allow-origin"), PAGE_ORIGIN);
     assert_eq!(allowed.header("access-control-allow-methods"), "GET, HEAD, PUT, POST, DELETE");
     let headers: Vec<&str> = allowed.header("access-control-allow-headers").split(", ").collect();
-    for header in ["authorization", "if-match", "content-type", "quorate-session-secret", "last-event-id", "tracestate"]
-    {
+    for header in [
+        "authorization",
+        "if-match",
+        "content-type",
+        "quorate-session-secret",
+        "last-event-id",
+        "tracestate",
+        "quorate-in-doubt-ms",
+    ] {
         assert!(headers.contains(&header), "{header} is not allowed: {headers:?}");
     }
     assert!(headers.contains(&"quorate-tenant"), "{headers:?}");

@@ -115,6 +115,12 @@ impl Replica {
                 }
             }
         }
+        for outbox in self.watches.take_outdated() {
+            self.close_with_error(
+                outbox,
+                Error::new(Code::Unavailable, "a watched tenant was restored; read it again"),
+            );
+        }
         self.integrity.on_applied(&mut self.cx);
         self.resume_applied();
     }

@@ -160,6 +160,8 @@ pub(crate) struct Watches {
     fanout: EventFanout,
     /// The tenant whose znodes a restore is replacing.
     replaced_tenant: Option<TenantName>,
+    /// See [`Watches::take_outdated`].
+    outdated: Vec<OutboxId>,
 }
 
 impl Watches {
@@ -184,6 +186,7 @@ impl Watches {
             group_memory: Tally::default(),
             fanout: EventFanout::new(seed),
             replaced_tenant: None,
+            outdated: Vec::new(),
         }
     }
 

@@ -321,7 +321,7 @@ impl Pending {
                 if let Some(known) = self.request_ids.lookup(tree, request.session, &fingerprint)? {
                     return Ok(known);
                 }
-                request_ids::check_doubt(tree, request, &fingerprint)?;
+                request_ids::check_doubt(tree, request, &fingerprint, self.policy.limits.txn_bytes)?;
                 Some(fingerprint)
             }
         };

@@ -13,7 +13,7 @@
 //!   [`TENANT_BYTES_MAX`] bytes. So the writes of one tenant do not delete the results of others.
 //!
 //! A repeated write whose result was evicted seems new. So each server notes up to which time it has evicted results.
-//! These times are not replicated, and are estimated from the results of a snapshot.
+//! Snapshots lack these times, so a server that loads one assumes each eviction that its results cannot rule out.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -40,6 +40,9 @@ const TENANT_BYTES_MAX: usize = SESSIONLESS_BYTES_MAX / 10;
 
 /// Maximum bytes of the results of one client. The result with the highest sequence is kept even if it is larger.
 pub(crate) const CLIENT_BYTES_MAX: usize = 1024 * 1024;
+
+/// By how much a result can be longer than its txn: it has a stat for each operation.
+const STATS_BYTES_MAX: usize = limits::MULTI_OPS_MAX * 128;
 
 /// Identifies a client, whose requests have their own sequence numbers: by the session or, without a session, by the
 /// caller and the client id in the request.
@@ -155,6 +158,7 @@ pub(crate) struct StoredResults {
     sessionless_bytes: usize,
     /// The time of the last result that the limits of all callers have evicted.
     evicted_ms: Option<i64>,
+    before_snapshot: Option<PossibleEviction>,
     /// The part of `sessionless` that belongs to each registered tenant, by the hash of the tenant.
     by_tenant: BTreeMap<u64, TenantResults>,
     count: usize,
@@ -167,6 +171,13 @@ struct Sessionless {
     sequence: u64,
     /// The timestamp of the txn, or a later one.
     time_ms: i64,
+}
+
+/// The limits of all callers may have evicted results up to `time_ms`, if one result can have `result_bytes`.
+#[derive(Clone, Copy, Debug)]
+struct PossibleEviction {
+    time_ms: i64,
+    result_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -207,13 +218,19 @@ impl StoredResults {
     }
 
     /// Whether a request without a session and without a result may have had one, from `since_ms` or later.
-    pub(crate) fn may_have_evicted(&self, fingerprint: &RequestFingerprint, since_ms: i64) -> bool {
+    pub(crate) fn may_have_evicted(
+        &self,
+        fingerprint: &RequestFingerprint,
+        since_ms: i64,
+        txn_bytes_max: usize,
+    ) -> bool {
+        let possible = self.before_snapshot.filter(|it| it.result_bytes <= txn_bytes_max + STATS_BYTES_MAX);
         let key = ClientKey::new(SessionId::NONE, fingerprint);
         let of_tenant = self.by_tenant.get(&key.caller).and_then(|tenant| tenant.evicted_ms);
         // Had the request been applied, it would have deleted the results that it acknowledges.
         let oldest = self.clients.get(&key).and_then(|client| client.results.front());
         let is_new = oldest.is_some_and(|result| result.sequence <= fingerprint.id.acknowledged_through);
-        !is_new && self.evicted_ms.max(of_tenant) >= Some(since_ms)
+        !is_new && self.evicted_ms.max(of_tenant).max(possible.map(|it| it.time_ms)) >= Some(since_ms)
     }
 
     pub(crate) fn forgotten_through(&self, key: ClientKey) -> u64 {
@@ -284,11 +301,24 @@ impl StoredResults {
             result.time_ms = result.time_ms.min(next_ms);
             next_ms = result.time_ms;
         }
-        self.evicted_ms = estimate_evicted_ms(self.sessionless.values(), self.sessionless_bytes, SESSIONLESS_BYTES_MAX);
+        // A single result can evict all others of its tenant, and the next write evicts it without a trace.
         for tenant in self.by_tenant.values_mut() {
-            let results = tenant.zxids.iter().map(|zxid| &self.sessionless[zxid]);
-            tenant.evicted_ms = estimate_evicted_ms(results, tenant.bytes, TENANT_BYTES_MAX);
+            tenant.evicted_ms = tenant.zxids.first().map(|oldest| self.sessionless[oldest].time_ms);
         }
+        self.before_snapshot = self.possible_eviction();
+    }
+
+    /// An eviction needs all space. Since then, only tenants and clients that have forgotten results can have freed
+    /// some, each at most the bytes of the longest result. The evicted result itself counts as one more of them.
+    fn possible_eviction(&self) -> Option<PossibleEviction> {
+        let time_ms = self.sessionless.values().next()?.time_ms;
+        let clients = self.clients.iter().filter(|(key, client)| {
+            !key.session.is_some() && client.forgotten_through > 0 && !self.by_tenant.contains_key(&key.caller)
+        });
+        let freeing = 1 + clients.count() + self.by_tenant.values().filter(|tenant| !tenant.zxids.is_empty()).count();
+        let fills_by_count = self.sessionless.len() + freeing * TENANT_MAX > SESSIONLESS_MAX;
+        let free_bytes = if fills_by_count { 0 } else { SESSIONLESS_BYTES_MAX.saturating_sub(self.sessionless_bytes) };
+        Some(PossibleEviction { time_ms, result_bytes: free_bytes / freeing })
     }
 
     pub(crate) fn close_session(&mut self, digest: &mut Digest, session: SessionId) {
@@ -423,17 +453,4 @@ impl StoredResults {
         });
         Arc::make_mut(client)
     }
-}
-
-/// The time of the oldest of `results`, which have `bytes`, unless they are of too few clients to have reached a limit.
-/// Acknowledgements may have freed most of the space since an eviction, but they leave one result of each client.
-fn estimate_evicted_ms<'a>(
-    mut results: impl Iterator<Item = &'a Sessionless> + Clone,
-    bytes: usize,
-    bytes_max: usize,
-) -> Option<i64> {
-    let (oldest, mut clients) = (results.clone().next()?, BTreeSet::new());
-    let fills =
-        |result: &Sessionless| clients.insert(result.key) && bytes + (clients.len() + 1) * CLIENT_BYTES_MAX > bytes_max;
-    results.any(fills).then_some(oldest.time_ms)
 }

@@ -2,9 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_client::Client;
 use quorate_proto::v1;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, wait};
+use reqwest::Method;
 
 use super::issuer::{Issuer, SCOPES};
 use crate::cluster::grpc_client::reason;
@@ -60,4 +62,26 @@ async fn only_repetitions_from_before_an_eviction_are_refused_also_after_a_snaps
     (1..=3).for_each(|id| ensemble.kill(id));
     (1..=3).for_each(|id| ensemble.restart(id));
     check(&ensemble, 6).await;
+}
+
+#[tokio::test]
+async fn repeated_idempotency_key_is_refused_after_an_eviction() {
+    let issuer = Issuer::new(&[]);
+    let server = issuer.start_server(&[]);
+    let operator = Client::builder().addresses([server.address("grpc")]).token(issuer.token(&SCOPES));
+    operator.allow_token_without_tls().build().create_tenant("shop").await.unwrap();
+    let token = issuer.token_in("shop");
+    let (rest, began) = (server.rest().with_token(&token), Instant::now());
+    let post = async |key, in_doubt_ms: &str| {
+        let headers = [("idempotency-key", key), ("quorate-in-doubt-ms", in_doubt_ms)];
+        rest.send(Method::POST, "/v1/znodes/job-?mode=sequential", &headers, "").await.unwrap().json()
+    };
+    let elapsed_ms = || (began.elapsed().as_millis() + 1).to_string();
+    let first = post("first", "0").await;
+    assert_eq!(post("first", &elapsed_ms()).await, first);
+    write(&server, &token, 1, 850, None).await.unwrap();
+    assert_eq!(post("first", &elapsed_ms()).await["code"], "REQUEST_ID_FORGOTTEN");
+    assert_eq!(post("first", &u32::MAX.to_string()).await["code"], "REQUEST_ID_FORGOTTEN");
+    assert_eq!(post("first", "1.5").await["code"], "BAD_ARGUMENTS");
+    assert!(post("second", "0").await["stat"].is_object());
 }

@@ -27,6 +27,12 @@ async fn copies_of_a_super_user_load_a_restored_tenant_again() {
     let mut stream = rest.events(&format!("/v1/watch?path={PATH}&data=true"), None).await.unwrap();
     let mut zookeeper = site.zookeeper(&[Site::root_claims()]).await;
     assert_eq!(call(&mut zookeeper, 1, &Request::GetData { path: PATH.into(), watch: true }).await, Some(0));
+    let mut recursive = Vec::new();
+    for path in ["/", "/tenants/shop", "/tenants/bank"] {
+        let mut connection = site.zookeeper(&[Site::root_claims()]).await;
+        assert_eq!(call(&mut connection, 1, &Request::AddWatch { path: path.into(), mode: 1 }).await, Some(0));
+        recursive.push((path, connection));
+    }
 
     site.run(&claims, "quorate tenant suspend shop && quorate restore file --tenant shop --yes", 0);
 
@@ -38,6 +44,11 @@ async fn copies_of_a_super_user_load_a_restored_tenant_again() {
     assert_eq!(stream.next().await.unwrap().unwrap().json()["data"], "saved");
     let notification = wait::on("a notification", zookeeper.message()).await.unwrap().unwrap();
     assert!(notification.ends_with(PATH.as_bytes()), "{notification:?}");
+    for (path, mut connection) in recursive {
+        // A connection that is open answers after its notifications.
+        let read = Request::GetData { path: PATH.into(), watch: false };
+        assert_eq!(call(&mut connection, 2, &read).await, (path == "/tenants/bank").then_some(0), "{path}");
+    }
     root.create(OF_NEIGHBOUR, "").await.unwrap();
     while !matches!(neighbour.try_next().await.unwrap().unwrap(), WatchEvent::Events(_)) {}
 

@@ -341,13 +341,14 @@ async fn ip_acls_are_named_until_the_clients_are_relayed() {
     direct.call(delete("/local")).await;
     wait_for_text(&server, &[], |status| status.starts_with("following") && !is_named(status)).await;
     direct.call(create_local()).await;
+    wait_for_text(&server, &[], is_named).await;
     direct.call(Request::CloseSession).await;
-    wait_for_text(&server, &[], |status| status.contains("0 bypass") && is_named(status)).await;
+    wait_for_text(&server, &[], |status| status.contains("0 bypass") && !status.contains("not ready")).await;
     drop(server);
 
     // An operator who keeps the ACL needs no `--force`.
     let server = start("127.0.0.1:0");
-    wait_for_text(&server, &[], |status| status.contains("at server 1") && is_named(status)).await;
+    wait_for_text(&server, &[], |status| status.contains("at server 1") && !status.contains("not ready")).await;
     let _relayed = Session::open(server.address("zookeeper").parse().unwrap()).await;
     wait_for_text(&server, &[], |status| status.contains("1 connection") && !status.contains("not ready")).await;
     assert!(run(&server, &["takeover", PATIENCE]).await.starts_with("leading after"));

@@ -23,6 +23,7 @@ from quorate_client.request_ids import RequestIds
 from quorate_client.retry import Attempts
 from quorate_client.runtime import Runtime
 from quorate_client.session_state import SessionState
+from quorate_client.session_state import now as session_now
 from quorate_client.signals import Turns
 from quorate_client.transport.call import Call, Kind
 from quorate_client.transport.channel import SHARED_BYTES_MAX
@@ -146,7 +147,7 @@ class Request:
     freshness: Freshness | None = None
     """For reads."""
     began: float | None = None
-    """For writes without a session. By the wall clock, which goes on while the machine is suspended."""
+    """For writes without a session. By the clock of sessions."""
 
 
 class Calls:
@@ -223,7 +224,7 @@ class Calls:
         if self._ids is None:
             return await self._repeat(Request(method, message, deadline, "write", self._options.HasField("request_id")))
         sequence = await self._ids.begin(message.options.request_id, deadline)
-        began = time.time() if self._turns is None else None
+        began = session_now() if self._turns is None else None
         try:
             return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True, began=began))
         finally:
@@ -290,7 +291,7 @@ class Calls:
         if request.freshness is not None:
             request.freshness.add_to(request.message.options)
         if attempts.is_in_doubt and request.began is not None:
-            request.message.options.in_doubt_ms = max(int((time.time() - request.began) * 1000), 1)
+            request.message.options.in_doubt_ms = max(int((session_now() - request.began) * 1000), 1)
         metadata = context.credentials.metadata(connection.address, token)
         call = Call(request.method, request.method.encode(request.message), request.kind, metadata, request.deadline)
         # A repeatable call leaves time for other servers.

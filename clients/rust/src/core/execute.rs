@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
+use crate::session::clock;
 use crate::transport::channel::may_wait_for_room;
 use crate::transport::operation::{self, WireOperation};
 use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error};
@@ -103,7 +104,9 @@ impl Client {
             // Closing a session or keeping it alive twice is harmless.
             None => (None, true),
         };
-        let began = is_write.then(std::time::SystemTime::now);
+        let earlier_attempt = self.in_doubt_since.filter(|_| has_own_request_id);
+        operation::state_doubt(&mut operation, earlier_attempt, true);
+        let began = is_write.then(|| earlier_attempt.unwrap_or_else(clock::now));
         match self.retry(Request { operation, is_write, is_repeatable, deadline, began, request_id }).await {
             Ok(mut response) => {
                 self.root.remove_from_reply(&mut response.reply);

@@ -1,8 +1,9 @@
 //! Operations and replies of the Channel RPC.
 
-use std::time::SystemTime;
-
 use quorate_proto::v1;
+use tokio::time::Instant;
+
+use crate::session::clock;
 
 pub(crate) type WireOperation = v1::channel_operation::Operation;
 pub(crate) type WireReply = v1::channel_reply::Result;
@@ -125,11 +126,11 @@ pub(crate) fn in_doubt_ms(operation: &mut WireOperation) -> Option<&mut u64> {
 }
 
 /// Tells the server for how long a write may have been applied, if it `is_in_doubt` or has been before.
-pub(crate) fn state_doubt(operation: &mut WireOperation, began: Option<SystemTime>, is_in_doubt: bool) {
+pub(crate) fn state_doubt(operation: &mut WireOperation, began: Option<Instant>, is_in_doubt: bool) {
     if let Some(began) = began
         && let Some(stated_ms) = in_doubt_ms(operation).filter(|stated_ms| is_in_doubt || **stated_ms > 0)
     {
-        *stated_ms = began.elapsed().unwrap_or_default().as_millis() as u64 + 1;
+        *stated_ms = (clock::now() - began).as_millis() as u64 + 1;
     }
 }
 
@@ -141,6 +142,17 @@ pub(crate) fn is_large(operation: &WireOperation) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn doubt_is_measured_by_the_clock_of_sessions() {
+        let request_id = Some(v1::RequestId { client_id: vec![1; 16].into(), ..Default::default() });
+        let options = Some(v1::RequestOptions { request_id, ..Default::default() });
+        let (mut write, began) =
+            (WireOperation::Delete(v1::DeleteRequest { options, ..Default::default() }), clock::now());
+        clock::SIMULATED_SUSPENSION.set(std::time::Duration::from_secs(3_600));
+        state_doubt(&mut write, Some(began), true);
+        assert!(*in_doubt_ms(&mut write).unwrap() > 3_000_000);
+    }
 
     #[test]
     fn only_local_reads_without_a_condition_are_answered_at_once() {

@@ -1,7 +1,5 @@
 //! `Request`: an attempt at a call, as given to a transport; `Response` and `FailedAttempt`: its result.
 
-use std::time::SystemTime;
-
 use quorate_proto::v1;
 use tokio::time::Instant;
 
@@ -17,8 +15,8 @@ pub(crate) struct Request {
     /// Whether another attempt is harmless: true for reads, for writes with a request id, and for session operations.
     pub(crate) is_repeatable: bool,
     pub(crate) deadline: Instant,
-    /// When the call began, if it is a write. The wall clock goes on while the machine is suspended.
-    pub(crate) began: Option<SystemTime>,
+    /// When the call began, if it is a write, by the [clock of sessions](crate::session::clock).
+    pub(crate) began: Option<Instant>,
     /// `None` unless this client generates the request id.
     pub(crate) request_id: Option<RequestIdGuard>,
 }

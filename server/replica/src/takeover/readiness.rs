@@ -108,9 +108,10 @@ impl Readiness {
             obstacles: if is_following { self.obstacles(&Switch::default(), takeover, cx) } else { Vec::new() },
             paused_ms: 0,
         };
-        // These ACLs stand in the way of relaying. They never delay the switch, which makes them work again.
+        // These ACLs stand in the way of relaying. They never delay the switch, which makes them work again, so
+        // they are named only beside other obstacles.
         let awaits_clients = status.bypassing > 0 || status.relays.iter().all(|relays| relays.connections == 0);
-        if is_following && awaits_clients && cx.tree.has_ip_acls() {
+        if !status.obstacles.is_empty() && awaits_clients && cx.tree.has_ip_acls() {
             status.obstacles.insert(0, IP_ACLS.into());
         }
         status

@@ -54,6 +54,7 @@ impl Watches {
         }
         if let Some(restored) = core::mem::replace(&mut self.replaced_tenant, tenant.cloned()) {
             self.zookeeper.on_replaced(restored.root(), tree, tree.applied(), out);
+            self.outdated = self.zookeeper.looking_into(restored.root());
         }
         let behind = self.streams.values().flat_map(|streams| streams.catch_up.groups()).map(|(_, group)| group);
         let groups = self.live.registry().groups().chain(behind).map(|group| (&group.key, &group.watches[..]));
@@ -72,6 +73,12 @@ impl Watches {
             let item = WatchItem::Canceled { error: Some(error), resume, compacted: None };
             out.outbox.push((outbox, Delivery::to_watch(watch, item)));
         }
+    }
+
+    /// Returns the connections that have to be closed after a restore into a tenant. No event of ZooKeeper says that a
+    /// whole subtree has changed, but clients with recursive watches read it again when they reconnect.
+    pub(crate) fn take_outdated(&mut self) -> Vec<OutboxId> {
+        core::mem::take(&mut self.outdated)
     }
 
     /// Handles the replacement of the state by another one at `zxid`. Streaming watches and streamed trees end.

@@ -271,13 +271,18 @@ impl Tables {
         paths
     }
 
+    /// The connections with a recursive watch at a path.
+    pub(super) fn recursive_at(&self, path: &str) -> impl Iterator<Item = OutboxId> {
+        self.by_path.get(path).into_iter().flat_map(|watchers| watchers.recursive.keys().copied())
+    }
+
     /// Triggers all watches in a table at `path`, and for [`Table::Data`] also the recursive watches at `path`. Adds
     /// their connections to `triggered`, each once and sorted, and removes one-shot watches. `triggered` has to be
     /// empty.
     pub(super) fn trigger_all(&mut self, path: &str, table: Table, triggered: &mut Vec<OutboxId>) {
         self.trigger(path, table, triggered);
         if table == Table::Data {
-            triggered.extend(self.by_path.get(path).into_iter().flat_map(|watchers| watchers.recursive.keys()));
+            triggered.extend(self.recursive_at(path));
             triggered.sort_unstable();
             triggered.dedup();
         }
@@ -292,7 +297,7 @@ impl Tables {
         }
         let mut at = Some(path);
         while let Some(ancestor) = at {
-            triggered.extend(self.by_path.get(ancestor).into_iter().flat_map(|watchers| watchers.recursive.keys()));
+            triggered.extend(self.recursive_at(ancestor));
             at = path::parent(ancestor);
         }
         triggered.sort_unstable();

@@ -95,6 +95,15 @@ impl ZooKeeperWatches {
         }
     }
 
+    /// The connections of super users whose recursive watches include znodes at or below `top`.
+    pub(super) fn looking_into(&self, top: &str) -> Vec<OutboxId> {
+        (self.tables.paths().iter())
+            .filter(|path| path::is_at_or_below(path, top) || path::is_at_or_below(top, path))
+            .flat_map(|path| self.tables.recursive_at(path))
+            .filter(|outbox| self.caller(*outbox).is_some_and(|caller| acl::is_super(caller)))
+            .collect()
+    }
+
     /// Registers the watch of a read with the `watch` flag, if `response` allows one.
     pub(super) fn add_read_watch(
         &mut self,

@@ -113,9 +113,10 @@ pub(super) fn check_doubt(
     tree: &Tree,
     request: &PrepareRequest<'_>,
     fingerprint: &RequestFingerprint,
+    txn_bytes_max: usize,
 ) -> Result<(), Error> {
     let Some(since_ms) = request.in_doubt_since_ms.filter(|_| !request.session.is_some()) else { return Ok(()) };
-    if !tree.results.may_have_evicted(fingerprint, since_ms.saturating_sub(CLOCK_SKEW_MAX_MS)) {
+    if !tree.results.may_have_evicted(fingerprint, since_ms.saturating_sub(CLOCK_SKEW_MAX_MS), txn_bytes_max) {
         return Ok(());
     }
     let detail =

@@ -4,7 +4,7 @@ use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::vec;
 
-use quorate_types::limits::STORED_RESULTS_MAX;
+use quorate_types::limits::{STORED_RESULTS_MAX, TXN_BYTES_MAX};
 use quorate_types::{
     Caller, Code, CreateMode, Identity, Precondition, Reply, RequestId, Response, SessionId, SessionSecret, Update,
     WriteOp,
@@ -178,7 +178,10 @@ fn callers_without_a_session_share_a_limit() {
         let result = StoredResult { sequence: 1, zxid, operation: 2, reply: [2].into() };
         results.store(&mut digest, key(client), &fingerprint(client), result, client as i64);
     }
-    assert_eq!([2, 3].map(|since_ms| results.may_have_evicted(&fingerprint(2), since_ms)), [true, false]);
+    assert_eq!(
+        [2, 3].map(|since_ms| results.may_have_evicted(&fingerprint(2), since_ms, TXN_BYTES_MAX)),
+        [true, false]
+    );
     assert_eq!(results.len(), SESSIONLESS_MAX);
     for (client, is_known) in [(0, false), (2, false), (3, true), (SESSIONLESS_MAX as u128, true)] {
         let found = results.lookup(key(client), &fingerprint(client));
@@ -224,15 +227,59 @@ fn results_of_a_tenant_replace_no_others() {
     (3..=last).for_each(|client| store(&mut results, TENANT, client));
     assert_eq!(results.len(), 1 + TENANT_MAX);
     for (caller, since_ms, expected) in [(TENANT, 2, true), (TENANT, 3, false), (OTHER, 0, false)] {
-        assert_eq!(results.may_have_evicted(&fingerprint(caller, 2), since_ms), expected, "{caller} {since_ms}");
+        assert_eq!(
+            results.may_have_evicted(&fingerprint(caller, 2), since_ms, TXN_BYTES_MAX),
+            expected,
+            "{caller} {since_ms}"
+        );
     }
     let next = RequestFingerprint { id: acknowledging(2, 1).unwrap(), ..fingerprint(TENANT, 9) };
-    assert!(!results.may_have_evicted(&next, 0), "the client's result before it is still there");
+    assert!(!results.may_have_evicted(&next, 0, TXN_BYTES_MAX), "the client's result before it is still there");
     for (caller, client, is_known) in [(OTHER, 1, true), (TENANT, 2, false), (TENANT, 3, true), (TENANT, last, true)] {
         let request = fingerprint(caller, client);
         let found = results.lookup(ClientKey::new(SessionId::NONE, &request), &request);
         assert_eq!(matches!(found, RequestLookup::Done(_)), is_known, "{caller} {client}");
     }
+}
+
+#[test]
+fn snapshot_hides_no_eviction() {
+    use crate::digest::Digest;
+    use crate::stored_results::{ClientKey, ClientResults, StoredResult, StoredResults};
+    use quorate_types::Zxid;
+    use quorate_types::txn::RequestFingerprint;
+    const TENANT: u64 = 1;
+    const OTHER: u64 = 2;
+    // All clients get a result of the first size, then one of the next size. Returns whether a result may have been
+    // evicted, before and after a snapshot.
+    let run = |caller: u64, clients: u128, sizes: &[usize]| {
+        let request = |client, sequence| {
+            let id = RequestId { client, sequence, acknowledged_through: sequence - 1 };
+            RequestFingerprint { id, caller, operation: 2 }
+        };
+        let (mut live, mut loaded) = (StoredResults::default(), StoredResults::default());
+        live.add_tenant(TENANT);
+        for (sequence, bytes) in (1..).zip(sizes) {
+            for client in 1..=clients {
+                let (request, zxid) = (request(client, sequence), Zxid(sequence << 32 | client as u64));
+                let result = StoredResult { sequence, zxid, operation: 2, reply: vec![0xff; *bytes].into() };
+                live.store(&mut Digest::default(), ClientKey::new(SessionId::NONE, &request), &request, result, 5);
+            }
+        }
+        for (key, client) in live.share().iter() {
+            loaded.add_client(&mut Digest::default(), *key, ClientResults::clone(client));
+        }
+        loaded.add_tenant(TENANT);
+        loaded.estimate_times(5);
+        assert!(!loaded.may_have_evicted(&request(0, 1), 6, TXN_BYTES_MAX), "it began after the oldest result");
+        [live, loaded].map(|results| results.may_have_evicted(&request(0, 1), 5, TXN_BYTES_MAX))
+    };
+    assert_eq!(run(TENANT, 2, &[2_000_000, 1]), [true, true]);
+    assert_eq!(run(OTHER, 9, &[4_000_000, 1]), [true, true]);
+    assert_eq!(run(OTHER, 9, &[4_000_000]), [true, true]);
+    assert_eq!(run(OTHER, SESSIONLESS_MAX as u128 + 1, &[1]), [true, true]);
+    assert_eq!(run(OTHER, 6, &[4_000_000, 1]), [false, false]);
+    assert_eq!(run(OTHER, 1_000, &[100]), [false, false]);
 }
 
 #[test]

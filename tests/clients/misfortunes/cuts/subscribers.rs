@@ -171,6 +171,36 @@ async fn from_refuses_ids_of_other_roles_and_ids_within_a_state() {
 }
 
 #[tokio::test]
+async fn from_accepts_other_roles_where_the_watched_znode_decides() {
+    let stage = Stage::start(0).await;
+    let server = stage.ensemble.server(1).address("http");
+    let example = Example::create(&stage.operator, "/app/top".to_owned(), RoleMore).await;
+    stage.operator.create("/app/top/gone", "").acl(super::only("reader")).await.unwrap();
+    for (watched, expected) in [
+        ("/a", (200, None)),
+        ("&children=true", (200, None)),
+        ("&children=true&data=true", (410, None)),
+        ("/b", (200, Some("NO_AUTH"))),
+        ("/hidden", (410, None)),
+        ("/gone", (410, None)),
+    ] {
+        let query = format!("wait=1ms&consistency=linearizable&path=/app/top{watched}");
+        let poller = Subscriber { query, ..Subscriber::new(&example, LINES, "") };
+        let poll = async |role: &str, options: &str| {
+            stage.hand_out(json!({"roles": [role]}));
+            let response = poller.request(&stage, server, options).await;
+            (response.status().as_u16(), serde_json::from_slice::<Value>(&response.bytes().await.unwrap()).unwrap())
+        };
+        let (_, first) = poll("reader", "").await;
+        if watched == "/gone" {
+            stage.operator.delete("/app/top/gone").await.unwrap();
+        }
+        let (status, next) = poll("RoleMore", &format!("&from={}", first["next"].as_str().unwrap())).await;
+        assert_eq!((status, next["stale"].as_str()), expected, "{watched}: {next}");
+    }
+}
+
+#[tokio::test]
 #[ignore = "needs a released program: tests/run --long misfortunes"]
 async fn ids_work_between_this_gateway_and_a_released_one() {
     let options = EnsembleOptions { program: Some(released_binary("8d3bf350")), ..EnsembleOptions::default() };

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::task::Waker;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use prost::Message as _;
 use quorate_proto::v1;
@@ -55,7 +55,7 @@ struct Call {
     is_write: bool,
     is_repeatable: bool,
     deadline: Instant,
-    began: Option<SystemTime>,
+    began: Option<Instant>,
     /// Position in the order of the calls, from 1. A keep-alive request has the number of the call before it.
     call_number: u64,
     /// An earlier attempt was sent, and the stream broke before its reply.

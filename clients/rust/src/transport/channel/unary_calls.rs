@@ -4,7 +4,7 @@
 //! calls of a session except its keep-alive requests.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _};
@@ -16,6 +16,7 @@ use super::batch::Batch;
 use super::shared::Shared;
 use super::state::is_keep_alive;
 use crate::connection::Connection;
+use crate::session::clock;
 use crate::transport::operation::{self, WireOperation, WireReply};
 use crate::transport::request::{after_doubt, no_reply_error};
 use crate::transport::unary;
@@ -94,7 +95,7 @@ impl<'a> UnaryCalls<'a> {
         let mut operation = call.operation.expect("this client sends no empty operation");
         let deadline = Instant::now() + Duration::from_millis(call.timeout_ms.into());
         let is_write = operation::changes_znodes(&operation);
-        let began = operation::in_doubt_ms(&mut operation).map(|ms| SystemTime::now() - Duration::from_millis(*ms));
+        let began = operation::in_doubt_ms(&mut operation).map(|ms| clock::now() - Duration::from_millis(*ms));
         let is_keep_alive = is_keep_alive(&operation);
         let is_ordered = is_write && !self.shared.is_unordered || self.shared.attachment.is_some() && !is_keep_alive;
         let _turn = if is_ordered { Some(self.turn.lock().await) } else { None };
@@ -134,7 +135,7 @@ impl<'a> UnaryCalls<'a> {
     async fn send_until_passed(
         &self,
         mut operation: WireOperation,
-        began: Option<SystemTime>,
+        began: Option<Instant>,
         deadline: Instant,
     ) -> Outcome {
         let is_write = operation::changes_znodes(&operation);

@@ -8,8 +8,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use quorate_types::{
-    Acl, CreateMode, Precondition, PreviousWatches, Reply, Resume, StreamWatch, TenantChange, TenantLimits, TenantName,
-    Update, WatchScope, WriteOp,
+    Acl, CreateMode, Precondition, PreviousWatches, Reply, Restore, RestoreTarget, Resume, StreamWatch, TenantChange,
+    TenantLimits, TenantName, Update, WatchScope, WriteOp,
 };
 
 use super::super::*;
@@ -402,4 +402,39 @@ fn watches_from_before_the_authentication_count_for_the_tenant() {
     assert_eq!(counted(&world), 2);
     world.close(1);
     assert_eq!(counted(&world), 0);
+}
+
+#[test]
+fn watches_start_again_after_a_restore_that_is_aborted_or_loses_its_leader() {
+    for is_aborted in [true, false] {
+        let mut world = world();
+        let (mut encoder, digest) = (quorate_tree::SnapshotEncoder::new(&mut world.tree), world.tree.digest());
+        let backup = core::iter::from_fn(|| encoder.next_chunk(&world.tree, 4096)).flatten().collect();
+        encoder.close(&mut world.tree);
+        world.operate(2, &super_user(), &persistent_recursive("/")).unwrap().unwrap();
+        world.operate(3, &anyone(), &persistent_recursive("/")).unwrap().unwrap();
+        let suspension =
+            TenantChange::Update { name: tenant("a"), limits: None, suspended: Some(true), if_mzxid: None };
+        world.decide(Update::Tenant(suspension));
+        let id = world.decide(Update::Restore(Restore::Begin { backup: Zxid::ZERO }));
+        let target = RestoreTarget { tenant: tenant("a"), from: path("/tenants/a") };
+        for (index, bytes) in [(0, target.encode()), (1, backup)] {
+            world.decide(Update::Restore(Restore::Chunk { id, index, bytes }));
+        }
+        world.decide(Update::Restore(Restore::Finish { id, digest }));
+        let start = |world: &mut World| {
+            world.create_watch(1, &super_user(), &spec(1, Recursive, "/"));
+            world.take_lines().pop().unwrap()
+        };
+        assert!(start(&mut world).contains("w1 canceled UNAVAILABLE"));
+
+        if is_aborted {
+            world.decide(Update::Restore(Restore::Abort { id }));
+        } else {
+            world.tree.advance(Zxid(2 << 32));
+            world.watches.on_applied(&world.tree, Zxid(2 << 32), Vec::new(), &mut world.out);
+        }
+        assert!(start(&mut world).contains("w1 created"));
+        assert_eq!(world.watches.take_outdated(), [OutboxId(2)]);
+    }
 }

@@ -45,9 +45,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
   private final @Nullable LongPoll<R> poll;
   private final Function<List<R>, T> result;
   private final long deadline;
-
-  /** By the wall clock, which goes on while the machine is suspended. */
-  private final long beganMillis = System.currentTimeMillis();
+  private final long began = SessionClock.system().nowOrEarlier();
 
   /** What the call waits for. */
   private volatile @Nullable CompletableFuture<?> step;
@@ -230,7 +228,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
       return transport.requireNewestState(options);
     }
     if (isInDoubt && !options.hasSession()) {
-      long millis = Math.max(System.currentTimeMillis() - beganMillis, 1);
+      long millis = Math.max((SessionClock.system().getAsLong() - began) / 1_000_000, 1);
       options = options.toBuilder().setInDoubtMs(millis).build();
     }
     RequestId own = id;

@@ -30,7 +30,7 @@ public final class SessionClock implements LongSupplier {
   /** How far the uptime was last seen ahead of the monotonic clock. */
   private long offset;
 
-  private long suspended;
+  private volatile long suspended;
 
   /**
    * Creates a clock.
@@ -65,6 +65,11 @@ public final class SessionClock implements LongSupplier {
       }
     }
     return now + suspended;
+  }
+
+  /** Is cheap enough for each call, because it lacks any suspension since the last reading. */
+  long nowOrEarlier() {
+    return monotonic.getAsLong() + suspended;
   }
 
   /** No other clock of Java continues while a Mac sleeps. */

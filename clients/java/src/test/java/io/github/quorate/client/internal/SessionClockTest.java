@@ -20,6 +20,7 @@ class SessionClockTest {
     assertEquals(4 * SECOND, clock.getAsLong() - began);
     uptime = 0;
     assertEquals(4 * SECOND, clock.getAsLong() - began, "the uptime is unreadable");
+    assertEquals(4 * SECOND, clock.nowOrEarlier() - began);
   }
 
   @Test
