@@ -167,10 +167,18 @@ fn tutorial_works_as_printed() {
     }
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut reader = Reader::new(&clone.join("tutorial"));
-    reader.follow(building);
+    // Tests that run in the background would pass on that they ignore Ctrl-C.
+    reader.follow(&building.replace("$ venv/", "$ exec env --default-signal=INT venv/"));
     // Usually it leads already.
     reader.run("quorate transfer-leadership 3", "...");
     reader.follow(breaking);
+    // The first terminal has the servers.
+    for terminal in &mut reader.running[1..] {
+        let program = rustix::process::Pid::from_child(&terminal.shell);
+        rustix::process::kill_process(program, rustix::process::Signal::INT).unwrap();
+        wait_for_exit(&mut terminal.shell);
+        assert!(!terminal.text().contains("Traceback"), "{}", terminal.text());
+    }
 }
 
 /// Stands in for three hosts, as the page says for a rehearsal: each is a directory with a loopback address of its own.

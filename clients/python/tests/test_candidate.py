@@ -170,6 +170,25 @@ def test_only_an_error_of_a_leader_ends_it(quorate, has_loop):
     assert (len(tokens), client.leader("/leader")) == (3, None)
 
 
+def test_fenced_write_logs_no_traceback_but_another_failure_does(quorate, caplog):
+    client = quorate.client()
+    candidate = client.candidate("/leader")
+
+    def write(leadership):
+        quorate.end_sessions()
+        with client.transaction() as change:
+            change.check(leadership.path, mzxid=leadership.token)
+            change.create("/report")
+
+    def fail(_):
+        quorate.end_sessions()
+        client.get("/missing")
+
+    turns = iter([write, fail, lambda _: candidate.close()])
+    candidate.run(lambda leadership: next(turns)(leadership))
+    assert [record.exc_info[1].path for record in caplog.records if record.exc_info] == ["/missing"]
+
+
 def test_work_can_close_its_candidate_or_be_interrupted(quorate):
     def interrupt(_):
         raise KeyboardInterrupt

@@ -116,7 +116,9 @@ class Candidate(Resource):
             loss = await _find_loss(session, leadership)
             if loss is None:
                 raise
-            if str(error) != str(loss):
+            # A fenced write, or a call during the outage, shows no fault of the work.
+            is_expected = isinstance(error, QuorateError) and (error.path == leadership.path or error.is_retryable)
+            if not is_expected and str(error) != str(loss):
                 log.warning("work failed after the end of its leadership path=%s", self._path, exc_info=error)
             return loss
         return None if leadership.is_held else await _find_loss(session, leadership)
