@@ -128,9 +128,11 @@ async fn history_of_a_subtree_hides_what_the_caller_may_not_read() {
     client.multi().add(client.delete("/a/gone/name")).add(client.delete("/a/gone")).await.unwrap();
     // Checking these takes more work than a server does for one page.
     let long = acl(&Vec::from_iter((0..128).map(|at| format!("ip:10.0.0.{at}:r"))).join(","));
-    let hidden = (0..600).map(|at| client.create(format!("/a/{at}"), "").acl(long.clone()));
-    hidden.fold(client.multi().add(client.create("/a/open", "")), |multi, create| multi.add(create)).await.unwrap();
+    for open in ["/a/x", "/a/y"] {
+        let hidden = (0..300).map(|at| client.create(format!("{open}{at}"), "").acl(long.clone()));
+        hidden.fold(client.multi().add(client.create(open, "")), |multi, create| multi.add(create)).await.unwrap();
+    }
     let (changes, lengths) = subtree_history(&client).await;
-    assert_eq!(Vec::from_iter(changes.iter().map(|(change, _)| &change.path)), ["/a/open", "/a"]);
-    assert_eq!(lengths, [0, 2]);
+    assert_eq!(Vec::from_iter(changes.iter().map(|(change, _)| &change.path)), ["/a/y", "/a/x", "/a"]);
+    assert_eq!(lengths, [1, 2]);
 }
