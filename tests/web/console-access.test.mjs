@@ -375,3 +375,44 @@ test("between the txns of a new ACL, neither a former nor a new reader has a par
   }
   assert.deepEqual(new Set(Object.values(await aclsOf(root, "/p"))), new Set([`${ALICE},jwt:local/new:r`]));
 });
+
+test("a parent keeps its place in the order if the page cannot tell that the caller may change it", async (t) => {
+  const unsure = `${ALICE},jwt:local/old:r`;
+  const sure = `world:anyone:a,${unsure}`;
+  const { args, mint } = ownIssuer(t);
+  const server = await Server.start(t, { args });
+  const client = new Client(server.http, mint("root", "super"));
+  await create(client, { "/p": sure, "/p/a": unsure, "/p/a/x": sure, "/p/kept": "jwt:local/alice:r" });
+  const page = await openConsole(t, server.http, "#/tree/p?tab=acl");
+  await page.route("**/v1/whoami", async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, json: { ...(await response.json()), identities: [] } });
+  });
+  await signIn(page, mint("alice", "znode:read,znode:write"));
+  await page.getByRole("switch").click();
+  await page.getByLabel("Id", { exact: true }).last().fill("local/new");
+  await shows(page, "The ACL changes in 3 of 3 znodes below");
+  const states = [];
+  await page.route("**/v1/**", async (route) => {
+    if (route.request().method() !== "GET") states.push(await aclsOf(client, "/p/a"));
+    await route.continue();
+  });
+  await button(dialog(page), "Save").click();
+  await shows(page, "/p is only partly protected");
+  for (const reader of ["old:r", "new:r"]) {
+    const reading = states.filter((acls) => acls["/p/a"].includes(reader));
+    assert.ok(reading.length > 0 && reading.every((acls) => acls["/p/a/x"].includes(reader)), reader);
+  }
+});
+
+test("an ACL for the whole tree leaves /zookeeper to the operators", async (t) => {
+  const { root, page } = await start(t, { "/a": OPEN }, "#/tree?tab=acl");
+  await button(page, "Edit").click();
+  await page.getByLabel("Scheme").selectOption("auth");
+  await page.getByLabel("Give this ACL to all znodes below").check();
+  await shows(page, "The ACL changes in 1 of 1 znode below");
+  await shows(page, "The ACLs in /zookeeper stay");
+  await confirm(page, "Save");
+  const acls = await aclsOf(root, "/");
+  assert.deepEqual([acls["/"], acls["/a"], acls["/zookeeper"]], [ALICE, ALICE, OPEN]);
+});

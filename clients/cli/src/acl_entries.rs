@@ -2,6 +2,7 @@
 
 use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms};
 
+use crate::password::is_own_hash;
 use crate::report::print_message;
 
 /// Maximum number of entries that servers accept in an ACL.
@@ -37,6 +38,30 @@ pub(crate) fn names(entry: &AclEntry, scheme: &str, id: &str) -> bool {
     let lacks_hash = |id: &str| id.split_once(':').is_none_or(|(_, hash)| hash == "x");
     let is_by_name = scheme == "digest" && (lacks_hash(id) || lacks_hash(&entry.id));
     entry.scheme == scheme && (entry.id == id || is_by_name && entry.id.split(':').next() == id.split(':').next())
+}
+
+/// The ACL with the caller's identities in place of `auth`. Only for comparisons, since a digest lacks its hash.
+pub(crate) fn resolved(acl: &Acl, own: &[Identity]) -> Acl {
+    let (auth, mut entries): (Vec<_>, Vec<_>) = acl.0.iter().cloned().partition(|entry| entry.scheme == "auth");
+    for Identity { scheme, id } in own.iter().filter(|own| is_personal(own)) {
+        entries.extend(auth.iter().map(|auth| AclEntry { perms: auth.perms, scheme: scheme.clone(), id: id.clone() }));
+    }
+    Acl(entries)
+}
+
+/// Whether `wanted` is certainly the ACL that the caller with the identities `own` has read as `found`. Without the
+/// permission `a`, it gets no hashes. But if only one entry lets it read, that entry has the hash of its password.
+#[must_use]
+pub fn is_stored_as(wanted: &Acl, found: &Acl, own: &[Identity]) -> bool {
+    let readers = Vec::from_iter(found.0.iter().filter(|entry| entry.perms.contains(Perms::READ)));
+    let is_same = |wanted: &AclEntry, found: &AclEntry| {
+        let is_own = || wanted.id.split_once(':').is_none_or(|(name, hash)| is_own_hash(name, hash));
+        let is_alike = wanted.perms == found.perms && names(found, &wanted.scheme, &wanted.id);
+        wanted == found || is_alike && readers == [found] && is_own()
+    };
+    let wanted = resolved(wanted, own);
+    wanted.0.iter().all(|wanted| found.0.iter().any(|found| is_same(wanted, found)))
+        && found.0.iter().all(|found| wanted.0.iter().any(|wanted| is_same(wanted, found)))
 }
 
 /// What `acl` grants, but `other` does not.

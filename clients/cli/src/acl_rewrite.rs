@@ -10,11 +10,11 @@ mod unchanged;
 use std::collections::{BTreeSet, HashSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{Acl, Client, Error, Perms, Reason};
+use quorate_client::{Acl, Client, Error, Perms, Reason, Stat};
 
-pub use self::order::interim_acl;
+pub use self::order::{INTERIM_NOTE, interim_acl};
 pub(crate) use self::order::{is_local, set_in_order};
-pub(crate) use self::subtree::{Subtree, Znode};
+pub(crate) use self::subtree::{Subtree, Znode, borders_among};
 pub(crate) use self::unchanged::{Cause, Unchanged, print_list};
 use crate::acl_entries::only_for_top;
 use crate::concurrent_requests::IN_FLIGHT_MAX;
@@ -83,8 +83,8 @@ pub(crate) struct AclRewrite {
 }
 
 impl AclRewrite {
-    /// Each further pass finds the znodes that were created or changed during the one before it. Returns whether a last
-    /// look has found no more. Once the top is changed, the rule also gets its ACL as the servers have stored it.
+    /// Each further pass finds the znodes that were created or changed during the one before it. Returns whether none
+    /// can be left. Once the top is changed, the rule also gets its ACL as the servers have stored it.
     pub(crate) async fn run(
         &mut self,
         client: &Client,
@@ -93,11 +93,13 @@ impl AclRewrite {
     ) -> Result<bool, Error> {
         let top = subtree.top().path.clone();
         let passes = async {
+            let mut has_grown = false;
             for _ in 0..PASSES_MAX {
                 let stored = self.changed.contains(&top).then_some(&subtree.top().acl);
                 let (changes, unchanged) = plan(&subtree, |znode| rule(znode, stored));
                 self.unchanged = unchanged;
-                let has_changed = self.pass(client, &subtree, changes).await?;
+                let has_changed;
+                (has_changed, has_grown) = self.pass(client, &subtree, changes).await?;
                 if self.dry_run || !has_changed && !self.unchanged.has_any(&[Cause::Conflict]) {
                     return Ok(true);
                 }
@@ -111,18 +113,20 @@ impl AclRewrite {
                     break;
                 }
             }
-            Ok(false)
+            Ok(!has_grown)
         };
-        passes.await.inspect_err(|_| print_message(format_args!("{top} is not finished: repeat the command")))
+        passes
+            .await
+            .inspect_err(|_| print_message(format_args!("{top} is not finished: repeat the command; {INTERIM_NOTE}")))
     }
 
-    /// Returns whether an ACL was changed.
+    /// Returns whether an ACL was changed, and whether a znode got a child between the look and its change.
     async fn pass<'a>(
         &mut self,
         client: &Client,
         subtree: &'a Subtree,
         mut changes: Vec<(&'a Znode, Acl)>,
-    ) -> Result<bool, Error> {
+    ) -> Result<(bool, bool), Error> {
         if self.hides_past {
             let mut above: HashSet<&str> = changes.iter().flat_map(|(znode, _)| lineage_of(&znode.path)).collect();
             // An interrupted command may have left only this to do.
@@ -133,7 +137,7 @@ impl AclRewrite {
         }
         let checks = changes.iter().map(|(znode, _)| async move {
             let is_permitted = client.check_access(&znode.path).await?.perms.contains(Perms::ADMIN);
-            is_permitted.then_some(()).ok_or_else(|| Error::new(Reason::NoAuth, ""))
+            is_permitted.then_some(znode.stat).ok_or_else(|| Error::new(Reason::NoAuth, ""))
         });
         let results = match self.dry_run {
             true => {
@@ -146,10 +150,13 @@ impl AclRewrite {
             }
             false => set_in_order(client, &changes, self.replaces).await?,
         };
-        let mut changed = Vec::new();
+        let (mut changed, mut has_grown) = (Vec::new(), false);
+        // Deleting a child leaves this sum as it is.
+        let growth = |stat: &Stat| stat.cversion.wrapping_add_unsigned(stat.num_children);
         for (at, result) in results {
             let (znode, acl) = &changes[at];
             let is_change = *acl != znode.acl;
+            has_grown |= is_change && result.as_ref().is_ok_and(|stat| growth(stat) != growth(&znode.stat));
             let Err(error) = result else {
                 changed.extend(is_change.then_some(&*znode.path));
                 continue;
@@ -166,6 +173,6 @@ impl AclRewrite {
             self.unchanged.add(cause, &znode.path);
         }
         self.changed.extend(changed.iter().map(|path| (*path).to_owned()));
-        Ok(!changed.is_empty())
+        Ok((!changed.is_empty(), has_grown))
     }
 }

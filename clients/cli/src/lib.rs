@@ -34,12 +34,14 @@ mod signals;
 mod size;
 mod text;
 
-pub use self::acl_rewrite::interim_acl;
+pub use self::acl_entries::is_stored_as;
+pub use self::acl_rewrite::{INTERIM_NOTE, interim_acl};
 pub use self::command::Command;
 pub use self::commands::export::Export;
 pub use self::confirm::confirm;
 pub use self::exit::{EXIT_CODES, Failure, with_exit_codes};
 pub use self::global::{Global, OutputFormat};
+pub use self::password::note_password;
 pub use self::printer::Printer;
 pub use self::report::{print_message, report, report_usage};
 pub use self::run::{run, run_with};

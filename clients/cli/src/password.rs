@@ -1,12 +1,32 @@
 //! `Password`: a name and a password, which authenticate the caller for ACLs of the scheme `digest`. Neither errors nor
 //! debug output show the password.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use quorate_client::{Builder, Client};
+use sha1::{Digest as _, Sha1};
 
 use crate::exit::Failure;
+
+/// The names and hashes of the passwords that the user has given to this process. Servers tell a caller only its name.
+static HASHES: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
+
+/// Notes that the user has the credentials `NAME:PASSWORD`.
+pub fn note_password(credentials: &str) {
+    let name = credentials.split(':').next().unwrap_or_default().to_owned();
+    HASHES.lock().unwrap_or_else(PoisonError::into_inner).insert((name, STANDARD.encode(Sha1::digest(credentials))));
+}
+
+/// Whether this is the hash of the user's only password with this name.
+pub(crate) fn is_own_hash(name: &str, hash: &str) -> bool {
+    let hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
+    hashes.iter().filter(|(own, _)| own == name).map(|(_, hash)| hash.as_str()).eq([hash])
+}
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Password {
@@ -18,6 +38,7 @@ impl Password {
     /// Parses `NAME:PASSWORD`.
     pub(crate) fn parse(text: &str) -> Result<Password, String> {
         let (name, password) = text.split_once(':').ok_or("it must be NAME:PASSWORD")?;
+        note_password(text);
         Ok(Password { name: name.to_owned(), password: password.to_owned() })
     }
 

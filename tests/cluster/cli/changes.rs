@@ -169,17 +169,17 @@ fn set_acl_replaces_the_acl() {
 fn stopped_recursive_set_acl_counts_all_results() {
     let server = Server::start();
     let cli = Cli::of(&server);
-    // `setAcl -R` sets the ACL of the top znode last.
-    cli.run_lines(&["create -p /app/a/x", "setAcl /app world:anyone:r"]);
-    let stopped = "stopped: 2 of 3 ACLs set, 1 failed, first error at /app; \
-                   to continue, resolve the error and repeat the command\n\
-                   quorate: the ACL of /app does not grant you ADMIN\n  \
+    cli.run_lines(&["create -p /app/a/x", "setAcl /app/a world:anyone:r"]);
+    let stopped = "stopped: 2 of 3 ACLs set, 1 failed, first error at /app/a; \
+                   to continue, resolve the error and repeat the command; \
+                   until then, parents may have interim ACLs, which lock out former readers but not writers\n\
+                   quorate: the ACL of /app/a does not grant you ADMIN\n  \
                    `quorate whoami` shows your identities. The super user can change any ACL: use --password-file \
                    with the password of the server's zookeeper_super_digest, or a token with the scope super\n";
     cli.run_failing(&["setAcl", "-R", "/app", "world:anyone:ra"], 5, stopped);
     assert_eq!(cli.run_ok(&["getAcl", "/app/a/x"]), "world:anyone:ra\n");
     let stopped = cli.run(&["--output", "json", "setAcl", "-R", "/app", "world:anyone:ra"]);
-    let document = r#"{"path":"/app","changed":2,"failed":1,"unknown":0,"first_failed":"/app"}"#;
+    let document = r#"{"path":"/app","changed":2,"failed":1,"unknown":0,"first_failed":"/app/a"}"#;
     assert_eq!((stopped.code, stopped.stdout.trim_end()), (5, document), "{stopped:?}");
 }
 

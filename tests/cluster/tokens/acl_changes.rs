@@ -1,8 +1,9 @@
-//! Who gains and loses access by `protect`, `access` and `import`, and what these commands say about it.
+//! Who gains and loses access by `protect`, `access`, `setAcl` and `import`, and what these commands say about it.
 
 use quorate_client::recipes::Lock;
 use quorate_client::{Client, CreateMode};
-use quorate_tests::harness::{Server, WAIT_MAX};
+use quorate_tests::harness::{Server, WAIT_MAX, server_binary};
+use quorate_tree::acl::digest_identity;
 use serde_json::{Value, json};
 
 use super::protection::start_shop;
@@ -10,6 +11,7 @@ use super::tenants::User;
 use crate::cluster::auth_files::AuthFiles;
 
 const TEAM: &str = "jwt:local/owner:cdrwa,jwt:local/member:cdrwa";
+const WITHOUT_TENANT: &str = "--subject me --scope znode:read,znode:write,cluster:read";
 const NO_READ: &str = "does not grant you READ";
 
 fn users<'a>(files: &'a AuthFiles, server: &'a Server) -> [User<'a>; 3] {
@@ -244,4 +246,94 @@ async fn access_changes_in_a_large_subtree_while_it_grows() {
         owner.run("quorate export /team --file all");
         assert_eq!(owner.run(&format!("grep local/owner all | grep {filter} local/web || true")), "");
     }
+}
+
+/// The two shells that have `setAcl -R`, each with its exit code for a denial.
+fn shells(server: &Server) -> [(String, i32); 2] {
+    let (program, script) = (server_binary().display(), concat!(env!("CARGO_MANIFEST_DIR"), "/../bin/zkCli.sh"));
+    let zookeepers = format!("QUORATE_BIN='{program}' '{script}' -server {}", server.address("zookeeper"));
+    [("quorate".to_owned(), 5), (zookeepers, 1)]
+}
+
+#[test]
+fn acl_for_the_whole_tree_leaves_quotas_to_the_operators() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let me = User::new(&files, &server, WITHOUT_TENANT);
+    me.run("quorate create -p /a/b");
+    for (shell, denied) in shells(&server) {
+        says(&me, &format!("{shell} setAcl -R / jwt:local/me:cdrwa"), 0, &[" /zookeeper\n", " /zookeeper/quota\n"]);
+        let acls = me.run("for path in / /a/b /zookeeper; do quorate getAcl $path; done");
+        assert_eq!(acls, "jwt:local/me:cdrwa\njwt:local/me:cdrwa\nworld:anyone:cdrwa\n");
+        says(&me, &format!("{shell} setAcl -R /zookeeper jwt:local/me:cdrwa"), denied, &[]);
+        me.run("quorate setAcl -R / world:anyone:cdrwa");
+    }
+    says(&me, "quorate access remove / world:anyone --successor jwt:local/me", 1, &["change:\n  /zookeeper\n"]);
+    assert_eq!(me.run("quorate getAcl /a/b"), "jwt:local/me:cdrwa\n");
+    me.run("quorate protect /; quorate access add / jwt:local/web:r; quorate access remove / jwt:local/web");
+    let server = start_shop(&files);
+    says(&me.at(&server), "quorate setAcl -R / jwt:local/me:cdrwa", 0, &["  /tenants/shop\n"]);
+}
+
+#[test]
+fn recursive_set_acl_changes_nothing_below_a_refused_top() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let me = User::new(&files, &server, WITHOUT_TENANT);
+    me.run("quorate create -p /h/a; quorate setAcl /h world:anyone:r");
+    for (shell, denied) in shells(&server) {
+        says(&me, &format!("{shell} setAcl -R /h jwt:local/me:cdrwa"), denied, &[]);
+        assert_eq!(me.run("quorate getAcl /h/a"), "world:anyone:cdrwa\n");
+    }
+    assert_eq!(me.run("quorate setAcl -R /h world:anyone:r; quorate getAcl /h/a"), "world:anyone:r\n");
+    me.run("quorate create -p /blind/a; quorate setAcl /blind auth::a");
+    me.fail("quorate setAcl -R /blind auth::cdrwa", 5, NO_READ);
+}
+
+#[test]
+fn repeated_set_acl_knows_only_the_hash_of_the_own_password() {
+    let (files, server) = (AuthFiles::create(), Server::start());
+    let me = User::new(&files, &server, WITHOUT_TENANT);
+    let login = "unset QUORATE_TOKEN; echo me:test > me; export QUORATE_PASSWORD_FILE=me";
+    let [own, other] = ["me:test", "me:other"].map(|password| format!("digest:{}:r", digest_identity(password).id));
+    for (shell, denied) in shells(&server) {
+        me.run(&format!("{login}; quorate create -p /{denied}/a"));
+        for (acl, code) in [(&*own, 0), (&*own, 0), ("auth::r", 0), (&*other, denied)] {
+            says(&me, &format!("{login}; {shell} setAcl -R /{denied} {acl}"), code, &[]);
+        }
+    }
+    // Without an auth file, every client is an operator.
+    let [_, (shell, _)] = shells(&server);
+    let acl = me.run(&format!("{login}; {shell} setAcl -R / {own}; quorate getAcl /zookeeper/quota"));
+    assert!(acl.ends_with("digest:me:x:r\n"), "{acl}");
+}
+
+#[tokio::test]
+async fn protected_subtree_of_another_team_fails_no_command_above_it() {
+    let files = AuthFiles::create();
+    let server = start_shop(&files);
+    let [owner, member, _] = users(&files, &server);
+    owner.run("quorate create /team '' world:anyone:crwa");
+    member.run("quorate protect /team/theirs; quorate create /team/theirs/key");
+    says(&owner, "quorate setAcl -R /team world:anyone:crwa", 0, &["  /team/theirs\n"]);
+    enlarge(&client_of(&owner, &server)).await;
+    says(&owner, "quorate protect /team", 0, &["/team is protected"]);
+}
+
+#[tokio::test]
+async fn handover_of_a_growing_subtree_succeeds_only_if_no_znode_is_left() {
+    let files = AuthFiles::create();
+    let server = start_shop(&files);
+    let [owner, member, _] = users(&files, &server);
+    let client = client_of(&member, &server);
+    owner.run("quorate protect /team jwt:local/member:cdrwa,auth::ra");
+    enlarge(&client).await;
+    let mut command = super::shell(files.dir(), "quorate protect /team jwt:local/member:cdrwa");
+    command.env("QUORATE_TOKEN", &owner.token).env("QUORATE_SERVER", server.address("grpc"));
+    let mut command = command.spawn().unwrap();
+    while command.try_wait().unwrap().is_none() {
+        client.create("/team/late-", "").mode(CreateMode::PersistentSequential).await.unwrap();
+    }
+    let is_left = member.run("quorate export /team").contains("local/owner");
+    assert_eq!(command.wait().unwrap().code(), Some(is_left.into()));
 }

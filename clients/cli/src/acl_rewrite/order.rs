@@ -9,7 +9,7 @@ use std::collections::HashSet;
 
 use futures_util::StreamExt as _;
 use indicatif::ProgressFinish;
-use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, MultiReply, MultiResult, Perms, Reason, Stat};
 
 use super::Znode;
 use crate::acl_entries::{ACL_ENTRIES_MAX, acl_bytes, is_personal, names, only_for_top};
@@ -21,6 +21,10 @@ use crate::precondition::ANY_VERSION;
 /// Limits of a multi that all servers accept.
 const MULTI_CHANGES_MAX: usize = 4_096;
 const MULTI_BYTES_MAX: usize = 1 << 20;
+
+/// What a user has to know when a command has stopped.
+pub const INTERIM_NOTE: &str =
+    "until then, parents may have interim ACLs, which lock out former readers but not writers";
 
 /// The ACL of a parent while its descendants change: `old`, with only those readers that `new` has, too. `None` if no
 /// reader is lost. A lost reader leaves an entry without permissions, which tells a repeated command about it.
@@ -63,7 +67,7 @@ pub fn interim_acl(old: &Acl, new: &Acl, own: &[Identity], replaces: bool) -> Op
 /// Whether an error concerns only one znode, so that the others can still be changed.
 pub(crate) fn is_local(error: &Error) -> bool {
     match error.reason() {
-        Reason::NoAuth => !error.message().contains("the scope "),
+        Reason::NoAuth => !error.message().contains("this needs the scope "),
         reason => matches!(reason, Reason::NoNode | Reason::InvalidAcl | Reason::TooLarge | Reason::BadVersion),
     }
 }
@@ -74,7 +78,7 @@ pub(crate) async fn set_in_order(
     client: &Client,
     changes: &[(&Znode, Acl)],
     replaces: bool,
-) -> Result<Vec<(usize, Result<(), Error>)>, Error> {
+) -> Result<Vec<(usize, Result<Stat, Error>)>, Error> {
     let set = |at: usize, acl: &Acl, version: i32| {
         let (znode, call) = (changes[at].0, client.set_acl(&changes[at].0.path, only_for_top(acl.clone())));
         if znode.stat.aversion == ANY_VERSION { call } else { call.aversion(version) }
@@ -87,10 +91,17 @@ pub(crate) async fn set_in_order(
     if (2..=MULTI_CHANGES_MAX).contains(&changes.len()) && bytes <= MULTI_BYTES_MAX {
         let sets = order.iter().rev().map(|&at| set(at, &changes[at].1, versions[at]));
         let reply = sets.fold(client.multi(), |multi, set| multi.add(set)).await;
-        match reply.and_then(|reply| reply.into_result().map(drop)) {
+        match reply.and_then(MultiReply::into_result) {
             // One znode may be refused, or the znodes may be in several tenants.
             Err(error) if !error.maybe_applied() && !error.is_retryable() => {}
-            result => return Ok(order.into_iter().map(|at| (at, result.clone())).collect()),
+            Err(error) => return Ok(order.into_iter().map(|at| (at, Err(error.clone()))).collect()),
+            Ok(results) => {
+                let stats = results.into_iter().filter_map(|result| match result {
+                    MultiResult::AclSet(updated) => Some(Ok(updated.stat)),
+                    _ => None,
+                });
+                return Ok(order.into_iter().rev().zip(stats).collect());
+            }
         }
     }
 
@@ -118,7 +129,7 @@ pub(crate) async fn set_in_order(
                 Ok(updated) if is_interim => versions[at] = updated.stat.aversion,
                 // The way up meets this error again.
                 Err(error) if is_interim && is_local(&error) => {}
-                reply => results.push((at, reply.map(drop))),
+                reply => results.push((at, reply.map(|updated| updated.stat))),
             }
             progress.set_position(results.len() as u64);
         }

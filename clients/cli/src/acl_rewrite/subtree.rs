@@ -1,9 +1,9 @@
 //! `Subtree`: the ACLs of a subtree, and the places where the caller cannot see them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{Acl, Client, Error, Perms, Reason, Stat, TreeNode};
+use quorate_client::{Acl, Client, Error, MultiReply, Perms, Reason, Stat, TreeNode};
 
 use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exposure::parent_of;
@@ -78,6 +78,19 @@ impl Subtree {
     pub(crate) fn top(&self) -> &Znode {
         &self.znodes[0]
     }
+}
+
+/// The unreadable znodes at which the reach of an ACL ends: the tops of protected subtrees and of tenants, and znodes
+/// of the servers. Deleting them is refused in ways of their own, so a multi that cannot succeed tells them apart.
+pub(crate) async fn borders_among(client: &Client, unreadable: &BTreeSet<String>) -> BTreeSet<String> {
+    let probes = unreadable.iter().map(|path| async move {
+        let reply = client.multi().add(client.delete(path)).add(client.check(path)).await;
+        let error = reply.and_then(MultiReply::into_result).err()?;
+        let is_top = error.reason() == Reason::NoAuth
+            && [" ADMIN", "a token for the tenant"].iter().any(|end| error.message().ends_with(end));
+        (is_top || error.reason() == Reason::BadArguments).then(|| path.clone())
+    });
+    stream::iter(probes).buffered(IN_FLIGHT_MAX).filter_map(std::future::ready).collect().await
 }
 
 /// The paths of the children that a stream of a tree has left out.

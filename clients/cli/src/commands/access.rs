@@ -139,7 +139,7 @@ impl Add {
         let mut rewrite = AclRewrite { dry_run, ..AclRewrite::default() };
         let is_settled = rewrite.run(client, subtree, rule).await?;
         print_results(&path, &rewrite, is_settled, printer)?;
-        match rewrite.unchanged.has_failure() {
+        match rewrite.unchanged.has_failure() || !is_settled {
             true => Err(Failure::Other(format!("the entry cannot be added in all of {path}"))),
             false => Ok(()),
         }
@@ -182,7 +182,7 @@ impl Remove {
             print_message(format_args!("warning: {path} is not the top of a protected subtree, so {risk}"));
         }
         print_results(path, &rewrite, is_settled, printer)?;
-        match rewrite.unchanged.is_empty() {
+        match rewrite.unchanged.is_empty() && is_settled {
             true => Ok(()),
             false => Err(Failure::Other(format!("the identity may keep access to parts of {path}"))),
         }

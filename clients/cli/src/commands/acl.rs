@@ -8,10 +8,11 @@ use quorate_json::StatDocument;
 use quorate_json::acl::{self, AclEntryDocument};
 use serde::Serialize;
 
-use crate::acl_entries::{Issuers, issuer_of};
-use crate::acl_rewrite::{Subtree, Znode, is_local, print_list, rehearse, set_in_order};
+use crate::acl_entries::{Issuers, is_stored_as, issuer_of};
+use crate::acl_rewrite::{INTERIM_NOTE, Subtree, Znode, borders_among, is_local, print_list, rehearse, set_in_order};
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
+use crate::exposure::lineage_of;
 use crate::precondition::ANY_VERSION;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -26,6 +27,9 @@ Examples:
 
 New znodes do not get the ACL of their parent, except after `quorate protect`.
 An ACL without ADMIN (a) can be changed only by a super user.";
+
+/// Top of the znodes of the servers.
+const SERVERS: &str = "/zookeeper";
 
 /// Znode that shows the configuration of the ensemble.
 const ENSEMBLE_CONFIG: &str = "/zookeeper/config";
@@ -180,23 +184,35 @@ impl SetAcl {
     async fn set_recursively(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let Subtree { mut znodes, unreadable } = Subtree::read(client, &self.path).await?;
         let unreadable = BTreeSet::from_iter(unreadable);
-        print_list("not changed, with all descendants, because you may not read them", &unreadable);
-        match rehearse(client, &self.path, &self.acl).await {
-            Err(error) if error.reason() != Reason::NoAuth || !is_local(&error) => return Err(error.into()),
-            _ => {}
+        if unreadable.contains(&self.path) {
+            return Err(Error::new(Reason::NoAuth, format!("the ACL of {} does not grant you READ", self.path)).into());
         }
+        let own = client.who_am_i().await?.identities;
+        let is_denial = |error: &Error| error.reason() == Reason::NoAuth && is_local(error);
+        // An earlier command may have set the requested ACL, which need not grant ADMIN to this client.
+        let is_done = |znode: &Znode| is_stored_as(&self.acl, &znode.acl, &own);
+        match rehearse(client, &self.path, &self.acl).await {
+            Err(error) if is_denial(&error) && is_done(&znodes[0]) => {}
+            rehearsed => rehearsed?,
+        }
+        print_list("not changed, with all descendants, because you may not read them", &unreadable);
+        let mut borders = borders_among(client, &unreadable).await;
+        borders.extend(znodes.iter().filter(|it| it.acl.is_for_subtree()).map(|it| it.path.clone()));
+        let spans_servers = znodes[1..].iter().any(|it| it.is_reserved && it.path == SERVERS);
+        let is_of_servers = |path: &str| spans_servers && lineage_of(path).any(|above| above == SERVERS);
+        let mut skipped = BTreeSet::new();
         znodes.retain(|it| !unreadable.contains(&it.path) && (it.path == self.path || !belongs_to_servers(it)));
         znodes.iter_mut().for_each(|znode| znode.stat.aversion = ANY_VERSION);
         let changes: Vec<_> = znodes.iter().map(|znode| (znode, self.acl.clone())).collect();
         let (mut counts, mut first_failure, replaces) = (SetCounts::default(), None, true);
         for (at, result) in set_in_order(client, &changes, replaces).await? {
-            let Znode { path, acl, .. } = &znodes[at];
+            let path = &znodes[at].path;
             match result {
-                Ok(()) => counts.changed += 1,
+                Ok(_) => counts.changed += 1,
                 // Another client has deleted the znode.
                 Err(error) if error.reason() == Reason::NoNode => {}
-                // The requested ACL does not grant ADMIN to this client, and an earlier command has set it already.
-                Err(error) if error.reason() == Reason::NoAuth && *acl == self.acl => {}
+                Err(error) if is_denial(&error) && is_done(&znodes[at]) => {}
+                Err(error) if is_denial(&error) && is_of_servers(path) => _ = skipped.insert(path.clone()),
                 Err(error) => {
                     let is_unknown = error.maybe_applied();
                     counts.unknown += u64::from(is_unknown);
@@ -205,6 +221,7 @@ impl SetAcl {
                 }
             }
         }
+        print_list("not changed, because they belong to the servers and their operators", &skipped);
         let path = &self.path;
         if let Some((first_failed, error)) = first_failure {
             if printer.is_json() {
@@ -220,7 +237,7 @@ impl SetAcl {
         } else {
             print_message(format_args!("{} changed", text::count_of(counts.changed, "znode")));
         }
-        match unreadable.is_empty() {
+        match unreadable.difference(&borders).all(|path| is_of_servers(path)) {
             true => Ok(()),
             false => {
                 Err(Failure::Other(format!("{path} may not be finished: repeat this as a caller who may read it all")))
@@ -244,7 +261,7 @@ fn describe_stop(counts: SetCounts, znodes: usize, first_failed: &str) -> String
     let SetCounts { changed, failed, unknown } = counts;
     let unknown = if unknown > 0 { format!(", {unknown} with unknown result") } else { String::new() };
     let acls = text::count_of(znodes as u64, "ACL");
-    let advice = "to continue, resolve the error and repeat the command";
+    let advice = format!("to continue, resolve the error and repeat the command; {INTERIM_NOTE}");
     format!("stopped: {changed} of {acls} set, {failed} failed{unknown}, first error at {first_failed}; {advice}")
 }
 
@@ -270,10 +287,10 @@ mod tests {
         let counts = SetCounts { changed: 7, failed: 1, unknown: 0 };
         let expected = "stopped: 7 of 300 ACLs set, 1 failed, first error at /a; \
                         to continue, resolve the error and repeat the command";
-        assert_eq!(describe_stop(counts, 300, "/a"), expected);
+        assert_eq!(describe_stop(counts, 300, "/a"), format!("{expected}; {INTERIM_NOTE}"));
         let counts = SetCounts { changed: 0, failed: 0, unknown: 1 };
         let expected = "stopped: 0 of 1 ACL set, 0 failed, 1 with unknown result, first error at /a; \
                         to continue, resolve the error and repeat the command";
-        assert_eq!(describe_stop(counts, 1, "/a"), expected);
+        assert_eq!(describe_stop(counts, 1, "/a"), format!("{expected}; {INTERIM_NOTE}"));
     }
 }

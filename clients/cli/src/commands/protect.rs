@@ -4,12 +4,16 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 
 use clap::Args;
-use quorate_client::{Acl, AclEntry, Client, Error, Identity, MultiReply, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Client, Error, Identity, Perms, Reason};
 use serde::Serialize;
 
 use super::acl::parse_acl;
-use crate::acl_entries::{Issuers, beyond, for_descendants, is_personal, is_stricter, issuer_of, masked, names};
-use crate::acl_rewrite::{AclRewrite, Cause, Step, Subtree, Unchanged, Znode, plan, print_list, rehearse};
+use crate::acl_entries::{
+    Issuers, beyond, for_descendants, is_stricter, issuer_of, masked, names, only_for_top, resolved,
+};
+use crate::acl_rewrite::{
+    AclRewrite, Cause, Step, Subtree, Unchanged, Znode, borders_among, plan, print_list, rehearse,
+};
 use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -66,7 +70,7 @@ impl Protect {
         if (widens || locks_out) && is_attended && !self.yes {
             confirm(&format!("protecting {path} with this ACL")).await?;
         }
-        let mut is_partial = false;
+        let (mut is_partial, mut doubt) = (false, None);
         let created = match client.set_acl(path, acl.clone()).await {
             Ok(_) => false,
             Err(error) if error.reason() == Reason::NoNode => {
@@ -79,11 +83,12 @@ impl Protect {
             }
             Err(error) if error.maybe_applied() => return Err(error.into()),
             Err(error) if matches!(error.reason(), Reason::TooMany | Reason::TooLarge | Reason::NoAuth) => {
-                let tops = hidden_tops(client, &unchanged).await;
-                unchanged = self.protect_in_steps(client, &acl, &own).await?;
+                let hidden = unchanged.0.remove(&Cause::Unreadable).unwrap_or_default();
+                let borders = borders_among(client, &hidden).await;
+                (unchanged, doubt) = self.protect_in_steps(client, &acl, &own).await?;
                 is_partial = unchanged.has_failure()
                     || unchanged.has_any(&[Cause::Ephemeral])
-                    || unchanged.0.get(&Cause::Unreadable).is_some_and(|paths| !paths.is_subset(&tops));
+                    || unchanged.0.get(&Cause::Unreadable).is_some_and(|paths| !paths.is_subset(&borders));
                 false
             }
             Err(error) if error.reason() == Reason::InvalidAcl && error.message().contains("auth entry") => {
@@ -96,13 +101,13 @@ impl Protect {
         unchanged.print();
         if printer.is_json() {
             printer.json(&ProtectedDocument { path, created, unchanged })?;
-        } else if !is_partial {
+        } else if !is_partial && doubt.is_none() {
             printer.line(&format!("{path} is protected"))?;
         }
         let remedy = "a super user or an administrator of the tenant can finish this with the same ACL";
         match is_partial {
             true => Err(Failure::Other(format!("{path} has the new ACL except in the znodes above: {remedy}"))),
-            false => Ok(()),
+            false => doubt.map_or(Ok(()), Err),
         }
     }
 
@@ -148,8 +153,14 @@ impl Protect {
     }
 
     /// For a subtree that one txn cannot protect. A caller whom the ACL leaves out could not look for the znodes that are
-    /// created meanwhile, so the ACL includes that caller until no znode is open.
-    async fn protect_in_steps(&self, client: &Client, acl: &Acl, own: &[Identity]) -> Result<Unchanged, Error> {
+    /// created meanwhile, so the ACL includes that caller until no znode is open. Also returns a failure if such
+    /// znodes may be left.
+    async fn protect_in_steps(
+        &self,
+        client: &Client,
+        acl: &Acl,
+        own: &[Identity],
+    ) -> Result<(Unchanged, Option<Failure>), Error> {
         rehearse(client, &self.path, acl).await.map_err(|error| match error.reason() {
             Reason::TooLarge if error.message().contains(" entries") => {
                 Error::new(error.reason(), format!("{}; the protection needs entries of its own", error.message()))
@@ -169,30 +180,18 @@ impl Protect {
         // The caller may have no name, and the ACL no room for it.
         let includes_caller = !grants(acl, own, perms) && rehearse(client, &self.path, &with_caller).await.is_ok();
         let is_private = includes_caller && rewrite_to(&with_caller).await?.0;
-        let (is_settled, unchanged) = rewrite_to(acl).await?;
-        if !is_settled {
-            let risk = if is_private { "still grant you access" } else { "be open" };
-            let remedy = "to be sure, have a caller whom the ACL grants `r` and `a` repeat the command";
-            print_message(format_args!("warning: znodes that were created meanwhile may {risk}: {remedy}"));
+        if !includes_caller && !grants(acl, own, Perms::READ) {
+            // There is no last look, so a znode that is created below a finished parent has to inherit.
+            let top = client.acl(&self.path).await?;
+            let protected = only_for_top(for_descendants(&top.acl).for_subtree());
+            client.set_acl(&self.path, protected).aversion(top.stat.aversion).await?;
         }
-        Ok(unchanged)
+        let (is_settled, unchanged) = rewrite_to(acl).await?;
+        let risk = if is_private { "still grant you access" } else { "be open" };
+        let remedy = "have a caller whom the ACL grants `r` and `a` repeat the command";
+        let doubt = Failure::Other(format!("znodes that were created meanwhile may {risk}: {remedy}"));
+        Ok((unchanged, (!is_settled).then_some(doubt)))
     }
-}
-
-/// The unreadable znodes, up to the first that may not be the top of a protected subtree. Only deleting such a top needs
-/// the permission `a`, so a multi that cannot succeed tells them apart.
-async fn hidden_tops(client: &Client, unchanged: &Unchanged) -> BTreeSet<String> {
-    let mut tops = BTreeSet::new();
-    for path in unchanged.0.get(&Cause::Unreadable).into_iter().flatten() {
-        let reply = client.multi().add(client.delete(path)).add(client.check(path)).await;
-        match reply.and_then(MultiReply::into_result) {
-            Err(error) if error.reason() == Reason::NoAuth && error.message().ends_with(" ADMIN") => {
-                tops.insert(path.clone())
-            }
-            _ => break,
-        };
-    }
-    tops
 }
 
 /// Whether an entry grants these permissions to the caller with the identities `own`.
@@ -200,13 +199,4 @@ fn grants(acl: &Acl, own: &[Identity], perms: Perms) -> bool {
     acl.0.iter().filter(|entry| entry.perms.contains(perms)).any(|entry| {
         ["auth", "world"].contains(&&*entry.scheme) || own.iter().any(|own| names(entry, &own.scheme, &own.id))
     })
-}
-
-/// The ACL with the caller's identities in place of `auth`. Only for comparisons, since a digest lacks its hash.
-fn resolved(acl: &Acl, own: &[Identity]) -> Acl {
-    let (auth, mut entries): (Vec<_>, Vec<_>) = acl.0.iter().cloned().partition(|entry| entry.scheme == "auth");
-    for Identity { scheme, id } in own.iter().filter(|own| is_personal(own)) {
-        entries.extend(auth.iter().map(|auth| AclEntry { perms: auth.perms, scheme: scheme.clone(), id: id.clone() }));
-    }
-    Acl(entries)
 }

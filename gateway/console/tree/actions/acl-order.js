@@ -3,11 +3,14 @@
 // Invariant: a reader loses a parent before its descendants, and gains it after them. So a copy of the parent's subtree
 // is whole or stale, wherever the change stops.
 
+import { isProblem } from "../../api/request.js";
+import { setAcl } from "../../api/znodes.js";
 import { areSame, OPEN, protects, UNCHANGED } from "../../data/acls.js";
 import { hasIdentity, isGranted, resolved } from "../identities.js";
 import { applyInSteps } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
+/** @typedef {Pick<Api.TreeNode, "path" | "acl" | "stat">} Znode */
 
 /** The servers' limit, without the entry `UNCHANGED`. */
 const ENTRIES_MAX = 127;
@@ -36,20 +39,51 @@ function interimAcl(old, wanted) {
 }
 
 /**
- * Locks the readers that `wanted` lacks out of the parents among `znodes`, and notes the new versions of their ACLs.
+ * Locks the readers that `wanted` lacks out of the parents among `znodes`.
  * After that, the znodes get `wanted` with children first.
- * @param {Pick<Api.TreeNode, "path" | "acl" | "stat">[]} znodes Parents first. @param {Entries} wanted
+ * @param {Znode[]} znodes Parents first. @param {Entries} wanted
  * @param {(text: string) => void} progress
  */
 export async function closeParents(znodes, wanted, progress) {
   const stored = resolved(wanted);
-  const closings = znodes.flatMap(({ path, acl: old = OPEN, stat }) => {
-    const acl = stat.num_children > 0 && isGranted(old, "a") ? interimAcl(old, stored) : old;
-    return areSame(acl, old) ? [] : [{ path, stat, acl: protects(acl) ? [...acl, UNCHANGED] : acl }];
+  const closings = znodes.flatMap((znode) => {
+    const { acl: old = OPEN, stat } = znode;
+    const acl = stat.num_children > 0 ? interimAcl(old, stored) : old;
+    return areSame(acl, old) ? [] : [{ znode, acl: protects(acl) ? [...acl, UNCHANGED] : acl }];
   });
-  await applyInSteps(
-    closings.map(({ path, stat, acl }) => ({ op: "set_acl", path, acl, aversion: stat.aversion })),
-    progress,
-  );
-  for (const { stat } of closings) stat.aversion++;
+  await setInOrder(closings, progress);
+}
+
+/**
+ * Makes the changes in this order, and notes the new versions of the ACLs. Returns the paths that were denied. A change
+ * that may be denied is sent alone, because it would fail a whole txn.
+ * @param {{ znode: Znode, acl: Entries }[]} changes @param {(text: string) => void} progress
+ */
+export async function setInOrder(changes, progress) {
+  /** @type {typeof changes} */
+  const sure = [];
+  const denied = [];
+  async function flush() {
+    await applyInSteps(
+      sure.map(({ znode: { path, stat }, acl }) => ({ op: "set_acl", path, acl, aversion: stat.aversion })),
+      progress,
+    );
+    for (const { znode } of sure.splice(0)) znode.stat.aversion++;
+  }
+  for (const { znode, acl } of changes) {
+    if (isGranted(znode.acl ?? OPEN, "a")) {
+      sure.push({ znode, acl });
+      continue;
+    }
+    await flush();
+    try {
+      await setAcl(znode.path, acl, znode.stat.aversion);
+      znode.stat.aversion++;
+    } catch (error) {
+      if (isProblem(error, "NO_AUTH")) denied.push(znode.path);
+      else if (!isProblem(error, "NO_NODE")) throw error;
+    }
+  }
+  await flush();
+  return denied;
 }

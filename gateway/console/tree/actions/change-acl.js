@@ -14,7 +14,7 @@ import {
   protects,
   UNCHANGED,
 } from "../../data/acls.js";
-import { parentOf } from "../../data/paths.js";
+import { isReserved, parentOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { textDiff } from "../../ui/diff-view.js";
 import { draw, h } from "../../ui/dom.js";
@@ -22,7 +22,7 @@ import * as format from "../../ui/format.js";
 import { checkbox, failure, muted, note, notify, notifyFailure, pathList } from "../../ui/parts.js";
 import { aclForm, protectionSwitch } from "../acl-form.js";
 import { hasIdentity, isGranted, missingIssuers, resolved } from "../identities.js";
-import { closeParents } from "./acl-order.js";
+import { closeParents, setInOrder } from "./acl-order.js";
 import { applyInSteps, hiddenChildren, readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
@@ -85,6 +85,7 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
       preview,
       warnings.map((text) => text && note("warn", text)),
       before !== after && textDiff(before, after),
+      spreads() && path === "/" && !account.caller?.tenant && muted("The ACLs in /zookeeper stay as they are."),
       spreads() &&
         (below?.read
           ? belowView(below.read, acl, entries, isProtected)
@@ -119,6 +120,8 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
       }
       return [];
     } catch (error) {
+      if (error instanceof Error && top.stat.aversion !== stat.aversion)
+        error.message += ". Until this is finished, parents may have interim ACLs, which lock out former readers";
       // The preview shows what remains to be done.
       below = undefined;
       drawPreview();
@@ -165,7 +168,7 @@ async function readBelow(top) {
   const isLock = (/** @type {Api.TreeNode} */ { stat, acl }) =>
     stat.ephemeral_owner && acl?.every(({ perms }) => perms === "r");
   const parents = [...all.slice(0, 1), ...own].filter(({ path }) => !(hasTenants && path === "/tenants"));
-  const hidden = await hiddenChildren(parents, all);
+  const hidden = (await hiddenChildren(parents, all)).filter((path) => top !== "/" || !isReserved(path));
   return { znodes: own.filter((znode) => !isLock(znode)), locks: own.filter(isLock).length, islands, hidden };
 }
 
@@ -280,23 +283,22 @@ async function protectInSteps(top, entries, below, progress) {
   /** Returns whether there was anything to try. @param {Api.TreeNode[]} znodes @param {string[]} hidden */
   async function change(znodes, hidden) {
     const left = differing(znodes, entries).filter((znode) => !kept.has(znode.path));
-    const { sure = [], unsure = [] } = Object.groupBy(left, ({ acl = OPEN }) =>
-      isGranted(acl, "a") ? "sure" : "unsure",
-    );
-    // One by one, because a denial fails a whole txn.
-    const others = [...unsure.map((znode) => znode.path), ...hidden.filter((other) => !kept.has(other))].reverse();
+    const others = hidden.filter((other) => !kept.has(other));
+    /** @type {Top[]} */
+    const unlisted = [];
     for (const other of others) {
       try {
-        const { acl, stat } = await getAcl(other);
-        if (protects(acl)) kept.add(other);
-        else await setAcl(other, entries, stat.aversion);
+        const found = await getAcl(other);
+        if (protects(found.acl)) kept.add(other);
+        else unlisted.push(found);
       } catch (error) {
         if (isProblem(error, "NO_AUTH")) kept.add(other);
         else if (!isProblem(error, "NO_NODE")) throw error;
       }
     }
-    await applyInSteps(changesOf(sure, entries), progress);
-    return sure.length + others.length > 0;
+    const changes = [...left, ...unlisted].reverse().map((znode) => ({ znode, acl: entries }));
+    for (const denied of await setInOrder(changes, progress)) kept.add(denied);
+    return left.length + others.length > 0;
   }
 
   await closeParents([top, ...below.znodes], entries, progress);

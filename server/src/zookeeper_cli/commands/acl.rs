@@ -1,7 +1,8 @@
 //! Commands about permissions and identities.
 
-use quorate_cli::{escape_line, interim_acl};
+use quorate_cli::{INTERIM_NOTE, escape_line, interim_acl, is_stored_as, note_password};
 use quorate_client::Identity;
+use quorate_types::path::{is_at_or_below, join};
 use quorate_types::{AclEntry, Perms};
 
 use super::usage;
@@ -76,13 +77,20 @@ async fn set_recursively(
     client: &Client,
     out: &mut Output,
 ) -> Result<(), Failure> {
+    let own: Vec<_> = client.who_am_i().await?.into_iter().map(|(scheme, id)| Identity { scheme, id }).collect();
+    // An earlier command may have set the ACL, which need not grant ADMIN.
+    let is_done = async |path: &str| {
+        client.acl(path).await.is_ok_and(|(found, _)| is_stored_as(&to_client(acl), &to_client(&found), &own))
+    };
     // If the top would be refused, nothing changes. The servers compare the version last.
     match client.set_acl(top, acl, i32::MAX).await {
         Err(Failure::Refused { code: BAD_VERSION, .. })
             if version == -1 || version == client.acl(top).await?.1.aversion => {}
+        Err(Failure::Refused { code: NO_AUTH, .. }) if is_done(top).await => {}
         rehearsed => _ = rehearsed?,
     }
-    let own: Vec<_> = client.who_am_i().await?.into_iter().map(|(scheme, id)| Identity { scheme, id }).collect();
+    let spans_servers = client.resolve(top)? == "/";
+    let is_of_servers = |path: &str| path == "/zookeeper/config" || spans_servers && is_at_or_below(path, "/zookeeper");
     let (mut pending, mut refusal) = (vec![(top.to_owned(), version, false)], None);
     while let Some((path, mut expected, is_listed)) = pending.pop() {
         let step = async {
@@ -118,23 +126,24 @@ async fn set_recursively(
                     names
                 }
             };
-            pending.extend(names.iter().rev().map(|name| (quorate_types::path::join(&path, name), version, false)));
+            pending.extend(names.iter().rev().map(|name| (join(&path, name), version, false)));
             Ok(())
         };
         match step.await {
             Err(failure) if failure.is_no_node() => {}
-            // This znode belongs to the servers.
-            Err(failure @ Failure::Refused { code: NO_AUTH, .. }) if path == "/zookeeper/config" => {
-                out.message(failure)?
-            }
+            // These znodes belong to the servers and their operators.
+            Err(failure @ Failure::Refused { code: NO_AUTH, .. }) if is_of_servers(&path) => out.message(failure)?,
             // The other znodes are still changed.
             Err(failure @ Failure::Refused { code: NO_AUTH | BAD_VERSION, .. }) => {
-                // An interrupted command may have set an ACL that does not grant ADMIN.
-                if !client.acl(&path).await.is_ok_and(|(found, _)| is_listed && found == acl) {
+                if !(is_listed && is_done(&path).await) {
                     refusal.replace(failure).map_or(Ok(()), |earlier| out.message(earlier))?;
                 }
             }
-            result => result?,
+            Err(failure) => {
+                out.message(format_args!("{top} is not finished: repeat the command; {INTERIM_NOTE}"))?;
+                return Err(failure);
+            }
+            Ok(()) => {}
         }
     }
     refusal.map_or(Ok(()), Err)
@@ -149,6 +158,7 @@ fn to_client(acl: &[AclEntry]) -> quorate_client::Acl {
 pub(super) async fn add_auth(words: &[String], client: &Client) -> Result<(), Failure> {
     let arguments = Arguments::parse(words, &[], &[])?;
     let scheme = arguments.operand(0).ok_or_else(|| usage("addauth"))?;
+    arguments.operand(1).into_iter().filter(|_| scheme == "digest").for_each(note_password);
     client.authenticate(scheme, arguments.operand(1)).await
 }
 

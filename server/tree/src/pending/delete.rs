@@ -25,17 +25,19 @@ impl Preparation<'_> {
     /// As [`Preparation::delete`], also for the roots of tenants.
     pub(super) fn delete_any(&mut self, path: &str, precondition: Precondition) -> Result<(), Error> {
         let (parent_path, parent) = self.parent_of_existing(path)?;
+        let state = self.existing(path);
+        // Otherwise others could replace an empty top by an open znode. This refusal comes first, because the command
+        // line recognizes by it a top that the caller may not read.
+        if let Some(top) = state.as_ref().ok().filter(|state| state.acl.protects_subtree()) {
+            self.check_permission(path, top, Perms::ADMIN)?;
+        }
         if let Err(refusal) = self.check_permission(parent_path, &parent, Perms::DELETE)
             && !self.is_own_contender(path)
         {
             return Err(refusal);
         }
-        let state = self.existing(path)?;
+        let state = state?;
         self.check_quota_access(path, QuotaChange::Deletion)?;
-        if state.acl.protects_subtree() {
-            // Otherwise others could replace an empty top by an open znode.
-            self.check_permission(path, &state, Perms::ADMIN)?;
-        }
         preparation::check_precondition(path, precondition, state.stat.version, state.stat.mzxid)?;
         if state.stat.num_children > 0 {
             let children = state.stat.num_children;
