@@ -19,6 +19,9 @@ Without a server, for example to undo a mistake:
   quorate export /app --backup all.snapshot | quorate apply - --to /app -n
   quorate export /app --log ./quorate-data --before 0x100000010 > then.ndjson";
 
+/// Enough to recognize a txn, which can have thousands of changes.
+const LINE_CHARACTERS_MAX: usize = 200;
+
 /// The options that this program adds to `export`.
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Without a server")]
@@ -84,7 +87,7 @@ impl OfflineExport {
         let nodes = std::iter::from_fn(|| tree.walk_next(&mut walk)).map(|item| {
             let WalkItem { path, stat, data, acl, kind, creations: _ } = item;
             let path = format!("/{}", path[root.as_str().len()..].trim_start_matches('/'));
-            quorate_grpc::tree_node(TreeNode { path, stat, data, acl, kind }, true).into()
+            quorate_grpc::tree_node(TreeNode { path, stat, data, acl, kind }, true, true).into()
         });
         export.run_offline(zxid.0, header.cluster_id.0, nodes, client, printer).await
     }
@@ -92,7 +95,14 @@ impl OfflineExport {
     fn read(&self) -> Result<(VerifiedSnapshot, Tree), Failure> {
         let Some(dir) = &self.log else { return inspect::read(self.backup.as_ref().expect("a source is requested")) };
         let state = PointInTimeState::rebuild(self.backup.as_deref(), dir, &self.until)?;
-        state.summary.lines().iter().for_each(|line| print_message(escape_line(line)));
+        for line in state.summary.lines() {
+            let rest = if line.chars().count() > LINE_CHARACTERS_MAX { "..." } else { "" };
+            print_message(format_args!("{}{rest}", escape_line(&format!("{line:.LINE_CHARACTERS_MAX$}"))));
+        }
+        if self.until.is_after_log(&state) {
+            let advice = "for its newest state, omit --to-time";
+            return Err(Failure::Other(format!("{}: the log ends before that time; {advice}", dir.display())));
+        }
         Ok(state.into_parts())
     }
 }

@@ -189,6 +189,11 @@ impl ReplayLimit {
         failed.map_or(Ok(later.map_or(last, |later| Zxid(later.0 - 1))), Err)
     }
 
+    /// Whether the log ends before the requested time. It may then lack txns, because it is cut off or an old copy.
+    pub(super) fn is_after_log(&self, state: &PointInTimeState) -> bool {
+        state.summary.without.is_none() && self.to_time.is_some_and(|time| time > state.tree.last_time_ms())
+    }
+
     /// Checks that the requested txn exists. With a mistyped zxid, the replay would stop at an unintended state.
     fn check(&self, state: &PointInTimeState) -> Result<(), Failure> {
         let is_at = |record: &Option<Record>, zxid: Zxid| record.as_ref().is_some_and(|record| record.is_at(zxid));

@@ -92,6 +92,7 @@ async fn export_without_a_server_equals_that_of_the_server() {
     ]);
     let session = client.open_session(WAIT_MAX).await.unwrap();
     let _held = Lock::new(&session, "/app/lock").acquire().await.unwrap();
+    it.ok("set /app/lock value");
     let last = &it.cli.json(&["create", "/app/last"])["stat"];
     it.ok("backup saved");
     let cases = ["/", "/app -e --format json", "/app --format tar", "/ --chroot /app", "/team --chroot /app", "/apple"];
@@ -197,6 +198,7 @@ fn wrong_or_damaged_source_changes_nothing() {
     it.check_refused("/app --log data --before 0x100000099", 1, "the log ends with");
     it.check_refused("/app --log data --before 0x5", 1, "txn 0x5 is not in the log");
     it.check_refused("/app --log data --to-time 2001-01-01T00:00:00Z", 3, "/app does not exist");
+    it.check_refused("/app --log data --to-time 2201-01-01T00:00:00Z", 1, "the log ends before that time");
     it.check_refused("/app --before 0x100000003", 2, "--log");
     it.check_refused("/app --backup saved --before 0x100000003", 2, "--log");
     it.check_refused("/app --backup saved --consistency local", 2, "not for --backup");
