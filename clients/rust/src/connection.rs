@@ -11,10 +11,10 @@ mod dialer;
 mod handshake_probe;
 pub(crate) mod intake;
 mod proxy;
+mod race;
 mod response_check;
 mod standard_services;
 pub(crate) mod streaming;
-mod tcp;
 pub(crate) mod tls;
 
 use std::collections::BTreeMap;
@@ -48,6 +48,10 @@ const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Time after which the client leaves a server that looks for a leader. Elections are shorter, so the server is
 /// probably partitioned from the others.
 const LOOKING_MAX: Duration = Duration::from_secs(1);
+
+/// For this time, a server that the client has left is tried only when the addresses before it have failed. Otherwise,
+/// a near server that cannot serve would overtake the distant ones again and again.
+const DISTRUST: Duration = Duration::from_secs(60);
 
 /// Time limit of health checks. A server answers them without its disk and the other servers.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -181,6 +185,8 @@ struct State {
     current: Option<Arc<Connection>>,
     /// Index of the address to dial next.
     next_address: usize,
+    /// When the client last left the server, by the index of its address.
+    left_at: BTreeMap<usize, Instant>,
     /// Number of failed rounds through all addresses. If it has changed while a call waited for `dial_lock`, the call
     /// that held the lock has failed.
     failed_rounds: u64,
@@ -195,6 +201,13 @@ struct State {
 }
 
 impl State {
+    /// Returns the indexes of all addresses in their turn, in groups whose attempts may overlap.
+    fn races(&self, address_count: usize) -> Vec<Vec<usize>> {
+        let order: Vec<usize> = (self.next_address..address_count).chain(0..self.next_address).collect();
+        let races = order.chunk_by(|_, next| self.left_at.get(next).is_none_or(|left| left.elapsed() > DISTRUST));
+        races.map(<[usize]>::to_vec).collect()
+    }
+
     fn is_current(&self, connection: &Arc<Connection>) -> bool {
         self.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, connection))
     }
@@ -276,22 +289,18 @@ impl ConnectionManager {
     /// Dials all addresses until one succeeds.
     async fn dial_all(&self) -> Result<Arc<Connection>, Error> {
         let mut failures = Vec::new();
-        for _ in 0..self.dialer.address_count() {
-            let address = self.next_address();
-            let wrong_address = self.state.lock().wrong_addresses.remove(&address);
-            let dialed = match wrong_address {
-                Some(failure) => Err(failure),
-                None => self.dialer.dial(address).await,
-            };
-            match dialed {
-                Ok(grpc_channel) => {
-                    let connection = Arc::new(Connection::new(grpc_channel, address, &self.dialer));
+        let races = self.state.lock().races(self.dialer.address_count());
+        for addresses in races {
+            let attempts = addresses.into_iter().map(|address| self.dial(address));
+            match race::first_success(attempts, race::NEXT_ADDRESS_DELAY).await {
+                Ok(connection) => {
                     let mut state = self.state.lock();
+                    state.next_address = connection.address_index + 1;
                     state.last_failure = None;
                     state.current = Some(Arc::clone(&connection));
                     return Ok(connection);
                 }
-                Err(failure) => failures.push(failure),
+                Err(more) => failures.extend(more),
             }
         }
         let text = if failures.is_empty() { "no server address is configured".to_owned() } else { failures.join("; ") };
@@ -303,13 +312,13 @@ impl ConnectionManager {
         Err(error)
     }
 
-    /// Returns the index of the address to dial, and advances at once: if the dialing call is cancelled, the next call
-    /// dials the next address.
-    fn next_address(&self) -> usize {
-        let mut state = self.state.lock();
-        let address = state.next_address;
-        state.next_address = (address + 1) % self.dialer.address_count();
-        address
+    /// Dials one address, and advances at once: if the dialing call is cancelled, the next call dials the next address.
+    async fn dial(&self, address: usize) -> Result<Arc<Connection>, String> {
+        self.state.lock().next_address = address + 1;
+        if let Some(failure) = self.state.lock().wrong_addresses.remove(&address) {
+            return Err(failure);
+        }
+        Ok(Arc::new(Connection::new(self.dialer.dial(address).await?, address, &self.dialer)))
     }
 
     /// Returns the error of a call that timed out before it was sent: without a connection, that of the last failed
@@ -334,6 +343,7 @@ impl ConnectionManager {
         if state.is_current(connection) {
             let (index, address) = (connection.address_index, self.dialer.address(connection.address_index));
             state.current = None;
+            state.left_at.insert(index, Instant::now());
             state.failures_since_reply = state.failures_since_reply.saturating_add(1);
             // A proxy that refuses only the Channel is no wrong address.
             if let Some(reason) = connection.response_check.wrong_address().filter(|_| !connection.needs_unary_calls())

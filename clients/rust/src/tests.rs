@@ -2,6 +2,7 @@
 
 mod calls;
 mod chroots;
+mod connecting;
 mod sessions;
 mod tenants;
 mod tokens;

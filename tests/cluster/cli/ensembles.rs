@@ -5,6 +5,19 @@ use quorate_tests::harness::{Ensemble, EnsembleOptions, ServerOptions, free_addr
 use super::*;
 
 #[test]
+fn command_passes_a_server_that_hangs() {
+    let (hanging, working) = (Server::start(), Server::start());
+    hanging.pause();
+    // The order is random, so the address of the hanging server comes first in 3 of 4 commands.
+    let cli = Cli::at(&[&hanging, &hanging, &hanging, &working].map(|server| server.address("grpc")).join(","));
+    // No time limit ends an attempt.
+    for command in [(); 6].map(|()| cli.start(&["--timeout", "600m", "get", "/"])) {
+        assert_eq!(command.wait().code, 0);
+    }
+    hanging.resume();
+}
+
+#[test]
 fn standalone_server_is_an_ensemble_of_one() {
     let server = Server::start();
     let cli = Cli::of(&server);

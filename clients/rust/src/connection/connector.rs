@@ -5,15 +5,17 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, Either};
 use hyper_util::client::proxy::matcher::Matcher;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::address::is_loopback;
 use super::proxy::Proxy;
-use super::tcp;
+use super::race;
 
 /// Time after which the proxy is tried, too.
 const PROXY_DELAY: Duration = Duration::from_millis(500);
@@ -25,7 +27,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
 type ConnectFuture = Pin<Box<dyn Future<Output = io::Result<Box<dyn Io>>> + Send>>;
 
-type Attempt<'a> = Pin<Box<dyn Future<Output = io::Result<TcpStream>> + Send + 'a>>;
+/// Makes a connection of a byte stream, if a server replies on it.
+type Handshake<'a, T> = dyn Fn(Box<dyn Io>) -> BoxFuture<'a, io::Result<T>> + Sync + 'a;
 
 /// Opens a byte stream to an address.
 #[derive(Clone)]
@@ -49,17 +52,20 @@ impl Connector {
         }))
     }
 
-    /// Connects to `host:port`. `failures` is the number of attempts that have failed so far: after each, TCP begins
-    /// with another IP address of the host.
-    pub(super) async fn connect(
+    /// Connects to `host:port`, and returns the result of the first handshake that succeeds.
+    pub(super) async fn connect<T: Send>(
         &self,
         host_and_port: &str,
         is_encrypted: bool,
-        failures: usize,
-    ) -> io::Result<Box<dyn Io>> {
+        handshake: &Handshake<'_, T>,
+    ) -> io::Result<T> {
         match self {
-            Connector::Tcp => Ok(Box::new(connect_tcp(host_and_port, is_encrypted, failures).await?)),
-            Connector::Custom(connect) => connect(host_and_port).await,
+            Connector::Tcp => {
+                let may_use_proxy = is_encrypted && !is_loopback(host_and_port);
+                let proxy = if may_use_proxy { Proxy::find(&Matcher::from_env(), host_and_port) } else { None };
+                connect_with(proxy, host_and_port, handshake).await
+            }
+            Connector::Custom(connect) => handshake(connect(host_and_port).await?).await,
         }
     }
 }
@@ -70,29 +76,27 @@ impl fmt::Debug for Connector {
     }
 }
 
-/// Connects to `host:port`. If that fails or takes long, and the connection is to use TLS, connects through the proxy
-/// that the environment names.
-async fn connect_tcp(host_and_port: &str, is_encrypted: bool, failures: usize) -> io::Result<TcpStream> {
-    let may_use_proxy = is_encrypted && !is_loopback(host_and_port);
-    let proxy = if may_use_proxy { Proxy::find(&Matcher::from_env(), host_and_port) } else { None };
-    connect_with(proxy, host_and_port, failures).await
-}
-
-/// Connects directly, and through the proxy if there is one.
-async fn connect_with(proxy: Option<Proxy>, host_and_port: &str, failures: usize) -> io::Result<TcpStream> {
-    let direct: Attempt<'_> = Box::pin(tcp::connect(host_and_port, failures));
-    let stream = match &proxy {
-        None => direct.await?,
-        Some(proxy) => {
-            let through_proxy: Attempt<'_> = Box::pin(proxy.connect());
-            tcp::first_success([direct, through_proxy], PROXY_DELAY).await.map_err(|errors| {
-                let texts: Vec<String> = errors.iter().map(io::Error::to_string).collect();
-                io::Error::other(texts.join("; "))
-            })?
-        }
+/// Connects directly. If TCP fails or takes long, also connects through the proxy, if there is one.
+async fn connect_with<T: Send>(
+    proxy: Option<Proxy>,
+    host_and_port: &str,
+    handshake: &Handshake<'_, T>,
+) -> io::Result<T> {
+    let is_reached = AtomicBool::new(false);
+    let direct = race::connect(host_and_port, |stream: TcpStream| {
+        is_reached.store(true, Ordering::Relaxed);
+        handshake(Box::new(stream))
+    });
+    let through_proxy = async {
+        let Some(proxy) = proxy.filter(|_| !is_reached.load(Ordering::Relaxed)) else { return Err(None) };
+        let stream = proxy.connect().await?;
+        Ok(handshake(Box::new(stream)).await?)
     };
-    stream.set_nodelay(true)?;
-    Ok(stream)
+    let attempts = [Either::Left(async { direct.await.map_err(Some) }), Either::Right(through_proxy)];
+    race::first_success(attempts, PROXY_DELAY).await.map_err(|errors| {
+        let texts: Vec<String> = errors.iter().flatten().map(io::Error::to_string).collect();
+        io::Error::other(texts.join("; "))
+    })
 }
 
 #[cfg(test)]
@@ -130,7 +134,8 @@ mod tests {
         });
         let (server, _port) = closed_address().await;
         let proxy = proxy(&format!("http://user:secret@{proxy_address}"), &server);
-        let mut stream = connect_with(proxy, &server, 0).await.expect("connected through the proxy");
+        let mut stream =
+            connect_with(proxy, &server, &|io| Box::pin(async { Ok(io) })).await.expect("connected through the proxy");
         stream.write_all(b"x").await.expect("open");
         let (request, byte) = serving.await.expect("served");
         assert!(request.starts_with(&format!("CONNECT {server} HTTP/1.1\r\n")), "{request}");
@@ -143,7 +148,10 @@ mod tests {
         let (server, _port) = closed_address().await;
         let (proxy_address, _proxy_port) = closed_address().await;
         let proxy = proxy(&format!("http://{proxy_address}"), &server);
-        let error = connect_with(proxy, &server, 0).await.expect_err("nothing listens").to_string();
+        let error = connect_with(proxy, &server, &|_| Box::pin(async { Ok(()) }))
+            .await
+            .expect_err("nothing listens")
+            .to_string();
         assert!(error.starts_with("Connection refused"), "{error}");
         assert!(error.contains(&format!("the proxy http://{proxy_address}/")), "{error}");
     }

@@ -1,11 +1,11 @@
 //! `Dialer`: opens HTTP/2 connections.
 
 use std::io;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tonic::transport::{Channel, Endpoint};
@@ -44,8 +44,6 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Dialer {
     addresses: Vec<String>,
-    /// Number of failed attempts to connect to each address.
-    failures: Arc<[AtomicUsize]>,
     connector: Connector,
     pub(super) in_process: Option<InProcess>,
     pub(super) intake: Arc<OnceLock<Arc<dyn Intake>>>,
@@ -59,10 +57,8 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
-        let failures = addresses.iter().map(|_| AtomicUsize::new(0)).collect();
         Dialer {
             addresses,
-            failures,
             connector,
             in_process: None,
             intake: Arc::default(),
@@ -112,26 +108,29 @@ impl Dialer {
             let (host_and_port, is_encrypted) = parse_address(address)?;
             let is_encrypted = is_encrypted.unwrap_or(self.tls.is_some());
             let tls = is_encrypted.then(|| self.tls.clone().unwrap_or_default());
-            let failures = &self.failures[index];
-            let connecting = self.connect(host_and_port, tls, failures.load(Ordering::Relaxed));
+            // A failed handshake explains more than another IP address of the name at which nothing answers.
+            let refusal = OnceLock::new();
+            let handshake = |io| {
+                let shaking = self.handshake(host_and_port, tls.clone(), io);
+                shaking.map_err(|error| io::Error::other(refusal.get_or_init(|| error.to_string()).clone())).boxed()
+            };
+            let connecting = self.connector.connect(host_and_port, is_encrypted, &handshake);
             let failure = match tokio::time::timeout(self.timeout, connecting).await {
                 Ok(Ok(channel)) => return Ok(channel),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => format!("timed out after {:?}", self.timeout),
             };
-            failures.fetch_add(1, Ordering::Relaxed);
-            Err(format!("cannot connect to {address}: {failure}"))
+            Err(format!("cannot connect to {address}: {}", refusal.get().unwrap_or(&failure)))
         })
     }
 
-    async fn connect(
+    async fn handshake(
         &self,
         host_and_port: &str,
         tls: Option<Tls>,
-        failures: usize,
+        mut io: Box<dyn Io>,
     ) -> Result<Channel, Box<dyn std::error::Error + Send + Sync>> {
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let mut io = self.connector.connect(host_and_port, tls.is_some(), failures).await?;
         if let Some(tls) = tls {
             io = encrypt(tls, host_and_port, io).await?;
         }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use futures_util::future;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
@@ -9,7 +10,7 @@ use tokio::net::TcpStream;
 use tonic::codegen::http::Uri;
 use tower::ServiceExt as _;
 
-use super::tcp;
+use super::race;
 use crate::error::root_cause;
 
 /// Port of proxies whose address has none.
@@ -32,10 +33,9 @@ impl Proxy {
 
     /// Connects to the server through the proxy.
     pub(super) async fn connect(&self) -> io::Result<TcpStream> {
-        let connector =
-            tower::service_fn(
-                |proxy: Uri| async move { tcp::connect(&address_of(&proxy)?, 0).await.map(TokioIo::new) },
-            );
+        let connector = tower::service_fn(|proxy: Uri| async move {
+            race::connect(&address_of(&proxy)?, future::ok).await.map(TokioIo::new)
+        });
         let proxy = self.settings.uri();
         if proxy.scheme_str() != Some("http") {
             let text = format!("this client has no TLS to proxies such as {proxy}: use a proxy with http://");

@@ -1,8 +1,8 @@
-//! TCP connections to hosts with several IP addresses.
+//! Attempts to connect that overlap: a server that hangs delays the next one only briefly, and a distant one still has
+//! all its time.
 
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -10,27 +10,30 @@ use futures_util::stream::FuturesUnordered;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-/// Time after which the next address of a name is tried, too (RFC 8305, section 5).
-const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
+/// Time after which the next address is tried, too (RFC 8305, section 5).
+pub(super) const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
 
-/// Connects to one of the IP addresses of a host. After each failed attempt (`failures`), begins with another address:
-/// the kernel of a hanging server still accepts connections, so the first address would succeed here every time.
-pub(super) async fn connect(host_and_port: &str, failures: usize) -> io::Result<TcpStream> {
-    let mut addresses: Vec<SocketAddr> = lookup_host(host_and_port).await?.collect();
-    let first = failures.checked_rem(addresses.len()).unwrap_or(0);
-    addresses.rotate_left(first);
-    let connected = first_success(addresses.into_iter().map(TcpStream::connect), NEXT_ADDRESS_DELAY).await;
+/// Connects to the first IP address of a host at which the handshake succeeds. TCP alone proves nothing: the kernel of
+/// a hanging server still accepts connections.
+pub(super) async fn connect<F, T>(host_and_port: &str, handshake: impl Fn(TcpStream) -> F) -> io::Result<T>
+where
+    F: Future<Output = io::Result<T>>,
+{
+    let handshake = &handshake;
+    let attempts = lookup_host(host_and_port).await?.map(|address| async move {
+        let stream = TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        handshake(stream).await
+    });
+    let connected = first_success(Vec::from_iter(attempts), NEXT_ADDRESS_DELAY).await;
     connected.map_err(|mut errors| errors.pop().unwrap_or_else(|| io::Error::other("the name has no IP address")))
 }
 
 /// Returns the result of the first attempt that succeeds. Starts an attempt when the one before has failed, or has
 /// taken `delay`.
-pub(super) async fn first_success<F, T>(
-    attempts: impl IntoIterator<Item = F>,
-    delay: Duration,
-) -> Result<T, Vec<io::Error>>
+pub(super) async fn first_success<F, T, E>(attempts: impl IntoIterator<Item = F>, delay: Duration) -> Result<T, Vec<E>>
 where
-    F: Future<Output = io::Result<T>>,
+    F: Future<Output = Result<T, E>>,
 {
     let mut errors = Vec::new();
     let mut running = FuturesUnordered::new();
