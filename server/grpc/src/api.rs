@@ -333,8 +333,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Service {
 
     fn call(&self, request: http::Request<Incoming>) -> Self::Future {
         let router = Arc::clone(&self.router);
-        let version = request.version();
-        let request = request.map(|body| DrainOnDrop::new(body, version));
+        let request = request.map(DrainOnDrop::new);
         Box::pin(async move {
             if request.headers().contains_key(&RELAYED) {
                 stream_task::relay(&router.connection, request.uri().path());

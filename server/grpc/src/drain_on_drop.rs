@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use http::Version;
 use http_body::{Body, Frame};
 use hyper::body::Incoming;
 use tokio::runtime::Handle;
@@ -24,6 +23,8 @@ const DRAINED_BYTES_MAX: usize = 256 * 1024;
 /// remembers 50 reset streams, for a second, and closes the connection after 1,024 frames for reset streams that it
 /// does not remember (`too_many_internal_resets`). So the stream stays open until the client has ended it: a response
 /// may be complete before its request (RFC 9113, section 8.1).
+///
+/// With HTTP/1, the last chunk can be as late. hyper would close the connection, although the response has not said so.
 pub(super) struct DrainOnDrop {
     /// `None` only during the drop.
     body: Option<Incoming>,
@@ -32,9 +33,8 @@ pub(super) struct DrainOnDrop {
 }
 
 impl DrainOnDrop {
-    pub(super) fn new(body: Incoming, version: Version) -> DrainOnDrop {
-        // An HTTP/1 connection has no streams. hyper decides whether it can be used again.
-        DrainOnDrop { body: Some(body), drains_on_drop: version == Version::HTTP_2 }
+    pub(super) fn new(body: Incoming) -> DrainOnDrop {
+        DrainOnDrop { body: Some(body), drains_on_drop: true }
     }
 
     /// Lets the drop reset the stream, so that the client sends no more requests on it.

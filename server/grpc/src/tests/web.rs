@@ -13,6 +13,7 @@ use prost::Message;
 use quorate_net::connections::connection::Connection;
 use quorate_proto::v1;
 use quorate_types::{Reply, Stat, Zxid};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 
@@ -27,11 +28,15 @@ fn api() -> (MockDriver, Api) {
     MockDriver::new(Config { web_origins: vec![PAGE.to_owned()], ..Config::default() })
 }
 
-async fn connect(api: &Api) -> SendRequest<Body> {
+fn open(api: &Api) -> DuplexStream {
     let (near, far) = tokio::io::duplex(64 * 1024);
     let (api, connection) = (api.clone(), Connection::new(None, &CancellationToken::new()));
     tokio::spawn(async move { api.serve(far, connection, Vec::new(), CancellationToken::new()).await });
-    let (client, connection) = handshake(TokioIo::new(near)).await.unwrap();
+    near
+}
+
+async fn connect(api: &Api) -> SendRequest<Body> {
+    let (client, connection) = handshake(TokioIo::new(open(api))).await.unwrap();
     tokio::spawn(connection);
     client
 }
@@ -90,6 +95,26 @@ async fn allowed_origin_can_call_and_gets_trailers_in_the_body() {
     assert_eq!(v1::GetResponse::decode(message).unwrap().data.as_deref(), Some(&b"hello"[..]));
     assert_eq!(trailers[0], 0x80, "the trailers follow the message");
     assert!(String::from_utf8_lossy(&trailers[5..]).contains("grpc-status:0"), "{trailers:?}");
+}
+
+#[tokio::test]
+async fn connection_stays_usable_if_the_last_chunk_follows_the_response() {
+    const LAST_CHUNK: &[u8] = b"0\r\n\r\n";
+    let (mut driver, api) = api();
+    let mut socket = open(&api);
+    let message = with_prefix(&v1::GetRequest { path: "/a".into(), options: None });
+    let headers = format!("host: localhost\r\ncontent-type: {GRPC_WEB}\r\ntransfer-encoding: chunked");
+    let head = format!("POST {GET} HTTP/1.1\r\n{headers}\r\n\r\n{:x}\r\n", message.len());
+    for _ in 0..3 {
+        socket.write_all(&[head.as_bytes(), &message, b"\r\n"].concat()).await.unwrap();
+        reply_to_get(&mut driver).await;
+        let mut response = Vec::new();
+        while !response.ends_with(&[b"\r\n", LAST_CHUNK].concat()) {
+            response.push(socket.read_u8().await.unwrap());
+        }
+        assert!(String::from_utf8_lossy(&response).contains("hello"), "{response:?}");
+        socket.write_all(LAST_CHUNK).await.expect("the connection is open");
+    }
 }
 
 #[tokio::test]
