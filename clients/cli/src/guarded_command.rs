@@ -6,6 +6,7 @@
 //! with its changes, and these systems can reject old tokens.
 
 mod child_process;
+mod hold;
 mod lease;
 mod run_with_parent;
 mod supervisor;
@@ -18,12 +19,14 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::FutureExt as _;
 use futures_util::future::OptionFuture;
-use quorate_client::recipes::{Guard, Lock, RwLock};
+use quorate_client::recipes::Lock;
 use quorate_client::{Client, Error, Reason, Session, Znode};
 use quorate_json::Timestamp;
 use serde::Serialize;
 
 pub(crate) use self::child_process::ChildProcess;
+use self::hold::Hold;
+pub(crate) use self::hold::Sharing;
 use self::lease::Lease;
 pub(crate) use self::run_with_parent::{CANNOT_START, NOT_FOUND, RunWithParent};
 pub(crate) use self::supervisor::exit_code;
@@ -143,25 +146,19 @@ impl GuardedCommand {
         what: &str,
         session: &Session,
         path: &str,
-        shared: bool,
+        sharing: Sharing,
         signals: &mut Signals,
-    ) -> Result<Guard, Failure> {
-        // Leadership is a lock, too, as in Curator's `LeaderSelector`.
-        let (lock, rw_lock) =
-            (Lock::new(session, path).data(self.data()), RwLock::new(session, path).data(self.data()));
-        let acquire = async { if shared { rw_lock.read().await } else { lock.acquire().await } };
+    ) -> Result<Hold, Failure> {
+        let waits = !self.only_if_free && self.wait != Some(Duration::ZERO);
+        let acquire = Box::pin(Hold::acquire(session, path, self.data(), sharing, waits));
         let in_time = async {
-            if self.only_if_free || self.wait == Some(Duration::ZERO) {
-                let guard = if shared { rw_lock.try_read().await? } else { lock.try_acquire().await? };
-                return guard.ok_or_else(|| Failure::WaitTimeout(format!("{what} is not free")));
-            }
-            match self.wait {
-                None => Ok(acquire.await?),
-                Some(wait) => match tokio::time::timeout(wait, acquire).await {
-                    Ok(acquired) => Ok(acquired?),
-                    Err(_) => Err(Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for {what}"))),
-                },
-            }
+            let acquired = match self.wait.filter(|_| waits) {
+                None => acquire.await,
+                Some(wait) => tokio::time::timeout(wait, acquire)
+                    .await
+                    .map_err(|_| Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for {what}")))?,
+            };
+            acquired?.ok_or_else(|| Failure::WaitTimeout(format!("{what} is not free")))
         };
         tokio::select! {
             guard = in_time => guard,
@@ -181,7 +178,7 @@ impl GuardedCommand {
     pub(crate) async fn run_while_held(
         &self,
         what: &str,
-        guard: Guard,
+        guard: Hold,
         session: &Session,
         signals: &mut Signals,
         printer: &mut Printer,
@@ -200,7 +197,7 @@ impl GuardedCommand {
     async fn run(
         &self,
         what: &str,
-        guard: &Guard,
+        guard: &Hold,
         session: &Session,
         signals: &mut Signals,
     ) -> Result<Outcome, Failure> {
@@ -247,30 +244,39 @@ impl GuardedCommand {
     }
 }
 
+/// Returns the znode of the oldest holder. Permits come first: with a limit, even those who wait have the shared lock.
+/// The wait itself reports errors.
+async fn first_holder(session: &Session, path: &str) -> Option<String> {
+    let leases = format!("{path}/leases");
+    let permits = session.children(&leases).await.map(|page| page.children).unwrap_or_default();
+    if let Some(oldest) = permits.iter().min_by_key(|permit| permit.name.rsplit('-').next()) {
+        return Some(format!("{leases}/{}", oldest.name));
+    }
+    Some(Lock::new(session, path).contenders().await.ok()?.into_iter().next()?.path)
+}
+
 /// Prints who holds the lock at `path`, and each later holder.
 async fn name_holders(what: &str, session: &Session, path: &str) -> Infallible {
-    let (lock, mut named) = (Lock::new(session, path), None);
+    let mut named = None;
     tokio::time::sleep(HOLDER_DELAY).await;
     loop {
-        // The wait itself reports errors.
-        let holder = lock.contenders().await.unwrap_or_default().into_iter().next();
-        if let Some(holder) = holder.filter(|holder| named != Some(holder.number))
-            && let Ok(Znode { stat, .. }) = session.get(&holder.path).await
+        if let Some(holder) = first_holder(session, path).await.filter(|holder| named.as_ref() != Some(holder))
+            && let Ok(Znode { stat, data, .. }) = session.get(&holder).await
             && stat.ephemeral_owner != session.id()
         {
-            let who = holder.data.as_ref().map_or_else(String::new, |data| format!("{}, ", data_on_a_line(data)));
+            let who = data.as_ref().map_or_else(String::new, |data| format!("{}, ", data_on_a_line(data)));
             let (id, since) = (hex(stat.ephemeral_owner), Timestamp(stat.ctime_ms));
             print_message(format_args!("quorate: waiting for {what}: held by {who}session {id}, requested at {since}"));
             print_message(format_args!("  if that client hangs, `quorate sessions {id} --end` takes it away"));
-            named = Some(holder.number);
+            named = Some(holder);
         }
         tokio::time::sleep(HOLDER_INTERVAL).await;
     }
 }
 
 /// Prints the guard, and holds it until a signal asks this program to end, or until the guard is lost.
-async fn hold(what: &str, guard: &Guard, signals: &mut Signals, printer: &mut Printer) -> Result<Outcome, Failure> {
-    let (path, token) = (guard.fence().path().to_owned(), guard.token());
+async fn hold(what: &str, guard: &Hold, signals: &mut Signals, printer: &mut Printer) -> Result<Outcome, Failure> {
+    let (path, token) = (guard.fence().path().to_owned(), guard.fence().token());
     if printer.is_json() {
         printer.json(&GuardDocument { path: &path, token: hex(token) })?;
     } else {

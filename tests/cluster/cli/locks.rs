@@ -109,6 +109,52 @@ fn repeating_candidate_returns_after_an_operator_has_ended_its_session() {
 }
 
 #[test]
+fn limit_admits_that_many_holders_and_no_exclusive_one() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let lock = |options: &str| cli.start(&format!("lock /a {options}").split(' ').collect::<Vec<_>>());
+    // Simultaneous attempts do not turn each other away.
+    let mut holders = [(); 3].map(|()| lock("--limit 3 --try --data early"));
+    for holder in &mut holders {
+        assert!(holder.next_line().starts_with("/a/leases/"));
+    }
+    for (options, code, message) in [
+        ("--limit 3 --try", 7, "the lock /a is not free"),
+        ("--limit 3 --wait 100ms", 7, "timed out"),
+        ("--limit 2 --try", 7, "is not free"),
+        ("--limit 4 --no-overlap", 1, ""),
+        ("--try", 7, "is not free"),
+        ("--shared", 1, ""),
+        ("--limit 3 --shared", 2, "cannot be used with"),
+        ("--limit 0", 2, "--limit"),
+    ] {
+        check_exit(lock(&format!("{options} --exec -- false")), code, message);
+    }
+    let mut waiting = lock("--limit 3 --exec -- true");
+    waiting.wait_for_message("held by \"early\"");
+    holders[0].terminate();
+    check_exit(waiting, 0, "");
+    let mut exclusive = lock("--data alone");
+    holders[1].terminate();
+    holders[2].terminate();
+    exclusive.next_line();
+    check_exit(lock("--limit 3 --try"), 7, "is not free");
+}
+
+#[test]
+fn command_with_a_limit_is_stopped_when_either_of_its_znodes_is_deleted() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    for (directory, option) in [("/a/leases", "--no-overlap"), ("/a/leases", "--try"), ("/a", "--no-overlap")] {
+        let script = "echo started; exec sleep 600";
+        let mut holder = cli.start(&["lock", "/a", "--limit", "2", option, "--exec", "--", "sh", "-c", script]);
+        holder.next_line();
+        take_lock_away(&cli, directory);
+        check_exit(holder, 8, "the lock /a was lost");
+    }
+}
+
+#[test]
 fn exclusive_lock_has_one_holder_and_shared_lock_has_several() {
     let server = Server::start();
     let cli = Cli::of(&server);

@@ -9,7 +9,7 @@ use quorate_client::{Client, Error, Holder, Reason};
 use quorate_json::HoldersDocument;
 
 use crate::exit::Failure;
-use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Outcome};
+use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Outcome, Sharing};
 use crate::outage;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -116,8 +116,8 @@ impl Elect {
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
         let session = self.guarded_command.open_session(client).await?;
-        let shared = false;
-        let outcome = match self.guarded_command.acquire(what, &session, &self.path, shared, signals).await {
+        let outcome = match self.guarded_command.acquire(what, &session, &self.path, Sharing::Exclusive, signals).await
+        {
             Ok(guard) => self.guarded_command.run_while_held(what, guard, &session, signals, printer).await,
             Err(failure) => Err(failure),
         };

@@ -3,9 +3,10 @@
 use super::changes::wait_for_children;
 use super::guard::Guard;
 use super::lock::Lock;
-use super::names::ContenderKind;
+use super::names::{ContenderKind, split_number};
 use super::paths::join_path;
 use super::wait_queue::{Contender, WaitQueue};
+use super::znodes::list_names;
 use crate::{Data, Error, Reason, Session};
 
 /// A limited number of permits for all sessions that use the same path, granted in the order of the requests.
@@ -59,7 +60,7 @@ impl Semaphore {
         let lock_guard = self.lock.acquire().await?;
         let WaitQueue { session, directory } = &self.leases;
         let (contender, entry) = Contender::join(&self.leases, ContenderKind::Lease, &self.data).await?;
-        // The lock keeps other sessions from adding leases, so this wait ends when enough holders have left.
+        // The lock keeps other waiters from adding leases, so this wait ends when enough holders have left.
         let has_permit = wait_for_children(&session.client, directory, |leases| {
             if !leases.contains_key(&entry.path) {
                 return Some(Err(Error::new(Reason::NoNode, "the permit's znode was deleted")));
@@ -69,5 +70,21 @@ impl Semaphore {
         session.while_alive(async { has_permit.await? }).await?;
         drop(lock_guard);
         Ok(Guard::new(contender, entry))
+    }
+
+    /// Acquires a permit if one is free. It may overtake a waiting session that has not yet noticed the free permit.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn try_acquire(&self) -> Result<Option<Guard>, Error> {
+        // The lock may be busy although permits are free. The limit holds without it: each later lease counts this one.
+        let WaitQueue { session, directory } = &self.leases;
+        let (contender, entry) = Contender::join(&self.leases, ContenderKind::Lease, &self.data).await?;
+        let leases = session.while_alive(list_names(&session.client, directory)).await?;
+        let number = |name: &str| split_number(name).map(|(_, number)| number);
+        if leases.iter().filter(|lease| number(lease) < number(&entry.path)).count() < self.permits {
+            return Ok(Some(Guard::new(contender, entry)));
+        }
+        contender.leave().await.map(|_| None)
     }
 }
