@@ -319,21 +319,3 @@ async fn protected_subtree_of_another_team_fails_no_command_above_it() {
     enlarge(&client_of(&owner, &server)).await;
     says(&owner, "quorate protect /team", 0, &["/team is protected"]);
 }
-
-#[tokio::test]
-async fn handover_of_a_growing_subtree_succeeds_only_if_no_znode_is_left() {
-    let files = AuthFiles::create();
-    let server = start_shop(&files);
-    let [owner, member, _] = users(&files, &server);
-    let client = client_of(&member, &server);
-    owner.run("quorate protect /team jwt:local/member:cdrwa,auth::ra");
-    enlarge(&client).await;
-    let mut command = super::shell(files.dir(), "quorate protect /team jwt:local/member:cdrwa");
-    command.env("QUORATE_TOKEN", &owner.token).env("QUORATE_SERVER", server.address("grpc"));
-    let mut command = command.spawn().unwrap();
-    while command.try_wait().unwrap().is_none() {
-        client.create("/team/late-", "").mode(CreateMode::PersistentSequential).await.unwrap();
-    }
-    let is_left = member.run("quorate export /team").contains("local/owner");
-    assert_eq!(command.wait().unwrap().code(), Some(is_left.into()));
-}

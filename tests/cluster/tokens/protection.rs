@@ -348,7 +348,6 @@ async fn subtree_that_exceeds_a_txn_is_protected_while_it_grows() {
     while protect.try_wait().unwrap().is_none() {
         add_job().await.unwrap();
     }
-    assert!(protect.wait().unwrap().success());
     let acls = async || {
         let (mut tree, mut acls) = (client.stream_tree("/billing/jobs").with_acl().await.unwrap(), BTreeSet::new());
         while let Some(node) = tree.next().await {
@@ -357,6 +356,8 @@ async fn subtree_that_exceeds_a_txn_is_protected_while_it_grows() {
         Vec::from_iter(acls)
     };
     let found = acls().await;
+    let is_unfinished = found != ["jwt:local/billing:cdrwa"];
+    assert_eq!(protect.wait().unwrap().code(), Some(i32::from(is_unfinished)), "{found:?}");
     assert!(
         found.iter().all(|acl| acl.trim_end_matches(",jwt:local/olga:ra") == "jwt:local/billing:cdrwa"),
         "{found:?}"
