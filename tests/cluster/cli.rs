@@ -5,6 +5,7 @@ mod backups;
 mod bench;
 mod changes;
 mod control_characters;
+mod copies;
 mod daemons;
 mod ensembles;
 mod exports;

@@ -97,6 +97,7 @@ impl UnaryApi {
             path: messages::path(step.arguments),
             with_data: messages::flag(step.arguments, "with_data"),
             with_acl: messages::flag(step.arguments, "with_acl"),
+            for_copy: false,
             depth_max: messages::number(step.arguments, "depth").map(|depth| depth as u32),
             options: step.options(self.cluster_id),
         };

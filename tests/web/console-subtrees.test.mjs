@@ -33,6 +33,13 @@ async function confirm(page, label) {
   await isGone(dialog(page));
 }
 
+async function importFile(page, file) {
+  await button(page, "Import").click();
+  await page.getByLabel(/^File/).setInputFiles(file);
+  await button(page, "Preview").click();
+  await button(dialog(page), "Import").click();
+}
+
 const moved = (tree, from, to) =>
   Object.fromEntries(Object.entries(tree).map(([path, data]) => [path.replace(from, to), data]));
 
@@ -128,7 +135,7 @@ test("an import with too much data in a znode is refused before its preview", as
   assert.equal(await client.get("/new"), undefined);
 });
 
-test("without an identity, an import that would leave a parent open between two txns is refused", async (t) => {
+test("an interrupted anonymous import admits no stranger, and a repeated one finishes it", async (t) => {
   const { client, page } = await start(t, "#/tree");
   const children = Array.from({ length: 4094 }, (_, at) => ({ path: `/new/${at}` }));
   const znodes = [
@@ -137,11 +144,52 @@ test("without an identity, an import that would leave a parent open between two 
   ];
   const file = join(directory(t), "znodes.json");
   writeFileSync(file, JSON.stringify({ quorate_export: 1, path: "/new", znodes }));
-  await button(page, "Import").click();
-  await page.getByLabel(/^File/).setInputFiles(file);
-  await button(page, "Preview").click();
-  await shows(dialog(page), "sign in, or enter a password");
-  assert.equal((await fetch(`${client.base}/v1/znodes/new`)).status, 404);
+  let Authorization;
+  await page.route("**/v1/multi", (route) => {
+    Authorization ??= route.request().headers().authorization;
+    return route.request().postData().includes("set_acl") ? route.abort() : route.continue();
+  });
+  const status = async (headers) => (await fetch(`${client.base}/v1/acls/new`, { headers })).status;
+  await importFile(page, file);
+  await shows(dialog(page), "4,095 of 4,097 changes were made");
+  assert.deepEqual([await status({}), await status({ Authorization })], [403, 200]);
+  await page.unroute("**/v1/multi");
+  await page.reload();
+  await importFile(page, file);
+  await shows(page, "Imported to /new: 1 new");
+  assert.equal(await status({ Authorization }), 403);
+});
+
+test("queues and locks work after a copy, a move, and an export with an import", async (t) => {
+  const { client, cli, page } = await start(t, "#/tree/app");
+  await client.put({ "/app/jobs/job-0007000004": "" });
+  async function useLock(top) {
+    const { hold } = await client.send("POST", `locks${top}/lock`);
+    await client.send("DELETE", `locks${top}/lock`, undefined, { "Quorate-Hold": hold });
+  }
+  await useLock("/app");
+  await client.put({ "/app/lock": "value" });
+  async function check(top, next) {
+    assert.match(cli("create", "-s", `${top}/jobs/job-`), new RegExp(`job-000${next}`));
+    assert.equal(JSON.parse(cli("export", `${top}/lock`, "--format", "json")).znodes[0].stat.cversion, 2);
+    await useLock(top);
+  }
+  for (const [verb, name, next] of [
+    ["Copy", "copy", 7_000_005],
+    ["Move", "moved", 7_000_006],
+  ]) {
+    await button(page, verb).click();
+    await page.getByLabel(/^New path/).fill(`/${name}`);
+    await confirm(page, new RegExp(`^${verb} \\d+ znodes`));
+    await page.getByRole("heading", { name }).waitFor();
+    await check(`/${name}`, next);
+  }
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
+  await page.goto(`${client.base}/console/#/tree`);
+  await client.delete("/moved");
+  await importFile(page, await download.path());
+  await shows(page, "Imported to /moved");
+  await check("/moved", 7_000_007);
 });
 
 test("only confirmed znodes are deleted, however many", async (t) => {

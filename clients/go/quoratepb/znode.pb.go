@@ -1104,6 +1104,9 @@ type StreamTreeRequest struct {
 	WithAcl bool `protobuf:"varint,3,opt,name=with_acl,json=withAcl,proto3" json:"with_acl,omitempty"`
 	// Maximum depth below the root: 0 for the root only, 1 for the root and its children. Default: no limit.
 	DepthMax *uint32 `protobuf:"varint,4,opt,name=depth_max,json=depthMax,proto3,oneof" json:"depth_max,omitempty"`
+	// Report the modes with which to create copies. A container with `keep_value` then has the mode TTL and the reserved
+	// `ttl_ms` 999,999,999,937. Otherwise it is PERSISTENT while it has data, and a CONTAINER while it has none.
+	ForCopy bool `protobuf:"varint,5,opt,name=for_copy,json=forCopy,proto3" json:"for_copy,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1166,6 +1169,13 @@ func (x *StreamTreeRequest) GetDepthMax() uint32 {
 		return *x.DepthMax
 	}
 	return 0
+}
+
+func (x *StreamTreeRequest) GetForCopy() bool {
+	if x != nil {
+		return x.ForCopy
+	}
+	return false
 }
 
 func (x *StreamTreeRequest) GetOptions() *RequestOptions {
@@ -4016,12 +4026,13 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatH\x00R\x04stat\x88\x01\x01\x12\x17\n" +
 	"\x04data\x18\x03 \x01(\fH\x01R\x04data\x88\x01\x01B\a\n" +
 	"\x05_statB\a\n" +
-	"\x05_data\"\xd6\x01\n" +
+	"\x05_data\"\xf1\x01\n" +
 	"\x11StreamTreeRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1b\n" +
 	"\twith_data\x18\x02 \x01(\bR\bwithData\x12\x19\n" +
 	"\bwith_acl\x18\x03 \x01(\bR\awithAcl\x12 \n" +
-	"\tdepth_max\x18\x04 \x01(\rH\x00R\bdepthMax\x88\x01\x01\x129\n" +
+	"\tdepth_max\x18\x04 \x01(\rH\x00R\bdepthMax\x88\x01\x01\x12\x19\n" +
+	"\bfor_copy\x18\x05 \x01(\bR\aforCopy\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\f\n" +
 	"\n" +
 	"_depth_maxB\n" +

@@ -189,7 +189,7 @@ export async function requestJson(resource, options) {
  * @template T @param {string} resource @param {Options} options @returns {AsyncGenerator<T[]>}
  */
 export async function* requestLines(resource, options) {
-  const response = await request(resource, { ...options, headers: { Accept: LINES } });
+  const response = await request(resource, { ...options, headers: { ...options.headers, Accept: LINES } });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   try {

@@ -96,10 +96,10 @@ export async function readAll(operations, signal) {
   return answer.results;
 }
 
-/** Makes all changes, or none. @param {Api.Operation[]} operations */
-export async function transact(operations) {
+/** Makes all changes, or none. @param {Api.Operation[]} operations @param {Options["headers"]} [headers] */
+export async function transact(operations, headers) {
   /** @type {Api.MultiResults} */
-  const answer = await requestJson("v1/multi", { method: "POST", json: { operations } });
+  const answer = await requestJson("v1/multi", { method: "POST", json: { operations }, headers });
   return answer.results;
 }
 
@@ -153,12 +153,15 @@ export async function* streamZnodes(resource, path, options) {
 /**
  * Reads a subtree as of one zxid, parents first.
  * @param {string} path @param {Options["query"]} query @param {(znodes: number) => void} [progress]
+ * @param {Options["headers"]} [headers]
  */
-export async function getTree(path, query, progress) {
+export async function getTree(path, query, progress, headers) {
   /** @type {Api.TreeNode[]} */
   const znodes = [];
   let zxid = "";
-  for await (const lines of /** @type {AsyncGenerator<Api.TreeLine[]>} */ (streamZnodes("tree", path, { query }))) {
+  /** @type {AsyncGenerator<Api.TreeLine[]>} */
+  const batches = streamZnodes("tree", path, { query, headers });
+  for await (const lines of batches) {
     for (const line of lines) {
       if (line.type === "end") zxid = line.zxid;
       else znodes.push(line);

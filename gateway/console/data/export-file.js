@@ -49,7 +49,7 @@ export function parseExport(bytes) {
   /** @type {Map<string, Copy>} */
   const znodes = new Map();
   for (const entry of entries) {
-    const { path, data = null, encoding, mode, ttl_ms, acl } = entry;
+    const { path, data = null, encoding, mode, ttl_ms, acl, stat } = entry;
     checkKeys(entry);
     if (typeof path !== "string" || !isWithin(path, top)) fail(`the path ${path} is not below ${top}`);
     if (znodes.has(path)) fail(`${path} is in the export twice`);
@@ -63,7 +63,7 @@ export function parseExport(bytes) {
     }
     if (mode === "ephemeral") continue;
     checkLimits(entry);
-    znodes.set(path, { path, data, encoding, mode, ttl_ms: mode === "ttl" ? ttl_ms : undefined, acl });
+    znodes.set(path, { path, data, encoding, mode, ttl_ms: mode === "ttl" ? ttl_ms : undefined, acl, stat });
   }
   return { top, znodes: [...znodes.values()] };
 }

@@ -32,6 +32,9 @@ pub(crate) struct TreeParameters {
     /// Details of each znode besides its stat: `data`, `acl`, or `data,acl`.
     #[param(pattern = "^(data|acl)(,(data|acl))*$", example = "data")]
     with: Option<String>,
+    /// Report the modes with which to create copies. The directory of a lock then has a reserved `ttl_ms`.
+    #[param(example = false)]
+    for_copy: Option<bool>,
     /// Required freshness of the state. Default: `session`.
     #[param(inline)]
     consistency: Option<Consistency>,
@@ -164,6 +167,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     }
     let call = if selection.with_data { call.with_data() } else { call };
     let call = if selection.with_acl { call.with_acl() } else { call };
+    let call = if parameters.for_copy == Some(true) { call.for_copy() } else { call };
     let tree = znode_stream::start(&gateway, &path, call.send()).await?;
     let write = move |out: &mut Message, node: &TreeNode, format| {
         let values = Values::default();

@@ -152,9 +152,9 @@ pub(super) fn wire_stat(stat: &Stat) -> v1::Stat {
 
 /// Converts a client's ACL, and checks its size. The replica checks the schemes and ids.
 pub(super) fn acl_entries(acl: v1::Acl) -> Result<Vec<AclEntry>, Refusal> {
-    // This instruction is not stored.
-    let keeps_descendants = acl.entries.last().is_some_and(|last| last.scheme == "subtree" && last.id == "unchanged");
-    let count = acl.entries.len() - usize::from(keeps_descendants);
+    // Instructions are not stored. A request needs at most two.
+    let instructions = acl.entries.iter().rev().take(2).filter(|it| it.scheme == "subtree" && it.id != "protected");
+    let count = acl.entries.len() - instructions.count();
     if count > ACL_ENTRIES_MAX {
         let detail = format!("{count} entries, more than the maximum of {ACL_ENTRIES_MAX}");
         return Err(Refusal::new("acl", Code::TooLarge, detail));
@@ -195,9 +195,10 @@ pub(super) fn wire_role(role: Role) -> v1::Role {
 
 /// Converts a znode of a streamed tree to its message.
 #[must_use]
-pub fn tree_node(node: TreeNode, with_acl: bool) -> v1::TreeNode {
+pub fn tree_node(node: TreeNode, with_acl: bool, for_copy: bool) -> v1::TreeNode {
     let TreeNode { path, stat, data, acl, kind } = node;
-    let (mode, ttl_ms) = match kind.effective(stat.data_length > 0) {
+    let kind = if for_copy { kind } else { kind.effective(stat.data_length > 0) };
+    let (mode, ttl_ms) = match kind {
         NodeKind::Persistent => (v1::CreateMode::Persistent, 0),
         NodeKind::Ephemeral(_) => (v1::CreateMode::Ephemeral, 0),
         NodeKind::Container => (v1::CreateMode::Container, 0),

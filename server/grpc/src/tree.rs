@@ -17,6 +17,7 @@ use super::options::Call;
 pub(super) struct TreeStream {
     tenant: Option<TenantName>,
     with_acl: bool,
+    for_copy: bool,
     /// Zxid of the streamed state.
     zxid: Zxid,
     /// Znodes for the next response.
@@ -29,10 +30,10 @@ pub(super) fn begin(
     request: v1::StreamTreeRequest,
     outgoing: &mut Outgoing,
 ) -> Result<TreeStream, Refusal> {
-    let with_acl = request.with_acl;
+    let v1::StreamTreeRequest { with_acl, for_copy, .. } = request;
     let request = call.build_request(convert::stream_tree(request)?)?;
     outgoing.push((Tag(0), request));
-    Ok(TreeStream { tenant: call.caller.tenant.clone(), with_acl, zxid: Zxid::ZERO, nodes: Vec::new() })
+    Ok(TreeStream { tenant: call.caller.tenant.clone(), with_acl, for_copy, zxid: Zxid::ZERO, nodes: Vec::new() })
 }
 
 impl StreamHandler for TreeStream {
@@ -61,7 +62,7 @@ impl StreamHandler for TreeStream {
             return None;
         }
         let nodes = std::mem::take(&mut self.nodes);
-        let nodes = nodes.into_iter().map(|node| convert::tree_node(node, self.with_acl)).collect();
+        let nodes = nodes.into_iter().map(|node| convert::tree_node(node, self.with_acl, self.for_copy)).collect();
         Some(v1::StreamTreeResponse { header: Some(header()), zxid: self.zxid.0, nodes })
     }
 

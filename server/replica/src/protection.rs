@@ -1,7 +1,9 @@
-//! Which servers have to support protected subtrees.
+//! Which servers have to support the ACL entries of the scheme `subtree`.
 //!
 //! A server of an earlier release turns a create without an ACL into one with the open ACL. So no subtree can be
 //! protected while the ensemble has such a member.
+
+use alloc::format;
 
 use quorate_types::{Code, Error, Features, Proposal, Request, SubtreeEntry, Update, WriteOp};
 
@@ -22,17 +24,29 @@ pub(crate) fn for_older_leader(request: &Request<Proposal>, cx: &Context) -> Opt
     Some(request)
 }
 
-/// On a leader: refuses to protect a subtree until all members support that.
+/// On a leader: refuses to protect a subtree, or to create a copy, until all members support that.
 pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
-    let protects = match op {
-        Update::Write(op) => op.protects_subtree(),
-        Update::Multi(ops) => ops.iter().any(WriteOp::protects_subtree),
-        _ => false,
+    let ops = match op {
+        Update::Write(op) => core::slice::from_ref(op),
+        Update::Multi(ops) => ops,
+        _ => return Ok(()),
     };
-    let zab = &cx.agreement.zab;
-    if !protects || zab.all_members_support(Features::PROTECTED_SUBTREES, cx.tree.has_protected_subtree()) {
-        return Ok(());
+    let require = |feature, is_in_use, what: &str| {
+        cx.agreement.zab.all_members_support(feature, is_in_use).then_some(()).ok_or_else(|| {
+            let detail = format!("not all servers support {what}: update them first, and start those that are stopped");
+            Error::new(Code::Unimplemented, detail)
+        })
+    };
+    if ops.iter().any(creates_copy) {
+        require(Features::COPIES, false, "copies of queues and containers")?;
     }
-    let detail = "not all servers support protected subtrees: update them first, and start those that are stopped";
-    Err(Error::new(Code::Unimplemented, detail))
+    if ops.iter().any(WriteOp::protects_subtree) {
+        require(Features::PROTECTED_SUBTREES, cx.tree.has_protected_subtree(), "protected subtrees")?;
+    }
+    Ok(())
+}
+
+fn creates_copy(op: &WriteOp) -> bool {
+    let (WriteOp::Create { acl, .. } | WriteOp::SetData { create: Some(acl), .. }) = op else { return false };
+    SubtreeEntry::FOR_COPIES.iter().any(|instruction| instruction.is_in(acl))
 }

@@ -75,8 +75,17 @@ impl Tree {
 
     fn apply_op(&mut self, context: Context, op: &TxnOp) -> Option<Change> {
         match op {
-            TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl: _ } => {
-                let create = |tree: &mut Tree| tree.create(context, path, data.as_ref(), acl, *kind, *parent_creations);
+            TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl: _, copied_creations } => {
+                let create = |tree: &mut Tree| {
+                    if let Some(parent) = copied_creations.and_then(|_| path::parent(path)) {
+                        tree.raise_creations(parent, parent_creations - 1);
+                    }
+                    let change = tree.create(context, path, data.as_ref(), acl, *kind, *parent_creations);
+                    if let Some(creations) = *copied_creations {
+                        tree.raise_creations(path, creations.into());
+                    }
+                    change
+                };
                 let is_copy = self.takeover.as_ref().is_some_and(|takeover| !takeover.phase.decides());
                 Some(if is_copy { self.hide_from_zookeeper(create) } else { create(self) })
             }
@@ -145,6 +154,14 @@ impl Tree {
             acl: acl.clone(),
             parent_acl: self.acl_of(parent).clone(),
         }
+    }
+
+    /// Counts children as created and deleted, until the znode has had this many.
+    fn raise_creations(&mut self, path: &str, creations: u64) {
+        let id = self.lookup(path).unwrap_or_else(|| panic!("the txn counts children of {path}, which does not exist"));
+        let (creations, pzxid) = (creations.max(self.slab[id].creations()), self.slab[id].pzxid());
+        self.update_stat(id, path, |tree| tree.slab[id].set_creations_and_pzxid(creations, pzxid));
+        self.deadlines.update(id, &self.slab[id]);
     }
 
     pub(crate) fn delete(&mut self, Context { zxid, index, .. }: Context, id: ZnodeId, path: &str) -> Change {

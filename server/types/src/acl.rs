@@ -55,7 +55,7 @@ impl fmt::Display for AclEntry {
     }
 }
 
-/// An entry with the scheme `subtree`. It names no caller, but says how the ACL relates to those of other znodes.
+/// An entry with the scheme `subtree`. It names no caller, but says how the znode or its ACL relates to others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubtreeEntry {
     /// The znode is the top of a *protected subtree*. This is the only one of these entries that znodes store.
@@ -65,16 +65,31 @@ pub enum SubtreeEntry {
     /// In a create: inside a protected subtree, the znode gets the ACL of its parent instead of the other entries,
     /// limited to the permissions of this entry.
     Inherit,
+    /// In a create: the parent's later sequence numbers are above the ten digits at the end of the name.
+    Numbered,
+    /// In a create: the znode counts as one that has had a child, so a container does not wait for its first one.
+    Emptied,
 }
 
 impl SubtreeEntry {
     pub const SCHEME: &str = "subtree";
+
+    /// The instructions by which a copy continues where its original was.
+    pub const FOR_COPIES: [SubtreeEntry; 2] = [SubtreeEntry::Numbered, SubtreeEntry::Emptied];
+
+    /// Whether the entry only tells the leader what to do, and is not stored.
+    #[must_use]
+    pub fn is_instruction(entry: &AclEntry) -> bool {
+        entry.scheme == SubtreeEntry::SCHEME && !SubtreeEntry::Protected.is(entry)
+    }
 
     const fn id(self) -> &'static str {
         match self {
             SubtreeEntry::Protected => "protected",
             SubtreeEntry::Unchanged => "unchanged",
             SubtreeEntry::Inherit => "inherit",
+            SubtreeEntry::Numbered => "numbered",
+            SubtreeEntry::Emptied => "emptied",
         }
     }
 

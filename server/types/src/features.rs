@@ -86,6 +86,9 @@ impl Features {
     /// A leader accepts writes with [`crate::Request::in_doubt_since_ms`].
     pub const DOUBTS: Features = Features(1 << 23);
 
+    /// A txn may create a copy: see [`crate::SubtreeEntry::FOR_COPIES`].
+    pub const COPIES: Features = Features(1 << 24);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -108,6 +111,7 @@ impl Features {
             | Features::FOUNDINGS.0
             | Features::POLLS.0
             | Features::DOUBTS.0
+            | Features::COPIES.0
             | Features::SNAPSHOT_PRESSURE.0
             | Features::LOG_LOANS.0,
     );

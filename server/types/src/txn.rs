@@ -37,6 +37,8 @@ const DELETE: u8 = 2;
 const SET_DATA: u8 = 3;
 const SET_ACL: u8 = 4;
 const CHECK: u8 = 5;
+// This is only written once every member supports `Features::COPIES`.
+const CREATE_COPY: u8 = 6;
 
 /// The payload of a [`crate::FrameKind::Txn`] record.
 #[derive(Clone, Debug, PartialEq)]
@@ -128,6 +130,9 @@ pub enum TxnOp {
         parent_creations: u64,
         /// The ACL of the parent, for watch events.
         parent_acl: Acl,
+        /// Only for a copy: the number of children that count as created under the new znode. `parent_creations` may
+        /// then skip numbers.
+        copied_creations: Option<u8>,
     },
     Delete {
         path: String,
@@ -316,10 +321,10 @@ impl TxnOp {
     pub fn encoded_len(&self) -> usize {
         let data_len = |data: &Option<Bytes>| 4 + data.as_ref().map_or(0, Bytes::len);
         match self {
-            TxnOp::Create { path, data, acl, kind, parent_creations: _, parent_acl } => {
+            TxnOp::Create { path, data, acl, kind, parent_creations: _, parent_acl, copied_creations } => {
                 let kind_len = if matches!(kind, NodeKind::Ephemeral(_) | NodeKind::Ttl { .. }) { 9 } else { 1 };
                 let acls = codec::acl_len(acl) + codec::acl_len(parent_acl);
-                1 + 4 + path.len() + data_len(data) + kind_len + 8 + acls
+                1 + 4 + path.len() + data_len(data) + kind_len + 8 + acls + usize::from(copied_creations.is_some())
             }
             TxnOp::Delete { path, stat: _, acl, parent_acl } => 1 + deleted_len(path, acl, parent_acl),
             TxnOp::SetData { path, data, stat: _, acl } => {
@@ -332,14 +337,15 @@ impl TxnOp {
 
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
-            TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl } => {
-                out.put_u8(CREATE);
+            TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl, copied_creations } => {
+                out.put_u8(if copied_creations.is_some() { CREATE_COPY } else { CREATE });
                 codec::put_text(out, path);
                 codec::put_data(out, data.as_deref());
                 codec::put_acl(out, acl);
                 codec::put_kind(out, *kind);
                 out.put_u64_le(*parent_creations);
                 codec::put_acl(out, parent_acl);
+                out.extend(copied_creations);
             }
             TxnOp::Delete { path, stat, acl, parent_acl } => {
                 out.put_u8(DELETE);
@@ -364,13 +370,14 @@ impl TxnOp {
 
     fn decode(reader: &mut Reader) -> Result<TxnOp, DecodeError> {
         Ok(match reader.u8()? {
-            CREATE => TxnOp::Create {
+            tag @ (CREATE | CREATE_COPY) => TxnOp::Create {
                 path: reader.text()?,
                 data: reader.data()?,
                 acl: reader.acl()?,
                 kind: reader.kind()?,
                 parent_creations: reader.u64()?,
                 parent_acl: reader.acl()?,
+                copied_creations: (tag == CREATE_COPY).then(|| reader.u8()).transpose()?,
             },
             DELETE => {
                 let Deleted { path, stat, acl, parent_acl } = Deleted::decode(reader)?;

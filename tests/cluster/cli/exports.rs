@@ -20,6 +20,9 @@ fn create_sample(cli: &Cli) {
     ]);
 }
 
+/// The further entries of a parent during an anonymous import.
+const UNFINISHED: &str = "digest:import:x:cdrwa\ndigest:unfinished-import:x:\n";
+
 /// The znodes of an export, with paths relative to `top`, and without their stats, which differ after an import.
 fn znodes(export: &str, top: &str) -> Vec<Value> {
     let lines = export.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -112,7 +115,7 @@ fn stopped_import_leaves_its_parents_to_a_repeated_one() {
     let stopped = cli.run_with(&["import", "-", "--to", "/copy"], export.as_bytes());
     let summary = "stopped: 2 znodes created; to continue, repeat the command with --existing skip\n";
     assert_eq!((stopped.code, stopped.stderr.starts_with(summary)), (4, true), "{stopped:?}");
-    assert_eq!(cli.run_ok(&["getAcl", "/copy/config"]), "world:anyone:rw\nip:127.0.0.1:cwa\n");
+    assert_eq!(cli.run_ok(&["getAcl", "/copy/config"]), format!("world:anyone:rw\n{UNFINISHED}"));
     assert_eq!(cli.run_with(&["import", "-", "--to", "/copy", "--existing", "skip"], export.as_bytes()).code, 0);
     assert_eq!(config(), exported);
 
@@ -174,27 +177,22 @@ fn parent_whose_acl_was_not_set_is_reported_and_completed_by_a_repeated_import()
     let import = |options: &[&str], file: &str| {
         cli.run_with(&[&["import", "-", "--to", "/copy"], options].concat(), file.as_bytes())
     };
-    // The quota leaves no room for the data of the second parent.
-    cli.run_lines(&["create /copy", "setquota -B 8 /copy"]);
+    // The quota leaves no room for the last child.
+    cli.run_lines(&["create /copy", "setquota -B 9 /copy"]);
 
     let failed = import(&["--existing", "skip"], &export);
-    let summary = "4 znodes created, 1 skipped\n\
-                   setting the ACL and data failed for 1 znode, whose ACL still admits you:\n  /copy/b: ";
-    let advice =
-        "\nto set the ACL and data, repeat the command with --existing skip; to set only an ACL, use `setAcl`\n";
+    let summary = "stopped: 3 znodes created, 1 skipped; to continue, repeat the command with --existing skip\n";
     assert_eq!((failed.code, failed.stderr.starts_with(summary)), (1, true), "{failed:?}");
-    assert!(failed.stderr.contains(advice), "{failed:?}");
-    assert_eq!(cli.run_ok(&["getAcl", "/copy/a"]), "world:anyone:r\n");
-    assert_eq!(cli.run_ok(&["getAcl", "/copy/b"]), "world:anyone:cr\nip:127.0.0.1:cwa\n");
+    assert_eq!(cli.run_ok(&["getAcl", "/copy/b"]), format!("world:anyone:cr\n{UNFINISHED}"));
     let failed = import(&["--existing", "skip", "--output", "json"], &export);
     let document: Value = serde_json::from_str(&failed.stdout).unwrap();
-    assert_eq!((failed.code, &document["without_acl"]), (1, &json!(["/copy/b"])), "{failed:?}");
+    assert_eq!((failed.code, &document["without_acl"]), (1, &json!(["/copy/a", "/copy/b"])), "{failed:?}");
 
     cli.run_ok(&["delquota", "/copy"]);
     let predicted = import(&["--existing", "skip", "--dry-run"], &export);
-    assert_eq!(predicted.stderr, "0 znodes would be created, 1 overwritten, 4 skipped\n");
+    assert_eq!(predicted.stderr, "1 znode would be created, 2 overwritten, 2 skipped\n");
     let completed = import(&["--existing", "skip"], &export);
-    assert_eq!((completed.code, completed.stderr.as_str()), (0, "0 znodes created, 1 overwritten, 4 skipped\n"));
+    assert_eq!((completed.code, completed.stderr.as_str()), (0, "1 znode created, 2 overwritten, 2 skipped\n"));
     assert_eq!(znodes(&cli.run_ok(&["export", "/copy"]), "/copy"), znodes(&export, "/app"));
 }
 

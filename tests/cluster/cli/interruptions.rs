@@ -39,7 +39,10 @@ fn expand(text: &str) -> String {
 
 fn perms(state: &State, user: &str, path: &str) -> u32 {
     let entries = state.get(path).into_iter().flat_map(|(acl, _)| &acl.0);
-    entries.filter(|it| it.scheme == "world" || it.id == digest(user)).fold(0, |perms, it| perms | it.perms.0)
+    // All users have the same address.
+    entries
+        .filter(|it| ["world", "ip"].contains(&&*it.scheme) || it.id == digest(user))
+        .fold(0, |perms, it| perms | it.perms.0)
 }
 
 /// What a user's copy of a subtree has; `None` if it is stale.
@@ -72,7 +75,9 @@ impl Stage {
         let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
         let root = Client::builder().addresses([server.address("grpc")]).password("super", "test").build();
         let dir = tempfile::tempdir().unwrap();
-        ["me", "super"].iter().for_each(|user| fs::write(dir.path().join(user), format!("{user}:test")).unwrap());
+        ["me", "new", "stranger", "super"]
+            .iter()
+            .for_each(|user| fs::write(dir.path().join(user), format!("{user}:test")).unwrap());
         Stage { server, root, dir }
     }
 
@@ -108,6 +113,7 @@ impl Stage {
             command.env("QUORATE_BIN", server_binary()).args(["-server", &gate.address]);
         }
         command.args(expand(line).replace('~', top).split_whitespace()).current_dir(&self.dir);
+        command.env("HOME", self.dir.path());
         command.envs(user.map(|user| ("QUORATE_PASSWORD_FILE", user))).stdin(Stdio::null()).stdout(Stdio::null());
         let mut child = tokio::process::Command::from(command).kill_on_drop(true).spawn().unwrap();
         tokio::select! {
@@ -156,6 +162,10 @@ impl Stage {
             if view(&before, "old", "").is_some() && view(&now, "old", "").is_none() {
                 wait::until("a stale cache", async || cache.health().stale().is_some()).await;
                 assert_eq!(cache.all().len(), PATHS.len(), "{moment}");
+            }
+            for other in ["new", "stranger"].into_iter().filter(|_| line.starts_with("import")) {
+                let code = self.run(Some(other), &format!("{line} {}", example.to_continue), &top, usize::MAX).await;
+                assert!(code != Some(0) && self.state(&top).await == now, "{other} has continued {moment}");
             }
             let next = if is_creation { user } else { Some("me") };
             let code = self.run(next, &format!("{line} {}", example.to_continue), &top, usize::MAX).await;
@@ -207,14 +217,39 @@ async fn import_can_stop_anywhere() {
     let stage = Stage::start();
     for (after, line, to_continue, is_anonymous) in [
         ("@me:cdrwa", "import file --to ~", "--existing skip", false),
-        ("@new:r", "import file --to ~", "--existing skip", false),
         ("@new:r", "import file --to ~", "--existing skip", true),
         ("@me:r", "import file --to ~ --existing overwrite", "", false),
+        ("@new:r", "import file --to ~ --existing overwrite", "", true),
     ] {
         let source = stage.subtree(Some(&format!("{after},subtree:protected:"))).await;
         assert_eq!(stage.run(Some("super"), "export ~ --file file", &source, 0).await, Some(0));
         stage.check(Example { before: None, after, line, to_continue, is_anonymous }).await;
     }
+}
+
+#[tokio::test]
+async fn import_does_not_take_the_locked_znodes_of_others_for_its_own() {
+    let stage = Stage::start();
+    let [source, top] = [stage.subtree(Some("@new:r")).await, stage.subtree(Some(OPEN)).await];
+    assert_eq!(stage.run(Some("super"), "export ~ --file file", &source, 0).await, Some(0));
+    stage.root.delete(format!("{top}/a")).recursive(9).await.unwrap();
+    for (acl, code) in [("@old:cdrwa", 5), ("@old:cdrwa", 5), ("world:anyone:w", 0)] {
+        stage.root.set_acl(format!("{top}/b"), expand(acl).parse().unwrap()).await.unwrap();
+        assert_eq!(stage.run(None, "import file --to ~ --existing overwrite", &top, usize::MAX).await, Some(code));
+    }
+    let passwords = fs::read_dir(stage.dir.path().join(".local/state/quorate/imports")).unwrap();
+    assert_eq!(passwords.count(), 0);
+}
+
+#[tokio::test]
+async fn super_user_finishes_the_import_of_another_caller() {
+    let stage = Stage::start();
+    let [source, top] = [stage.subtree(Some("@new:r")).await, stage.subtree(None).await];
+    assert_eq!(stage.run(Some("super"), "export ~ --file file", &source, 0).await, Some(0));
+    assert_eq!(stage.run(Some("me"), "import file --to ~", &top, 4).await, None);
+    assert_eq!(stage.run(Some("super"), "import file --to ~ --existing skip", &top, usize::MAX).await, Some(0));
+    assert_eq!(stage.state(&top).await, stage.state(&source).await);
+    assert_eq!(stage.run(Some("me"), "import file --to ~ --existing skip", &top, usize::MAX).await, Some(0));
 }
 
 #[tokio::test]

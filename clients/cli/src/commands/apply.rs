@@ -14,7 +14,7 @@ mod wanted;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_client::{Client, CreateMode, Error, Reason};
+use quorate_client::{Client, Error, Reason};
 
 use self::guard::Guard;
 use self::plan::{Change, Plan};
@@ -196,5 +196,5 @@ fn parse_top(text: &str) -> Result<String, &'static str> {
 }
 
 fn plain_znode(path: String) -> ImportedZnode {
-    ImportedZnode { path, data: None, mode: CreateMode::Persistent, acl: None, line: None }
+    ImportedZnode { path, ..ImportedZnode::default() }
 }

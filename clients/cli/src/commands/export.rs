@@ -204,7 +204,7 @@ impl Export {
 
     pub(crate) async fn run(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         self.check_output(printer)?;
-        let tree = client.stream_tree(&self.path).with_data().with_acl().await?;
+        let tree = client.stream_tree(&self.path).with_data().with_acl().for_copy().await?;
         let cluster_id = client.last_header().map_or(0, |header| header.cluster_id);
         self.deliver(&Head::new(&self.path, tree.zxid(), cluster_id), tree, has_chroot(client), printer).await
     }

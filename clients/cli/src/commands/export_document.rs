@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::{Map, Value};
 
 use super::export_keys;
+use super::import::counters::Counters;
 use crate::document::{data_text, hex};
 use crate::report::print_message;
 use crate::text::{count_of, shorten};
@@ -58,9 +59,20 @@ pub(super) struct Attributes {
     /// Absent if the ACL grants everything to all clients.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "read_acl")]
     acl: Option<Vec<AclEntryDocument>>,
-    /// For information only: an import creates znodes with new metadata.
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
-    stat: Option<StatDocument>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    stat: Option<ExportedStat>,
+}
+
+/// A copy has new metadata, so an import accepts any value, and only looks whether the znode has had children.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+enum ExportedStat {
+    #[serde(skip_deserializing)]
+    Written(StatDocument),
+    Read {
+        cversion: i32,
+    },
+    Other(Value),
 }
 
 impl Node {
@@ -78,7 +90,7 @@ impl Attributes {
             mode,
             ttl_ms,
             acl: node.acl.as_ref().map(acl::to_documents),
-            stat: Some(StatDocument::from(&node.stat)),
+            stat: Some(ExportedStat::Written(StatDocument::from(&node.stat))),
         }
     }
 }
@@ -109,12 +121,13 @@ pub(super) struct EndLine {
 }
 
 /// A znode to create.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ImportedZnode {
     pub(super) path: String,
     pub(super) data: Option<Bytes>,
     pub(super) mode: CreateMode,
     pub(super) acl: Option<Acl>,
+    pub(super) counters: Counters,
     /// The line in which it begins; `None` in an archive.
     pub(super) line: Option<usize>,
 }
@@ -138,7 +151,9 @@ impl ImportedZnode {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
         }
         let acl = attributes.acl.map(acl::parse).transpose().map_err(with_path)?;
-        Ok(ImportedZnode { path, data, mode, acl, line: None })
+        let had_children = matches!(attributes.stat, Some(ExportedStat::Read { cversion }) if cversion != 0);
+        let counters = Counters { is_emptied: had_children && mode != CreateMode::Persistent, is_numbered: false };
+        Ok(ImportedZnode { path, data, mode, acl, counters, line: None })
     }
 
     pub(super) fn check_data(&self, limit: DataLimit<'_>) -> Result<(), String> {

@@ -213,8 +213,15 @@ mod tests {
                 mode: CreateMode::Container,
                 acl: Some("world:anyone:r".parse().expect("valid")),
                 line: Some(2),
+                ..Default::default()
             },
-            ImportedZnode { path: "/a/b".into(), data: None, mode: CreateMode::Container, acl: None, line: Some(3) },
+            ImportedZnode {
+                path: "/a/b".into(),
+                data: None,
+                mode: CreateMode::Container,
+                line: Some(3),
+                ..Default::default()
+            },
         ];
         assert_eq!(contents.nodes, expected);
         assert_eq!(read(json_export().as_bytes()).expect("complete").nodes, expected);

@@ -1,10 +1,13 @@
 //! The command `import`.
 
+pub(super) mod counters;
 mod deferred_parents;
 pub(super) mod destination;
+mod leftovers;
 pub(super) mod rehearsal;
 mod results;
 pub(super) mod source;
+mod throwaway_password;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +19,7 @@ use futures_util::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_client::{Acl, Client, Error, Reason, Stat};
 
-use self::deferred_parents::{Importer, finish_heir, heirs, parents_with_acl, set_data_and_acl};
+use self::deferred_parents::{Importer, finish_heir, heirs};
 use self::destination::Destination;
 use self::results::{Attempt, Counts, FailedImportDocument, Outcome, Results, describe, describe_failure};
 use self::source::Source;
@@ -39,11 +42,9 @@ Examples:
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
 out, since their sessions cannot be imported. A parent with an ACL also grants
-you everything until its descendants exist. If you have no token, certificate or
-password, it is empty until then, and others at your address can change it.
-After an interrupted import, repeat the command with --existing skip, or without
-a change if it has --existing overwrite. This creates the missing znodes, and
-completes these parents.";
+you everything until all znodes exist. After an interrupted import, repeat the
+command as the same caller with --existing skip, or without a change if it has
+--existing overwrite. This creates the missing znodes, and sets the final ACLs.";
 
 #[derive(Args, Debug)]
 pub struct Import {
@@ -95,7 +96,7 @@ impl Import {
             true => destination.inherit(&mut nodes)?,
             false => destination.warn_of_gains(&nodes),
         }
-        let importer = &Importer::identify(client, &nodes).await?;
+        let importer = &Importer::new(client, &nodes, self.existing).await?;
         self.check_protection(client, &nodes).await?;
         let mut counts = Counts { ephemeral, dry_run: self.dry_run, ..Counts::default() };
         if self.dry_run {
@@ -104,7 +105,11 @@ impl Import {
             let progress = progress_bar(nodes.len());
             let mut results = Results { counts, ..Results::default() };
             let first = nodes.first().map(|node| node.path.clone());
+            importer.password.iter().for_each(|password| password.save());
             self.create_all(importer, nodes, &mut results, &progress).await;
+            let has_finished_earlier = results.error.is_none() && !importer.leftovers.unfinished.is_empty();
+            let spent = importer.password.iter().filter(|password| password.is_new || has_finished_earlier);
+            spent.filter(|_| results.leaves_nothing_unfinished()).for_each(|password| password.discard());
             progress.finish_and_clear();
             warn_if_any_open(client, first.as_deref().into_iter()).await;
             if let Some(error) = results.first_error() {
@@ -155,23 +160,25 @@ impl Import {
     /// Counts the changes of a dry run.
     async fn count_dry_run(
         &self,
-        importer: &Importer<'_>,
+        importer: &Importer,
         top: &str,
         nodes: &[ImportedZnode],
         mut counts: Counts,
     ) -> Result<Counts, Failure> {
-        let deferred = parents_with_acl(nodes);
         let lookups = nodes.iter().map(|node| importer.client.exists(&node.path).send());
         let mut replies = stream::iter(lookups).buffered(IN_FLIGHT_MAX).zip(stream::iter(nodes));
         while let Some((reply, node)) = replies.next().await {
+            if importer.leftovers.handed_over.contains(&node.path) {
+                counts.count(Outcome::Skipped);
+                continue;
+            }
             let existing = reply?.stat;
             let outcome = self.predict(node, existing.as_ref()).inspect_err(|_| {
                 if let Some(advice) = self.advise_target(top, &node.path) {
                     print_message(advice);
                 }
             })?;
-            let is_resumed =
-                existing.is_some() && deferred.contains(&node.path) && importer.is_unfinished(node).await?;
+            let is_resumed = importer.leftovers.unfinished.contains_key(&node.path);
             counts.count(if is_resumed { Outcome::Resumed } else { outcome });
         }
         Ok(counts)
@@ -194,10 +201,10 @@ impl Import {
         }
     }
 
-    /// Creates all znodes. Parents with an ACL get their ACL and data last: see [`deferred_parents`].
+    /// Creates all znodes. Parents with an ACL get that ACL last: see [`deferred_parents`].
     async fn create_all(
         &self,
-        importer: &Importer<'_>,
+        importer: &Importer,
         nodes: Vec<ImportedZnode>,
         results: &mut Results,
         progress: &ProgressBar,
@@ -212,7 +219,7 @@ impl Import {
         let mut unfinished: BTreeMap<_, _> = unfinished.map(|parent| (parent.path.clone(), parent)).collect();
         let heirs = heirs.iter().filter_map(|(ancestor, heir)| Some((unfinished.get(ancestor)?, heir)));
         let sets = heirs.map(|(ancestor, heir)| async move {
-            Some((ancestor.path.clone(), finish_heir(importer.client, ancestor, heir).await.err()?))
+            Some((ancestor.path.clone(), finish_heir(&importer.client, ancestor, heir).await.err()?))
         });
         let errors = stream::iter(sets).buffered(IN_FLIGHT_MAX).filter_map(future::ready);
         let errors: BTreeMap<_, _> = errors.collect().await;
@@ -220,7 +227,7 @@ impl Import {
         unfinished.retain(|path, _| !errors.contains_key(path));
         results.unprotected.extend(errors);
         let sets = unfinished.into_values().map(|parent| async move {
-            let error = set_data_and_acl(importer.client, &parent).await.err()?;
+            let error = importer.finish(&parent).await.err()?;
             Some((parent.path, error))
         });
         let errors: Vec<_> = stream::iter(sets).buffered(IN_FLIGHT_MAX).filter_map(future::ready).collect().await;
@@ -233,17 +240,13 @@ impl Import {
     /// After an error, no further creates are sent. The results of those in flight are still awaited, and counted.
     async fn create_in_order(
         &self,
-        importer: &Importer<'_>,
+        importer: &Importer,
         nodes: Vec<ImportedZnode>,
         results: &mut Results,
         progress: &ProgressBar,
     ) {
-        let deferred = parents_with_acl(&nodes);
         let has_failed = Cell::new(false);
-        let creates = nodes.into_iter().map(|node| {
-            let is_deferred = deferred.contains(&node.path);
-            self.attempt(importer, node, is_deferred, &has_failed)
-        });
+        let creates = nodes.into_iter().map(|node| self.attempt(importer, node, &has_failed));
         let mut attempts = send_until_failure(creates, &has_failed);
         let mut orphans = Vec::new();
         while let Some(attempt) = attempts.next().await {
@@ -258,8 +261,7 @@ impl Import {
             if has_failed.get() {
                 return;
             }
-            let is_deferred = deferred.contains(&node.path);
-            let attempt = self.attempt(importer, node, is_deferred, &has_failed).await;
+            let attempt = self.attempt(importer, node, &has_failed).await;
             if attempt.is_orphan() {
                 // All earlier creates are complete, so another attempt would fail, too.
                 has_failed.set(true);
@@ -270,15 +272,10 @@ impl Import {
     }
 
     /// Creates a znode. Sets `has_failed` after an error, except if the parent does not exist.
-    async fn attempt(
-        &self,
-        importer: &Importer<'_>,
-        node: ImportedZnode,
-        is_deferred: bool,
-        has_failed: &Cell<bool>,
-    ) -> Attempt {
-        let outcome = self.create(importer, &node, is_deferred).await;
-        let is_unfinished = is_deferred && matches!(outcome, Ok(Outcome::Created | Outcome::Resumed));
+    async fn attempt(&self, importer: &Importer, node: ImportedZnode, has_failed: &Cell<bool>) -> Attempt {
+        let outcome = self.create(importer, &node).await;
+        let is_unfinished =
+            importer.deferred.contains(&node.path) && matches!(outcome, Ok(Outcome::Created | Outcome::Resumed));
         let attempt = Attempt { node, outcome, is_unfinished };
         if attempt.outcome.is_err() && !attempt.is_orphan() {
             has_failed.set(true);
@@ -287,8 +284,8 @@ impl Import {
     }
 
     /// Creates a znode, or treats the existing one as requested.
-    async fn create(&self, importer: &Importer<'_>, node: &ImportedZnode, is_deferred: bool) -> Result<Outcome, Error> {
-        let client = importer.client;
+    async fn create(&self, importer: &Importer, node: &ImportedZnode) -> Result<Outcome, Error> {
+        let client = &importer.client;
         if node.path == "/" {
             let outcome = self.predict(node, client.exists("/").await?.stat.as_ref())?;
             if outcome == Outcome::Overwritten {
@@ -296,7 +293,7 @@ impl Import {
             }
             return Ok(outcome);
         }
-        let Err(error) = importer.create_znode(node, is_deferred).await else { return Ok(Outcome::Created) };
+        let Err(error) = importer.create_znode(node).await else { return Ok(Outcome::Created) };
         if self.existing == Existing::Fail {
             return Err(error);
         }
@@ -313,10 +310,10 @@ impl Import {
         if !exists {
             return Err(error);
         }
-        if is_deferred && importer.is_unfinished(node).await? {
+        if importer.leftovers.unfinished.contains_key(&node.path) {
             return Ok(Outcome::Resumed);
         }
-        if self.existing == Existing::Skip {
+        if self.existing == Existing::Skip || importer.leftovers.handed_over.contains(&node.path) {
             return Ok(Outcome::Skipped);
         }
         let Err(error) = client.set(&node.path, node.data.clone()).await else { return Ok(Outcome::Overwritten) };
@@ -359,8 +356,6 @@ pub(crate) fn progress_bar(znodes: usize) -> ProgressBar {
 #[cfg(test)]
 mod tests {
     use super::source::move_path;
-    use quorate_client::CreateMode;
-
     use super::*;
 
     #[test]
@@ -381,7 +376,7 @@ mod tests {
     fn root_counts_as_an_existing_znode_if_it_has_data() {
         let predict = |existing, data: Option<&'static str>, data_length| {
             let (path, data) = ("/".to_owned(), data.map(Into::into));
-            let root = ImportedZnode { path, data, mode: CreateMode::Persistent, acl: None, line: None };
+            let root = ImportedZnode { path, data, ..ImportedZnode::default() };
             let stat = Stat { data_length, ..Stat::default() };
             Import { file: PathBuf::new(), to: None, existing, inherit_acl: false, dry_run: true }
                 .predict(&root, Some(&stat))

@@ -45,6 +45,12 @@ impl StreamTree {
         self
     }
 
+    /// Reports the modes with which to create copies: the directory of a lock then has a reserved time to live.
+    pub fn for_copy(mut self) -> Self {
+        self.request.for_copy = true;
+        self
+    }
+
     /// Sets the maximum depth: 0 for the znode only, 1 for the znode and its children. Default: no limit.
     pub fn depth_max(mut self, levels: u32) -> Self {
         self.request.depth_max = Some(levels);

@@ -9,6 +9,7 @@ import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { field, nameInput, note, notify, pathList } from "../../ui/parts.js";
 import { portable } from "../places.js";
+import { withCounters } from "./counters.js";
 import { exposureWarning, forecast, gainsWarning, planCreations } from "./creations.js";
 import { deleteEmptyParents, newQuotaZnodes, offerQuotas, quotaPath } from "./quotas.js";
 import { deletions, readSubtrees } from "./subtrees.js";
@@ -21,7 +22,7 @@ export async function copyZnodes(tops, verb) {
   const isMove = verb === "Move";
   const permanent = tops.find((top) => top === "/" || (isMove && isPermanent(top)));
   if (permanent) throw new Error(`${permanent} cannot be ${isMove ? "moved" : "copied"}`);
-  const { znodes: all, hidden } = await readSubtrees(tops, "data,acl");
+  const { znodes: all, hidden } = await readSubtrees(tops, "data,acl", { for_copy: true });
   const znodes = await portable(all.filter(({ stat }) => !stat.ephemeral_owner));
   const omissions = [
     all.length > znodes.length && `${format.count(all.length - znodes.length, "ephemeral znode")} of running clients`,
@@ -49,7 +50,8 @@ export async function copyZnodes(tops, verb) {
       const own = znodes.filter(({ path }) => isWithin(path, top));
       return own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
     });
-    return { ...(await planCreations(copies)), copies };
+    const planned = await planCreations(copies);
+    return { ...planned, ...(await withCounters(planned.operations, copies)), copies };
   }
 
   /** @param {Awaited<ReturnType<typeof plan>>} planned */
@@ -63,6 +65,7 @@ export async function copyZnodes(tops, verb) {
     return [
       exposureWarning(planned),
       gainsWarning(planned),
+      planned.warning && note("warn", planned.warning),
       left &&
         note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children will be open.`),
       inheritance && note("accent", inheritance),

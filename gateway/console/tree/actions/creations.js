@@ -26,19 +26,22 @@ import { placeOf, placesAbove } from "../places.js";
 
 /** @import { Entries } from "../../data/acls.js" */
 /** @import { Child } from "../../ui/dom.js" */
-/** @typedef {Pick<Api.TreeNode, "path" | "data" | "encoding" | "ttl_ms" | "acl"> & { mode?: Api.Mode }} Copy */
+/** @typedef {Partial<Api.TreeNode> & { path: string }} Copy */
 /** @typedef {Awaited<ReturnType<typeof planCreations>>} Plan */
 
 /** What a caller without an identity needs to finish a deferred parent. */
 const FINISHING = { scheme: "world", id: "anyone", perms: "cwa" };
+/** Grants nothing, but tells all callers, also those of the command line, that a parent is unfinished. */
+const MARK = { scheme: "digest", id: "unfinished-import:console", perms: "" };
 
 /**
  * Plans the creation of znodes and of their missing ancestors.
  * @param {Copy[]} wanted Parents first. One without an ACL is open, or inherits one in a protected subtree.
- * @param {{ present?: Map<string, Api.TreeNode>, aclAbove?: Entries }} [options] Znodes that are `present` stay, unless
- *   an interrupted import has left them unfinished. Missing ancestors get `aclAbove` unless they inherit an ACL.
+ * @param {{ present?: Map<string, Api.TreeNode>, aclAbove?: Entries, ownEntry?: Api.AclEntry }} [options] Znodes that
+ *   are `present` stay, unless an interrupted import has left them unfinished. Missing ancestors get `aclAbove` unless
+ *   they inherit an ACL. `ownEntry` names a caller who has no identity.
  */
-export async function planCreations(wanted, { present, aclAbove } = {}) {
+export async function planCreations(wanted, { present, aclAbove, ownEntry } = {}) {
   const { places, missing } = await placesAbove(wanted);
   /** @type {Copy[]} */
   const znodes = [...missing.map((path) => ({ path })), ...wanted];
@@ -74,8 +77,8 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
       continue;
     }
     deferred.add(path);
-    needsOneTxn ||= !before && !hasIdentity();
-    const temporary = hasIdentity() ? [...acl, ...ONLY_ME] : [...acl, FINISHING];
+    needsOneTxn ||= !before && !hasIdentity() && !ownEntry;
+    const temporary = [...acl, ...(hasIdentity() ? ONLY_ME : [ownEntry ?? FINISHING]), MARK];
     if (!before) creates.push({ op: "create", path, mode, ttl_ms, acl: temporary });
     finishes.push([
       { op: "set", path, data, encoding },
@@ -91,6 +94,8 @@ export async function planCreations(wanted, { present, aclAbove } = {}) {
 
 /** Whether a znode is as an interrupted import leaves a deferred parent. @param {Api.TreeNode} znode @param {Entries} acl */
 function isUnfinished({ data, stat, acl: present = OPEN }, acl) {
+  if (present.some(({ id }) => id?.split(":")[0] === MARK.id.split(":")[0])) return stat.aversion === 0;
+  // As releases up to 0.1.4 leave it.
   if (data !== null || stat.version + stat.aversion > 0 || areSame(present, resolved(acl))) return false;
   return isOpen(present) ? !protects(acl) : areSame(present, resolved([...acl, ...ONLY_ME]));
 }

@@ -17,9 +17,9 @@ export async function exportZnodes(tops) {
   const ancestors = new Set(tops.flatMap((path) => (path === "/" ? [] : ["/", ...lineageOf(parentOf(path))])));
   const frame = [];
   for (const path of [...ancestors].filter((path) => isWithin(path, top))) {
-    frame.push(...(await getTree(path, { with: "data,acl", depth: 0 })).znodes);
+    frame.push(...(await getTree(path, { with: "data,acl", for_copy: true, depth: 0 })).znodes);
   }
-  const { znodes: found, hidden, zxid } = await readSubtrees(tops, "data,acl");
+  const { znodes: found, hidden, zxid } = await readSubtrees(tops, "data,acl", { for_copy: true });
   const znodes = await portable([...frame, ...found].filter(({ stat }) => !stat.ephemeral_owner));
   if (znodes.length === frame.length) throw new Error("there is nothing to export: ephemeral znodes are left out");
   const lines = [

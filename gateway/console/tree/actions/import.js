@@ -12,8 +12,10 @@ import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
+import { withCounters } from "./counters.js";
 import { exposureWarning, gainsWarning, planCreations } from "./creations.js";
 import { applyInSteps, readSubtrees } from "./subtrees.js";
+import { throwawayPassword } from "./throwaway-password.js";
 
 /** @import { Copy } from "./creations.js" */
 /** @typedef {{ path: string, before?: Api.TreeNode, after?: Copy }} Change */
@@ -76,19 +78,21 @@ async function checkLargeData(znodes) {
 
 /** @param {string} top @param {Copy[]} wanted @param {Record<"deletesOthers" | "reveals" | "inherits", boolean>} options */
 async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
-  const { znodes, hidden } = await readSubtrees([top], "data,acl");
+  const password = await throwawayPassword(top, wanted);
+  const { znodes, hidden } = await readSubtrees([top], "data,acl", { headers: password?.headers });
   if (hidden > 0 && deletesOthers) throw new Error(`you may not read ${format.count(hidden, "znode")} in ${top}`);
   const present = new Map(znodes.map((znode) => [znode.path, znode]));
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
   const creation = await planCreations(inherits ? wanted.map((znode) => ({ ...znode, acl: undefined })) : wanted, {
     present,
+    ownEntry: password?.entry,
   });
   for (const { path } of wanted.filter(({ acl }) => inherits && acl)) {
     const place = creation.places.get(path);
     if (!place?.top || isOpen(place.acl))
       throw new Error(`${path} could become open to all callers: choose a private place in a protected subtree`);
   }
-  const { operations } = creation;
+  const { operations, warning } = await withCounters(creation.operations, wanted);
   const created = pairs.filter(({ path }) => creation.created.has(path));
   const existing = pairs.filter(({ path }) => !creation.created.has(path));
   const opened = existing.filter(({ before, after }) => isOpen(before?.acl) && !isOpen(after.acl)).length;
@@ -99,6 +103,7 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
   const [withheld, changed] = [differing.filter(isWithheld), differing.filter((pair) => !isWithheld(pair))];
   const masked = created.filter(({ after }) => !inherits && hasHiddenDigest(after)).length;
   const warnings = [
+    warning,
     withheld[0] &&
       `This leaves out ${format.count(withheld.length, "private value")}, because all callers can read ${withheld[0].path} here. Change the ACLs first, or start again with "${REVEALING}".`,
     opened > 0 && `The file has an ACL for ${format.count(opened, "znode")} that all callers can read and change here.`,
@@ -124,6 +129,7 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
     total: wanted.length,
     unchanged: existing.length - differing.length,
     operations,
+    password,
     warnings,
     exposure: [
       exposureWarning(creation),
@@ -133,7 +139,7 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
 }
 
 /** @param {Awaited<ReturnType<typeof compare>>} plan */
-function confirm({ top, created, changed, deleted, total, unchanged, operations, warnings, exposure }) {
+function confirm({ top, created, changed, deleted, total, unchanged, operations, password, warnings, exposure }) {
   const kinds = /** @type {const} */ ([
     ["new", "good", created],
     ["changed", "accent", changed],
@@ -157,7 +163,9 @@ function confirm({ top, created, changed, deleted, total, unchanged, operations,
   ];
   /** @param {(text: string) => void} progress */
   async function run(progress) {
-    await applyInSteps(operations, progress);
+    if (steps > 1) password?.save();
+    await applyInSteps(operations, progress, password?.headers);
+    password?.discard();
     notify(`Imported to ${top}: ${counts}.`);
     return top;
   }

@@ -13,8 +13,9 @@ const MAY_BE_GONE = ["delete", "set_acl"];
 /**
  * Reads subtrees, parents first, without those that do not exist. `/zookeeper` is left out of the root.
  * @param {string[]} tops @param {string} [details] `data,acl`
+ * @param {{ for_copy?: boolean, headers?: Record<string, string> }} [options]
  */
-export async function readSubtrees(tops, details) {
+export async function readSubtrees(tops, details, { for_copy, headers } = {}) {
   /** @type {Api.TreeNode[]} */
   let znodes = [];
   let [hidden, zxid] = [0, ""];
@@ -23,8 +24,8 @@ export async function readSubtrees(tops, details) {
   };
   try {
     for (const top of tops) {
-      const query = { with: details, limit: ZNODES_MAX + 1 - znodes.length };
-      const tree = await getTree(top, query, progress).catch(ignore("NO_NODE"));
+      const query = { with: details, for_copy, limit: ZNODES_MAX + 1 - znodes.length };
+      const tree = await getTree(top, query, progress, headers).catch(ignore("NO_NODE"));
       if (!tree) continue;
       if (znodes.length + tree.znodes.length > ZNODES_MAX) {
         throw new Error(`these are more than ${format.number(ZNODES_MAX)} znodes: use the command line`);
@@ -69,8 +70,9 @@ export const deletions = (znodes) =>
  * Makes changes in as few txns as possible. A znode that is to be deleted, or to get an ACL, may be gone already. After
  * a failure, `operations` has those that remain.
  * @param {Api.Operation[]} operations @param {(text: string) => void} progress
+ * @param {Record<string, string>} [headers]
  */
-export async function applyInSteps(operations, progress) {
+export async function applyInSteps(operations, progress, headers) {
   const total = operations.length;
   const done = () => `${format.number(total - operations.length)} of ${format.count(total, "change")}`;
   for (let step of toTransactions(operations)) {
@@ -78,7 +80,7 @@ export async function applyInSteps(operations, progress) {
     if (length < total) progress(`${done()} are made…`);
     while (step.length > 0) {
       try {
-        await transact(step);
+        await transact(step, headers);
         break;
       } catch (error) {
         const failed = error instanceof Problem ? (error.operation ?? -1) : -1;

@@ -50,7 +50,7 @@ pub(crate) fn sync(request: v1::SyncRequest) -> Result<ParsedRequest, Refusal> {
 
 pub(crate) fn stream_tree(request: v1::StreamTreeRequest) -> Result<ParsedRequest, Refusal> {
     // The replica always returns the ACLs. `TreeStream` omits them from the response unless `with_acl` is set.
-    let v1::StreamTreeRequest { path, with_data, with_acl: _, depth_max, options } = request;
+    let v1::StreamTreeRequest { path, with_data, with_acl: _, for_copy: _, depth_max, options } = request;
     let op = StreamTree { path: parse_path(path)?, with_data, depth_max: depth_max.unwrap_or(u32::MAX), search: None };
     Ok(ParsedRequest::new(LocalOp::StreamTree(op), options))
 }

@@ -161,7 +161,7 @@ fn new_acl(write: &WriteOp) -> Option<Vec<AclEntry>> {
         WriteOp::Create { acl, .. } | WriteOp::SetData { create: Some(acl), .. } if write.protects_subtree() => acl,
         _ => return None,
     };
-    let stored = entries.iter().filter(|entry| !SubtreeEntry::Unchanged.is(entry) && !SubtreeEntry::Inherit.is(entry));
+    let stored = entries.iter().filter(|entry| !SubtreeEntry::is_instruction(entry));
     Some(stored.cloned().collect())
 }
 

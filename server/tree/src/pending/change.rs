@@ -54,7 +54,7 @@ impl Preparation<'_> {
         precondition: Precondition,
         kind: RequestKind,
     ) -> Result<(), Error> {
-        let acl = self.normalize_without(SubtreeEntry::Unchanged, entries)?;
+        let acl = self.normalize_without(&[SubtreeEntry::Unchanged], entries)?;
         let state = self.existing(path)?;
         self.check_permission(path, &state, Perms::ADMIN)?;
         self.check_quota_access(path, QuotaChange::Acl)?;

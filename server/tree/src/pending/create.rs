@@ -16,6 +16,12 @@ use super::quota_access::QuotaChange;
 use crate::quotas::Usage;
 use crate::znode;
 
+/// Length of a sequence number.
+const DIGITS: usize = 10;
+
+/// Higher digits in a name do not raise a counter, which could soon need an eleventh digit and break the order.
+const COPIED_NUMBER_MAX: u64 = 8_999_999_999;
+
 pub(super) struct Create<'a> {
     pub(super) path: &'a Path,
     pub(super) data: Option<&'a Bytes>,
@@ -34,7 +40,8 @@ impl Preparation<'_> {
         if !create.mode.is_sequential() {
             check_not_prefix(create.path)?;
         }
-        let acl = self.normalize_without(SubtreeEntry::Inherit, create.acl)?;
+        let instructions = [SubtreeEntry::Inherit, SubtreeEntry::Numbered, SubtreeEntry::Emptied];
+        let acl = self.normalize_without(&instructions, create.acl)?;
         // `/` and the roots of tenants count as their own parents, so creating one fails with `NODE_EXISTS` or
         // `NO_AUTH`.
         let is_root = !create.mode.is_sequential() && self.tree.tenants().is_root(path);
@@ -54,7 +61,29 @@ impl Preparation<'_> {
         }
         let inherit = create.acl.iter().find(|entry| SubtreeEntry::Inherit.is(entry));
         let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms)).unwrap_or(acl);
-        self.create_one(parent, path, create.mode, create.data.cloned(), acl)
+        self.create_one(parent, path, create.mode, create.data.cloned(), acl)?;
+        let [is_numbered, is_emptied] = SubtreeEntry::FOR_COPIES.map(|instruction| instruction.is_in(create.acl));
+        if !is_numbered && !is_emptied {
+            return Ok(());
+        }
+        let Some(TxnOp::Create { path, parent_creations, copied_creations, .. }) = self.ops.last_mut() else {
+            unreachable!("the create has added its operation");
+        };
+        let next = sequence_number(path).filter(|_| is_numbered).map_or(0, |number| number + 1);
+        // Earlier releases can read the txn unless a counter is raised.
+        *copied_creations = (is_emptied || next > *parent_creations).then_some(is_emptied.into());
+        *parent_creations = next.max(*parent_creations);
+        let path = path.clone();
+        self.raise_creations(parent, next)?;
+        self.raise_creations(&path, is_emptied.into())
+    }
+
+    fn raise_creations(&mut self, path: &str, creations: u64) -> Result<(), Error> {
+        let mut state = self.existing(path)?;
+        state.creations = creations.max(state.creations);
+        state.stat.cversion = znode::cversion(state.creations, state.stat.num_children);
+        self.set(path, Some(state));
+        Ok(())
     }
 
     /// Creates `lowest` after its missing ancestors, each with all checks of a create.
@@ -113,7 +142,7 @@ impl Preparation<'_> {
         parent.stat.cversion = znode::cversion(parent.creations, parent.stat.num_children);
         let (parent_creations, parent_acl) = (parent.creations, parent.acl.clone());
         self.set(parent_path, Some(parent));
-        self.ops.push(TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl });
+        self.ops.push(TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl, copied_creations: None });
         Ok(())
     }
 
@@ -139,9 +168,14 @@ fn check_not_prefix(path: &Path) -> Result<(), Error> {
     Err(Error::at(Code::InvalidPath, path.as_str(), detail))
 }
 
+fn sequence_number(path: &str) -> Option<u64> {
+    let digits = path.as_bytes().last_chunk::<DIGITS>().filter(|digits| digits.iter().all(u8::is_ascii_digit))?;
+    let number = digits.iter().fold(0, |number, digit| number * 10 + u64::from(digit - b'0'));
+    (number <= COPIED_NUMBER_MAX).then_some(number)
+}
+
 /// The path, with the number of earlier creations as its suffix if the mode is sequential.
 fn full_path(requested_path: &str, mode: CreateMode, creations: u64, bytes_max: usize) -> Result<String, Error> {
-    const DIGITS: usize = 10;
     let mut path = String::with_capacity(requested_path.len() + if mode.is_sequential() { DIGITS } else { 0 });
     path.push_str(requested_path);
     if mode.is_sequential() {

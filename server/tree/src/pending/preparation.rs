@@ -123,7 +123,11 @@ impl<'a> Preparation<'a> {
         if acl::permits(&state.acl, self.caller, wanted) {
             return Ok(());
         }
-        Err(Error::at(Code::NoAuth, path, format!("the ACL of {path} does not grant you {}", name_of(wanted))))
+        // `quorate import` relies on these words, because it may not read the mark that another caller's import has set.
+        let mut entries = state.acl.restricted().into_iter().flatten();
+        let is_marked = entries.any(|entry| entry.scheme == "digest" && entry.id.starts_with("unfinished-import:"));
+        let note = if is_marked && state.stat.aversion == 0 { ", and its import is unfinished" } else { "" };
+        Err(Error::at(Code::NoAuth, path, format!("the ACL of {path} does not grant you {}{note}", name_of(wanted))))
     }
 }
 

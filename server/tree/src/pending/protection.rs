@@ -14,9 +14,9 @@ use super::preparation::Preparation;
 use crate::{acl, reserved};
 
 impl Preparation<'_> {
-    /// The ACL that the entries of a request stand for, without the one that is an instruction for this request.
-    pub(super) fn normalize_without(&self, instruction: SubtreeEntry, entries: &[AclEntry]) -> Result<Acl, Error> {
-        let others = entries.iter().filter(|entry| !instruction.is(entry));
+    /// The ACL that the entries of a request stand for, without those that are instructions for this request.
+    pub(super) fn normalize_without(&self, instructions: &[SubtreeEntry], entries: &[AclEntry]) -> Result<Acl, Error> {
+        let others = entries.iter().filter(|entry| !instructions.iter().any(|instruction| instruction.is(entry)));
         acl::normalize_within(others, self.caller, self.policy.limits.acl_entries)
     }
 

@@ -54,6 +54,7 @@ fn any_op() -> impl Strategy<Value = TxnOp> {
                 acl,
                 kind,
                 parent_creations,
+                copied_creations: [None, Some(0), Some(1)][(parent_creations % 3) as usize],
                 parent_acl
             }
         ),
@@ -166,6 +167,7 @@ fn txn_contains_the_changes_for_watch_events() {
                     acl: Acl::OPEN,
                     kind: NodeKind::Ephemeral(SessionId(9)),
                     parent_creations: 1,
+                    copied_creations: None,
                     parent_acl: Acl::OPEN,
                 },
                 TxnOp::Delete { path: "/b".into(), stat: Stat::default(), acl: Acl::OPEN, parent_acl: Acl::OPEN },

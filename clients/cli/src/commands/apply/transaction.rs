@@ -173,15 +173,14 @@ impl Writer<'_> {
         let (writes, deletes) = changes.split_at(changes.partition_point(|it| !matches!(it, Change::Delete(_))));
         let mut multi = deletes.iter().chain(writes).fold(client.multi(), |multi, change| match change {
             Change::Create(new) => {
-                let create = client.create(&new.path, new.data.clone()).mode(new.mode);
                 let parent = parent_of(&new.path).and_then(|parent| opened.get(parent));
                 let inherited = parent.filter(|it| it.is_inherited).map(|it| for_descendants(it.acl));
-                let Some(mut acl) = new.acl.clone().or(inherited) else { return multi.add(create) };
+                let Some(mut acl) = new.acl.clone().or(inherited) else { return multi.add(new.create(client, None)) };
                 if opened.contains_key(change.path()) {
                     let perms = Perms::CREATE | Perms::ADMIN;
                     acl.0.push(AclEntry { perms, scheme: "world".into(), id: "anyone".into() });
                 }
-                multi.add(create.acl(acl))
+                multi.add(new.create(client, Some(acl)))
             }
             Change::Update(old, new) => multi.add(client.set(&old.path, new.data.clone()).mzxid(old.stat.mzxid)),
             Change::Delete(old) => multi.add(client.delete(&old.path).mzxid(old.stat.mzxid)),

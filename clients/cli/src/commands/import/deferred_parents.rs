@@ -1,18 +1,28 @@
 //! Parents that have an ACL. The ACL could deny the creation of children, even to the creator of the parent. So these
-//! parents are created with a further entry for the caller. If that entry can name only an address, which others may
-//! share, they are also created without data. They get ACL and data after all descendants. Until then, they are
-//! *unfinished*.
+//! parents are created with a further entry for the caller, and with a *mark*: an entry that grants nothing. They get
+//! their own ACL after all znodes exist. Until then, they are *unfinished*.
 
 use std::collections::HashSet;
 use std::iter::successors;
 
-use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Identity, MultiReply, Perms, ReadResult, Reason};
+use quorate_client::{Acl, AclEntry, Client, Consistency, Error, MultiReply, Perms, ReadResult, Reason};
 
-use crate::acl_entries::{ACL_ENTRIES_MAX, for_descendants, is_personal, names, only_for_top};
+use super::Existing;
+use super::leftovers::Leftovers;
+use super::throwaway_password::ThrowawayPassword;
+use crate::acl_entries::{ACL_ENTRIES_MAX, for_descendants, is_personal, only_for_top};
 use crate::commands::export_document::ImportedZnode;
 use crate::exposure::parent_of;
+use crate::report::print_message;
 
-/// Returns the paths of the znodes that have an ACL and children. Their ACL and data are set after all creates.
+/// The start of the digest that is the mark. The console and the servers know it, too.
+const MARK: &str = "unfinished-import:";
+
+pub(super) fn mark_in(acl: &Acl) -> Option<&AclEntry> {
+    acl.0.iter().rfind(|entry| entry.scheme == "digest" && entry.id.starts_with(MARK))
+}
+
+/// Returns the paths of the znodes that have an ACL and children.
 pub(super) fn parents_with_acl(nodes: &[ImportedZnode]) -> HashSet<String> {
     let parents: HashSet<&str> = nodes.iter().filter_map(|node| Some(node.path.rsplit_once('/')?.0)).collect();
     let with_acl = nodes.iter().filter(|node| node.acl.is_some() && parents.contains(node.path.as_str()));
@@ -31,72 +41,110 @@ pub(super) fn heirs(nodes: &[ImportedZnode]) -> Vec<(String, String)> {
 }
 
 /// The caller who imports.
-pub(super) struct Importer<'a> {
-    pub(super) client: &'a Client,
+pub(super) struct Importer {
+    pub(super) client: Client,
+    /// The znodes that are created unfinished. An import that overwrites must not be locked out of leaves either.
+    pub(super) deferred: HashSet<String>,
+    pub(super) password: Option<ThrowawayPassword>,
+    pub(super) leftovers: Leftovers,
     /// The identities that no other caller has.
-    personal: Vec<Identity>,
-    /// What lets the caller finish a parent.
+    personal: Vec<String>,
+    /// What lets the caller finish a znode.
     own_entry: AclEntry,
+    overwrites: bool,
 }
 
-impl Importer<'_> {
-    pub(super) async fn identify<'a>(client: &'a Client, nodes: &[ImportedZnode]) -> Result<Importer<'a>, Error> {
-        let identities = match nodes.iter().any(|node| node.acl.is_some()) {
-            true => client.who_am_i().await?.identities,
-            false => Vec::new(),
+impl Importer {
+    pub(super) async fn new(client: &Client, nodes: &[ImportedZnode], existing: Existing) -> Result<Importer, Error> {
+        let overwrites = existing == Existing::Overwrite;
+        let with_acl = nodes.iter().filter(|node| node.acl.is_some() && node.path != "/").map(|node| node.path.clone());
+        let mut importer = Importer {
+            client: client.clone(),
+            deferred: if overwrites { with_acl.collect() } else { parents_with_acl(nodes) },
+            password: None,
+            leftovers: Leftovers::default(),
+            personal: Vec::new(),
+            own_entry: AclEntry { perms: Perms::ALL, scheme: "auth".into(), id: String::new() },
+            overwrites,
         };
-        let (personal, shared): (Vec<_>, Vec<_>) = identities.into_iter().partition(is_personal);
-        let perms = Perms::CREATE | Perms::WRITE | Perms::ADMIN;
-        let own_entry = match shared.into_iter().find(|identity| identity.scheme == "ip") {
-            _ if !personal.is_empty() => AclEntry { perms: Perms::ALL, scheme: "auth".into(), id: String::new() },
-            Some(Identity { scheme, id }) => AclEntry { perms, scheme, id },
-            None => AclEntry { perms, scheme: "world".into(), id: "anyone".into() },
-        };
-        Ok(Importer { client, personal, own_entry })
+        if !importer.deferred.is_empty() {
+            importer.identify(&nodes[0].path).await?;
+        }
+        if !importer.deferred.is_empty() && existing != Existing::Fail {
+            importer.leftovers = Leftovers::read(&importer, nodes, existing).await?;
+        }
+        Ok(importer)
     }
 
-    /// The ACL of an unfinished parent. It has as many entries of the file as leave room for the caller.
-    fn temporary_acl(&self, node: &ImportedZnode) -> Acl {
-        let room = ACL_ENTRIES_MAX - self.personal.len().max(1) - 1;
+    async fn identify(&mut self, top: &str) -> Result<(), Error> {
+        let mut identities = self.client.who_am_i().await?.identities;
+        if !identities.iter().any(is_personal) {
+            let cluster_id = self.client.last_header().map_or(0, |header| header.cluster_id);
+            let top = checksum(&self.client.outside_chroot(top).1);
+            let password = ThrowawayPassword::find_or_make(&format!("{cluster_id:x}-{top:x}"));
+            let client = self.client.with_throwaway_password("import", &password.text);
+            match client.who_am_i().await {
+                Ok(found) if found.identities.iter().any(is_personal) => {
+                    (self.client, self.password, identities) = (client, Some(password), found.identities);
+                }
+                Err(error) if error.is_retryable() => return Err(error),
+                Ok(_) | Err(_) => {
+                    let address = identities.iter().find(|identity| identity.scheme == "ip");
+                    let (scheme, id) = address.map_or(("world", "anyone"), |address| ("ip", &address.id));
+                    let perms = Perms::CREATE | Perms::WRITE | Perms::ADMIN;
+                    self.own_entry = AclEntry { perms, scheme: scheme.into(), id: id.into() };
+                    print_message(format_args!(
+                        "warning: the servers accept no passwords, so {scheme}:{id} can change new znodes until the \
+                         import is finished: use a token, a certificate or `quorate apply`"
+                    ));
+                }
+            }
+        }
+        self.personal =
+            identities.into_iter().filter(is_personal).map(|it| format!("{}:{}", it.scheme, it.id)).collect();
+        Ok(())
+    }
+
+    /// The mark of this caller's imports.
+    pub(super) fn mark(&self, overwrites: bool) -> AclEntry {
+        let caller = checksum(&format!("{} {overwrites}", self.personal.join(" ")));
+        AclEntry { perms: Perms::default(), scheme: "digest".into(), id: format!("{MARK}{caller:x}") }
+    }
+
+    /// Creates a znode, unfinished if it is deferred.
+    pub(super) async fn create_znode(&self, node: &ImportedZnode) -> Result<(), Error> {
+        if !self.deferred.contains(&node.path) {
+            return node.create(&self.client, node.acl.clone()).await.map(drop);
+        }
+        // The entries of the file have to leave room for the caller, the mark and a protection.
+        let room = ACL_ENTRIES_MAX - self.personal.len().max(1) - 2;
         let entries = node.acl.iter().flat_map(|acl| &acl.0).enumerate();
         let kept = entries.filter(|(at, entry)| *at < room || entry.scheme == "subtree").map(|(_, entry)| entry);
-        Acl(kept.chain([&self.own_entry]).cloned().collect())
+        let acl = Acl(kept.cloned().chain([self.own_entry.clone(), self.mark(self.overwrites)]).collect());
+        // Others who share the caller's entry must not get at the data.
+        let data = node.data.clone().filter(|_| !self.personal.is_empty());
+        ImportedZnode { data, ..node.clone() }.create(&self.client, Some(acl)).await.map(drop)
     }
 
-    /// Creates a znode; if `is_deferred`, as an unfinished parent.
-    pub(super) async fn create_znode(&self, node: &ImportedZnode, is_deferred: bool) -> Result<(), Error> {
-        let acl = if is_deferred { Some(self.temporary_acl(node)) } else { node.acl.clone() };
-        let is_shared = self.personal.is_empty() && node.acl.iter().any(|acl| !acl.0.contains(&self.own_entry));
-        let data = node.data.clone().filter(|_| !is_deferred || !is_shared);
-        let mut create = self.client.create(&node.path, data).mode(node.mode);
-        if let Some(acl) = acl {
-            create = create.acl(acl);
+    /// Gives an unfinished znode its ACL, and its data if it lacks that.
+    pub(super) async fn finish(&self, ImportedZnode { path, data, acl, .. }: &ImportedZnode) -> Result<(), Error> {
+        let mut multi = self.client.multi();
+        if self.leftovers.unfinished.get(path).copied().unwrap_or(self.personal.is_empty()) {
+            multi = multi.add(self.client.set(path, data.clone()));
         }
-        create.send().await.map(drop)
+        let reply = multi.add(self.client.set_acl(path, only_for_top(acl.clone().unwrap_or_default()))).await;
+        match reply.and_then(MultiReply::into_result) {
+            // Another client has deleted the znode.
+            Err(error) if error.reason() == Reason::NoNode => Ok(()),
+            result => result.map(drop),
+        }
     }
+}
 
-    /// Whether a znode is in the state in which an import creates parents with an ACL, and was not changed since.
-    pub(super) async fn is_unfinished(&self, node: &ImportedZnode) -> Result<bool, Error> {
-        let reads = self.client.multi_read().add(self.client.get(&node.path)).add(self.client.acl(&node.path));
-        let results = reads.consistency(Consistency::Linearizable).send().await?.results;
-        // Otherwise the znode was deleted, or its ACL denies the read.
-        let [read, Ok(ReadResult::Acl(found))] = &results[..] else { return Ok(false) };
-        let has_data = |data| matches!(read, Ok(ReadResult::Znode(znode)) if znode.data == data);
-        let is_stored_as = |sent: &AclEntry, stored: &AclEntry| {
-            let is_own = || self.personal.iter().any(|own| names(stored, &own.scheme, &own.id));
-            sent == stored || sent.scheme == "auth" && sent.perms == stored.perms && is_own()
-        };
-        let sent = self.temporary_acl(node).0;
-        let is_temporary = sent.iter().all(|sent| found.acl.0.iter().any(|stored| is_stored_as(sent, stored)))
-            && found.acl.0.iter().all(|stored| sent.iter().any(|sent| is_stored_as(sent, stored)))
-            && node.acl.as_ref() != Some(&found.acl)
-            && if self.personal.is_empty() { found.stat.data_length == 0 } else { has_data(node.data.clone()) };
-        // As releases up to 0.1.4 leave it. Others may have put znodes there, so it must not come to look protected.
-        let is_open = has_data(None)
-            && found.acl == Acl::open()
-            && node.acl.as_ref().is_some_and(|acl| !acl.is_for_subtree() && (*acl != found.acl || node.data.is_some()));
-        Ok((is_temporary || is_open) && found.stat.version == 0 && found.stat.aversion == 0)
-    }
+fn checksum(text: &str) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(text.as_bytes());
+    crc.sum()
 }
 
 /// Gives an [heir](heirs) the final ACL of its unfinished ancestor, if it has inherited the present one.
@@ -114,35 +162,15 @@ pub(super) async fn finish_heir(client: &Client, ancestor: &ImportedZnode, heir:
     }
 }
 
-/// Sets the data and the ACL of an unfinished parent.
-pub(super) async fn set_data_and_acl(client: &Client, parent: &ImportedZnode) -> Result<(), Error> {
-    let ImportedZnode { path, data, acl, .. } = parent;
-    let set_acl = client.set_acl(path, only_for_top(acl.clone().unwrap_or_default()));
-    let reply = client.multi().add(client.set(path, data.clone())).add(set_acl).send().await;
-    match reply.and_then(MultiReply::into_result) {
-        // Another client has deleted the znode.
-        Err(error) if error.reason() == Reason::NoNode => Ok(()),
-        result => result.map(drop),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use quorate_client::CreateMode;
-
     use super::*;
 
     #[test]
     fn parents_with_an_acl_are_deferred() {
         let node = |path: &str, acl: Option<&str>| {
             let acl = acl.map(|acl| acl.parse().expect("an ACL"));
-            ImportedZnode {
-                path: path.to_owned(),
-                data: Some("x".into()),
-                mode: CreateMode::Persistent,
-                acl,
-                line: None,
-            }
+            ImportedZnode { path: path.to_owned(), acl, ..ImportedZnode::default() }
         };
         let read = Some("world:anyone:r");
         let nodes = [node("/a", read), node("/a/b", read), node("/a/b/c", read), node("/d", None), node("/d/e", None)];

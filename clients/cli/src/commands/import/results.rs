@@ -24,7 +24,7 @@ pub(super) struct Counts {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Outcome {
     Created,
-    /// The znode is an [unfinished parent](super::deferred_parents::is_unfinished) of an interrupted import.
+    /// The znode is an [unfinished parent](super::deferred_parents) of an interrupted import.
     Resumed,
     Overwritten,
     Skipped,
@@ -45,7 +45,7 @@ impl Counts {
 pub(super) struct Attempt {
     pub(super) node: ImportedZnode,
     pub(super) outcome: Result<Outcome, Error>,
-    /// Whether the znode is an [unfinished parent](super::deferred_parents::is_unfinished).
+    /// Whether the znode is an [unfinished parent](super::deferred_parents).
     pub(super) is_unfinished: bool,
 }
 
@@ -81,6 +81,10 @@ impl Results {
             }
         }
         self.unfinished.extend(is_unfinished.then_some(node));
+    }
+
+    pub(super) fn leaves_nothing_unfinished(&self) -> bool {
+        self.unknown == 0 && self.unfinished.is_empty() && self.unprotected.is_empty()
     }
 
     pub(super) fn first_error(&self) -> Option<&Error> {

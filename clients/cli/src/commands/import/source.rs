@@ -8,6 +8,7 @@ use std::path::Path;
 use quorate_client::{Client, Error, Reason};
 use tokio::runtime::Handle;
 
+use super::counters;
 use super::rehearsal::DataProbe;
 use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
 use crate::commands::export_file;
@@ -31,8 +32,8 @@ impl Source {
         reader: impl FnOnce(&Path, DataLimit<'_>) -> Result<Contents, String> + Send + 'static,
     ) -> Result<Source, Failure> {
         let with_file_name = |text: String| Failure::Other(format!("{}: {text}", file.display()));
-        let (file, client) = (file.to_owned(), client.clone());
-        let read = tokio::task::spawn_blocking(move || read_within_limit(&client, &file, reader)).await;
+        let (file, own) = (file.to_owned(), client.clone());
+        let read = tokio::task::spawn_blocking(move || read_within_limit(&own, &file, reader)).await;
         let Contents { head, nodes } = read.map_err(|error| with_file_name(error.to_string()))??;
         let all = nodes.len();
         let nodes = nodes.into_iter().filter(|node| !node.mode.is_ephemeral());
@@ -41,7 +42,8 @@ impl Source {
             Some(path) => Ok(ImportedZnode { path, ..node }),
             None => Err(with_file_name(format!("{} is not below {}, the top of the export", node.path, head.path))),
         });
-        let nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
+        let mut nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
+        counters::prepare(client, &mut nodes).await?;
         Ok(Source { top: head.path, ephemeral: (all - nodes.len()) as u64, nodes })
     }
 }

@@ -30,6 +30,19 @@ fn protection_needs_the_support_of_all_members() {
 }
 
 #[test]
+fn copies_need_the_support_of_all_members() {
+    for instruction in SubtreeEntry::FOR_COPIES {
+        let acl = [Acl::OPEN.entries(), alloc::vec![instruction.with(Perms(0))]].concat();
+        let copy = || create_with("/job-0000000007", acl.clone());
+        let mut world = world_where_two_lacks(Features::COPIES, ONE);
+        assert_eq!(code(world.request(THREE, copy())), Some(Code::Unimplemented));
+        world.reduced_features.clear();
+        [TWO, THREE, ONE].into_iter().for_each(|server| transfer_leadership(&mut world, server));
+        assert_eq!(code(world.request(THREE, copy())), None);
+    }
+}
+
+#[test]
 fn older_leader_is_not_asked_to_inherit() {
     // The entry is invalid in a `SetAcl`, so the reply shows whether it has reached the leader.
     let set = || {

@@ -161,6 +161,7 @@ impl World {
                     acl: acl.clone(),
                     kind: NodeKind::Persistent,
                     parent_creations: parent.creations,
+                    copied_creations: None,
                     parent_acl: Acl::OPEN,
                 }
             }

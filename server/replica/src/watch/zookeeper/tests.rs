@@ -191,6 +191,7 @@ fn ephemerals_deleted_with_their_session_trigger_watches() {
         acl: Acl::OPEN,
         kind: NodeKind::Ephemeral(id),
         parent_creations,
+        copied_creations: None,
         parent_acl: Acl::OPEN,
     };
     let ops = [ephemeral("/e/1", 1), ephemeral("/e/2", 2)].into_iter().collect();
