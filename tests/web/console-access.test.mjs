@@ -341,7 +341,7 @@ test("an interrupted import leaves no znode of a protected subtree open, and is 
   await preview(page, file);
   await button(dialog(page), "Import").click();
   await shows(dialog(page), "4,095 of 4,097 changes were made");
-  assert.deepEqual(await distinctAcls(), sorted(`${BOB},${TOP},${ALICE}`, BOB));
+  assert.deepEqual(await distinctAcls(), sorted(`${BOB},${TOP},${ALICE},digest:unfinished-import:console:`, BOB));
   await confirm(page, "Cancel");
   await page.unroute("**/v1/multi");
   await preview(page, file);
