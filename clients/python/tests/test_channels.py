@@ -205,6 +205,8 @@ def test_cut_channel_is_replaced_on_the_same_connection(start, in_order, status)
     server, other = start(after_first_call(end)), start()
     with Client([server.address, other.address]) as client:
         client.set("/a", b"")
+    assert server.requests[0].options.in_doubt_ms > 0
+    server.requests[0].options.in_doubt_ms = 0
     assert (server.requests, server.opened, server.unary_count, other.opened) == (cut, 2, 0, 0)
 
 

@@ -231,7 +231,10 @@ class ChannelLaneTest {
     first.cut(code.toStatus());
     Stream second = channels.next();
     ChannelOperation again = second.next();
-    assertEquals(sent.getCreate(), again.getCreate());
+    var repeated = again.getCreate().toBuilder();
+    assertTrue(repeated.getOptions().getInDoubtMs() > 0);
+    repeated.getOptionsBuilder().clearInDoubtMs();
+    assertEquals(sent.getCreate(), repeated.build());
     second.succeed(again);
     write.get();
     assertSame(before, connection());
