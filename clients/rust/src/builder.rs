@@ -93,7 +93,7 @@ impl Builder {
         self
     }
 
-    /// Tries the addresses in the given order.
+    /// Tries the addresses in the given order, each only when the one before it has failed.
     #[must_use]
     pub fn in_order(mut self) -> Builder {
         self.in_order = true;
@@ -205,7 +205,8 @@ impl Builder {
         self
     }
 
-    /// Time limit of a connection attempt to one address. Default: 2 s. After 250 ms, the next one is tried, too.
+    /// Time limit of a connection attempt to one address. Default: 2 s. After 250 ms, the next one is tried, too,
+    /// except with [`Builder::in_order`].
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Builder {
         self.connect_timeout = timeout;
@@ -280,6 +281,7 @@ impl Builder {
         let stall_timeout = core::stall_timeout(request_timeout, self.addresses.len());
         let observed = Arc::new(ObservedState::default());
         let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout)
+            .in_order(self.in_order)
             .with_in_process(self.in_process);
         let dialer = dialer.require_token_support(self.credentials.need_token_support());
         let new_pool = |dialer| {

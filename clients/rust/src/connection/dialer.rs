@@ -44,6 +44,8 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Dialer {
     addresses: Vec<String>,
+    /// Whether no address may overtake the one before it.
+    pub(super) is_in_order: bool,
     connector: Connector,
     pub(super) in_process: Option<InProcess>,
     pub(super) intake: Arc<OnceLock<Arc<dyn Intake>>>,
@@ -59,6 +61,7 @@ impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
         Dialer {
             addresses,
+            is_in_order: false,
             connector,
             in_process: None,
             intake: Arc::default(),
@@ -67,6 +70,10 @@ impl Dialer {
             timeout,
             needs_token_support: false,
         }
+    }
+
+    pub(crate) fn in_order(self, is_in_order: bool) -> Dialer {
+        Dialer { is_in_order, ..self }
     }
 
     pub(crate) fn with_in_process(self, in_process: Option<InProcess>) -> Dialer {

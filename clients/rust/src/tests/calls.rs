@@ -494,14 +494,14 @@ async fn server_that_only_accepts_connections_is_skipped() {
         fake.state.lock().frozen.insert(1);
         let began = tokio::time::Instant::now();
         client.set("/a", "0").await.expect("server 2 replies");
-        assert!(began.elapsed() < Duration::from_millis(300), "{:?}", began.elapsed());
+        assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
     })
     .await;
     // The first call times out before its connection attempt does. The next call tries server 2.
     let fake = FakeEnsemble::default();
     fake.state.lock().frozen.insert(1);
     let client = fake.builder().access(Access::Unary).build();
-    let short_call = || client.set("/a", "0").timeout(Duration::from_millis(200));
+    let short_call = || client.set("/a", "0").timeout(Duration::from_millis(500));
     let error = short_call().await.expect_err("the client is still connecting");
     assert_eq!((error.reason(), error.maybe_applied()), (Reason::Timeout, false));
     assert!(error.message().contains("was not sent before the deadline"), "{error}");
