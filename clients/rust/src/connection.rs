@@ -202,10 +202,10 @@ struct State {
 
 impl State {
     /// Returns the indexes of all addresses in their turn, in groups whose attempts may overlap.
-    fn races(&self, address_count: usize) -> Vec<Vec<usize>> {
-        let order: Vec<usize> = (self.next_address..address_count).chain(0..self.next_address).collect();
-        let races = order.chunk_by(|_, next| self.left_at.get(next).is_none_or(|left| left.elapsed() > DISTRUST));
-        races.map(<[usize]>::to_vec).collect()
+    fn races(&self, dialer: &Dialer) -> Vec<Vec<usize>> {
+        let order: Vec<usize> = (self.next_address..dialer.address_count()).chain(0..self.next_address).collect();
+        let is_trusted = |address: &usize| self.left_at.get(address).is_none_or(|left| left.elapsed() > DISTRUST);
+        order.chunk_by(|_, next| !dialer.is_in_order && is_trusted(next)).map(<[usize]>::to_vec).collect()
     }
 
     fn is_current(&self, connection: &Arc<Connection>) -> bool {
@@ -289,7 +289,7 @@ impl ConnectionManager {
     /// Dials all addresses until one succeeds.
     async fn dial_all(&self) -> Result<Arc<Connection>, Error> {
         let mut failures = Vec::new();
-        let races = self.state.lock().races(self.dialer.address_count());
+        let races = self.state.lock().races(&self.dialer);
         for addresses in races {
             let attempts = addresses.into_iter().map(|address| self.dial(address));
             match race::first_success(attempts, race::NEXT_ADDRESS_DELAY).await {
