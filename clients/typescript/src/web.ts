@@ -28,8 +28,9 @@ const LIMIT_WITHOUT_TLS =
 export class Client extends ZnodeClient {
   /** @param addresses URLs of the gRPC ports of any servers, such as `https://a.example:7181`. */
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
-    const needsTenants = options.tenant !== undefined;
-    const dial: Dial = (address, signal) => dialWeb(address, signal, needsTenants, core.silenceAdvice);
+    const hasChoice = [addresses].flat().join().includes(",");
+    const probe = options.tenant !== undefined ? checkTenants : hasChoice ? awaitAnswer : undefined;
+    const dial: Dial = (address, signal) => dialWeb(address, signal, probe, core.silenceAdvice);
     const platform = { dial, openWatch: subscribe, hasTls: false, limitWithoutTls: LIMIT_WITHOUT_TLS };
     const core = new Core(addresses, options, platform);
     super(new Calls(core, RequestIds.forClient()));
@@ -45,14 +46,14 @@ export class Client extends ZnodeClient {
   }
 }
 
-/** Browsers connect by themselves, so the first call shows whether the server can be reached. */
+/** Browsers connect by themselves, so without a probe the first call shows whether the server can be reached. */
 async function dialWeb(
   address: Address,
   signal: AbortSignal,
-  needsTenants: boolean,
+  probe: typeof awaitAnswer | undefined,
   advice: string,
 ): Promise<Connection> {
-  if (needsTenants) await withinDialLimit(signal, (signal) => checkTenants(address, signal), advice);
+  if (probe) await withinDialLimit(signal, (signal) => probe(address, signal), advice);
   const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url, fetch: fetchWithAdvice }));
   return { address, transport, isOpen: true, close() {} };
 }
@@ -64,6 +65,11 @@ const fetchWithAdvice: typeof fetch = (input, init) =>
     const advice = "check the address, the certificate, and that `cors_origins` of the server allows this page (CORS)";
     throw new TypeError(`${cause.message}: ${advice}`, { cause });
   });
+
+/** Only silence counts as a failure: a page cannot tell a server that is down from a proxy that blocks this one RPC. */
+async function awaitAnswer(address: Address, signal: AbortSignal): Promise<void> {
+  await checkTenants(address, signal).catch(() => signal.throwIfAborted());
+}
 
 async function checkTenants({ url }: Address, signal: AbortSignal): Promise<void> {
   const headers = { "content-type": "application/grpc-web+proto", "x-grpc-web": "1" };

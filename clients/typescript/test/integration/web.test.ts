@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 
 import { Client } from "@quorate/client/web";
@@ -22,5 +23,28 @@ test("the client for browsers calls, watches and caches", needsServer, async (co
     for await (const { value } of cache.changes()) if (value === 2) break;
   } finally {
     client.close();
+  }
+});
+
+test("the client for browsers passes a server that hangs, also without reflection", needsServer, async (context) => {
+  const server = await startServer(context);
+  const { fetch } = globalThis;
+  for (const blocksReflection of [false, true]) {
+    let hanging: string | undefined;
+    let lostCalls = 0;
+    // The order is random, so the address that is tried first hangs.
+    const { mock } = context.mock.method(globalThis, "fetch", async (url: string, init: RequestInit) => {
+      const { host, pathname } = new URL(url);
+      const isProbe = pathname.includes("reflection");
+      if (host === (hanging ??= host)) {
+        if (isProbe) await once(init.signal!, "abort");
+        else lostCalls++;
+      } else if (!isProbe || !blocksReflection) return fetch(`http://${server.addresses.grpc}${pathname}`, init);
+      throw new TypeError("Failed to fetch");
+    });
+    const client = new Client("http://a.test:1,http://b.test:1", patient);
+    await client.get("/").finally(() => client.close());
+    mock.restore();
+    assert.equal(lostCalls, 0);
   }
 });
