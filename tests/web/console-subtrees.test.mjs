@@ -162,7 +162,8 @@ test("an interrupted anonymous import admits no stranger, and a repeated one fin
 
 test("queues and locks work after a copy, a move, and an export with an import", async (t) => {
   const { client, cli, page } = await start(t, "#/tree/app");
-  await client.put({ "/app/jobs/job-0007000004": "" });
+  await client.put({ "/app/jobs/acct-1000000000": "" });
+  cli("create", "/app/jobs/job-0007000004", "", "world:anyone:cdrwa,subtree:numbered:");
   async function useLock(top) {
     const { hold } = await client.send("POST", `locks${top}/lock`);
     await client.send("DELETE", `locks${top}/lock`, undefined, { "Quorate-Hold": hold });

@@ -101,7 +101,7 @@ async fn random_subtrees_and_their_copies_give_the_same_results() {
 fn queue_continues_above_its_numbers_also_in_a_parent_that_exists() {
     let mut server = Server::start();
     let cli = Cli::of(&server);
-    let paths = ["/q", "/q/a-0007000004", "/q/b-0000000003", "/q/phone-9999999999"];
+    let paths = ["/q", "/q/a-0007000004", "/q/b-0000000003", "/q/phone-2147483648"];
     let znodes = paths.map(|path| json!({"path": path, "data": null}));
     let file = json!({"quorate_export": 1, "path": "/q", "zxid": "0x1", "cluster_id": "0x1", "znodes": znodes});
     let private = "ip:127.0.0.1:cdrwa";
@@ -118,6 +118,37 @@ fn queue_continues_above_its_numbers_also_in_a_parent_that_exists() {
     for (top, next) in [("/new", 7_000_007), ("/skip", 7_000_007), ("/private", 7_000_007), ("/ordinary", 1)] {
         let created = Cli::of(&server).json(&["create", "-s", &format!("{top}/a-")]);
         assert_eq!(created["path"], format!("{top}/a-{next:010}"));
+    }
+}
+
+#[test]
+fn only_sequence_numbers_raise_the_counter_also_in_a_copy_of_a_copy() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    cli.run_lines(&["create /jobs", "create -s /jobs/job-", "create /jobs/acct-4915112345678"]);
+    cli.run_lines(&["create /jobs/day-0020261231", "create /old", "create /full"]);
+    for job in ["/old/job-2000000000", "/full/job-2147483647"] {
+        cli.run_ok(&["create", job, "", "world:anyone:cdrwa,subtree:numbered:"]);
+    }
+    for (top, next) in [("/jobs", 3), ("/old", 2_000_000_001), ("/full", 1_u32 << 31)] {
+        copy(&cli, top, "tar", "import", &format!("{top}1"));
+        copy(&cli, &format!("{top}1"), "ndjson", "apply", &format!("{top}2"));
+        assert_eq!(cli.run_ok(&["create", "-s", &format!("{top}2/n")]), format!("{top}2/n{next:010}\n"));
+    }
+}
+
+#[test]
+fn ordinary_files_new_names_and_znodes_with_a_ttl_raise_no_counter() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (cli, files) = (Cli::of(&server), directory.path().to_str().unwrap());
+    std::fs::write(directory.path().join("account-120000789012"), "x").unwrap();
+    cli.run_ok(&["apply", files, "--to", "/files"]);
+    let archive = std::process::Command::new("tar").args(["-cC", files, "."]).output().unwrap();
+    assert_eq!(cli.run_with(&["apply", "-", "--to", "/archive"], &archive.stdout).code, 0);
+    cli.run_lines(&["create /saved", "create -t 1h /ttl", "create /ttl/child", "delete /ttl/child"]);
+    copy(&cli, "/ttl", "json", "import", "/saved/1767225600");
+    for (path, cversion) in [("/files", 1), ("/archive", 1), ("/saved", 1), ("/saved/1767225600", 0)] {
+        assert_eq!(cli.json(&["stat", path])["stat"]["cversion"], cversion, "{path}");
     }
 }
 

@@ -63,7 +63,7 @@ pub(super) struct Attributes {
     stat: Option<ExportedStat>,
 }
 
-/// A copy has new metadata, so an import accepts any value, and only looks whether the znode has had children.
+/// A copy has new metadata, so an import accepts any value, and only looks how many children the znode has had.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum ExportedStat {
@@ -71,6 +71,7 @@ enum ExportedStat {
     Written(StatDocument),
     Read {
         cversion: i32,
+        num_children: u32,
     },
     Other(Value),
 }
@@ -151,8 +152,14 @@ impl ImportedZnode {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
         }
         let acl = attributes.acl.map(acl::parse).transpose().map_err(with_path)?;
-        let had_children = matches!(attributes.stat, Some(ExportedStat::Read { cversion }) if cversion != 0);
-        let counters = Counters { is_emptied: had_children && mode != CreateMode::Persistent, is_numbered: false };
+        let creations = match attributes.stat {
+            // `cversion` counts creations and deletions, and wraps. Only the root has a child that was never created.
+            Some(ExportedStat::Read { cversion, num_children }) => {
+                Some(num_children.wrapping_add_signed(cversion) / 2).filter(|it| *it >= num_children || path == "/")
+            }
+            Some(ExportedStat::Written(_) | ExportedStat::Other(_)) | None => None,
+        };
+        let counters = Counters::of_exported(&path, mode, creations);
         Ok(ImportedZnode { path, data, mode, acl, counters, line: None })
     }
 

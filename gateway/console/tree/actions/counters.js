@@ -11,6 +11,19 @@ import { parentOf } from "../../data/paths.js";
 const UNSUPPORTED =
   "Not all servers support copies of queues and containers, so new sequence numbers may be below the copied ones, and empty containers stay. Update the servers first.";
 
+/** For a parent whose stat is not known: the range of ZooKeeper's sequence numbers. */
+const CREATIONS_ASSUMED = 2 ** 31;
+
+/** The `ttl_ms` that stands for the directory of a lock. */
+const LOCK_DIRECTORY = 999_999_999_937;
+
+/** The number of children ever created. `cversion` also counts deletions, and wraps. @param {Copy} copy */
+function creationsOf({ path, stat }) {
+  if (!stat || !Number.isInteger(stat.cversion + stat.num_children)) return undefined;
+  const creations = (stat.cversion + stat.num_children) >>> 1;
+  return creations >= stat.num_children || path === "/" ? creations : undefined;
+}
+
 const instruction = (/** @type {string} */ id) => ({ scheme: "subtree", id, perms: "cdrwa" });
 
 /**
@@ -19,11 +32,14 @@ const instruction = (/** @type {string} */ id) => ({ scheme: "subtree", id, perm
  * @returns {Promise<{ operations: Api.Operation[], warning?: string }>}
  */
 export async function withCounters(plain, copies) {
-  const used = copies.filter(({ mode = "persistent", stat }) => mode !== "persistent" && stat?.cversion);
-  const emptied = new Set(used.map(({ path }) => path));
+  const creations = new Map(copies.map((copy) => [copy.path, creationsOf(copy)]));
+  const isNumbered = (/** @type {string} */ path) =>
+    creations.has(path) && Number(/\d{10}$/.exec(path)?.[0]) < (creations.get(parentOf(path)) ?? CREATIONS_ASSUMED);
+  const containers = copies.filter(({ mode, ttl_ms }) => mode === "container" || ttl_ms === LOCK_DIRECTORY);
+  const emptied = new Set(containers.filter(creationsOf).map(({ path }) => path));
   for (const { path } of copies) emptied.delete(parentOf(path));
   const operations = plain.map((operation) => {
-    const ids = [/\d{10}$/.test(operation.path) ? "numbered" : [], emptied.has(operation.path) ? "emptied" : []].flat();
+    const ids = [isNumbered(operation.path) ? "numbered" : [], emptied.has(operation.path) ? "emptied" : []].flat();
     if (operation.op !== "create" || ids.length === 0) return operation;
     return { ...operation, acl: [...(operation.acl ?? [...OPEN, instruction("inherit")]), ...ids.map(instruction)] };
   });

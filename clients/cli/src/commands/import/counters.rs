@@ -1,10 +1,11 @@
 //! `Counters`: how the create of a copy raises the numbers of children ever created. Such a number is the next sequence
 //! number of a queue, and tells a container whether it still waits for its first child.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
 use quorate_client::ops::Create;
-use quorate_client::{Acl, AclEntry, Call, Client, Error, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Call, Client, CreateMode, Error, Perms, Reason};
 
 use super::rehearsal::refusal;
 use crate::commands::export_document::ImportedZnode;
@@ -13,12 +14,33 @@ use crate::report::print_message;
 
 const SEQUENCE_DIGITS: usize = 10;
 
+/// For a parent whose stat is not exported: the range of ZooKeeper's sequence numbers.
+const CREATIONS_ASSUMED: u32 = 1 << 31;
+
+/// The mode that exports give the directory of a lock.
+const LOCK_DIRECTORY: CreateMode = CreateMode::Ttl(Duration::from_millis(999_999_999_937));
+
+/// Ordinary files have the default, which raises nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Counters {
-    /// The name ends with a sequence number.
-    pub(crate) is_numbered: bool,
-    /// The original has a lifetime, and has had children that are not copied.
-    pub(crate) is_emptied: bool,
+    /// The sequence number at the end of the name.
+    number: Option<u32>,
+    /// The number of children ever created under the original.
+    creations: Option<u32>,
+    /// The original is a container, and has had children that are not copied.
+    is_emptied: bool,
+}
+
+impl Counters {
+    pub(crate) fn of_exported(path: &str, mode: CreateMode, creations: Option<u32>) -> Counters {
+        let is_emptied = creations > Some(0) && [CreateMode::Container, LOCK_DIRECTORY].contains(&mode);
+        Counters { number: number_in(path), creations, is_emptied }
+    }
+}
+
+fn number_in(path: &str) -> Option<u32> {
+    let end = path.get(path.len().checked_sub(SEQUENCE_DIGITS)?..)?;
+    end.parse().ok().filter(|_| end.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 impl ImportedZnode {
@@ -26,7 +48,7 @@ impl ImportedZnode {
     pub(crate) fn create(&self, client: &Client, acl: Option<Acl>) -> Call<Create> {
         let entry = |id: &str| AclEntry { perms: Perms::ALL, scheme: "subtree".into(), id: id.into() };
         let mut acl = acl;
-        for (is_set, id) in [(self.counters.is_numbered, "numbered"), (self.counters.is_emptied, "emptied")] {
+        for (is_set, id) in [(self.counters.number.is_some(), "numbered"), (self.counters.is_emptied, "emptied")] {
             if is_set {
                 acl.get_or_insert_with(|| Acl([Acl::open().0, vec![entry("inherit")]].concat())).0.push(entry(id));
             }
@@ -38,12 +60,18 @@ impl ImportedZnode {
 /// Completes the counters of znodes at their new paths, or clears them if the servers cannot raise any.
 pub(super) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Result<(), Error> {
     let parents: HashSet<String> = nodes.iter().filter_map(|node| parent_of(&node.path)).map(str::to_owned).collect();
+    let exported_parents =
+        nodes.iter().filter_map(|node| Some((&**parents.get(&node.path)?, node.counters.creations?)));
+    let creations: HashMap<&str, u32> = exported_parents.collect();
     for ImportedZnode { path, counters, .. } in nodes.iter_mut() {
-        let end = path.as_bytes().last_chunk::<SEQUENCE_DIGITS>();
-        counters.is_numbered = end.is_some_and(|end| end.iter().all(u8::is_ascii_digit));
+        let next = parent_of(path).and_then(|parent| creations.get(parent)).unwrap_or(&CREATIONS_ASSUMED);
+        // The top may have got another name.
+        counters.number = counters.number.filter(|number| number < next && number_in(path) == Some(*number));
         counters.is_emptied &= !parents.contains(path);
     }
-    let Some(first) = nodes.iter().find(|node| node.counters != Counters::default()) else { return Ok(()) };
+    let Some(first) = nodes.iter().find(|node| node.counters.number.is_some() || node.counters.is_emptied) else {
+        return Ok(());
+    };
     let probe = client.multi().add(first.create(client, None)).add(client.check(&first.path).not_exists());
     if refusal(probe.await, &[Reason::InvalidAcl, Reason::Unimplemented])?.is_some() {
         print_message(
