@@ -136,3 +136,58 @@ async fn history_of_a_subtree_hides_what_the_caller_may_not_read() {
     assert_eq!(Vec::from_iter(changes.iter().map(|(change, _)| &change.path)), ["/a/y", "/a/x", "/a"]);
     assert_eq!(lengths, [1, 2]);
 }
+
+#[tokio::test]
+async fn deleted_private_znodes_hide_their_past_on_every_page() {
+    let mut server = Server::start();
+    let client = client(&server);
+    for path in ["/a", "/a/dir", "/a/dir/sub", "/a/dir/sub/name", "/a/leaf", "/a/dirt"] {
+        client.create(path, "old").await.unwrap();
+    }
+    for (path, acl) in [("/a/dir", "world:anyone:cdwa"), ("/a/leaf", "world:anyone:a"), ("/a/dirt", "world:anyone:r")] {
+        client.set_acl(path, acl.parse().unwrap()).await.unwrap();
+    }
+    let deleted = ["/a/dir/sub/name", "/a/dir/sub", "/a/dirt", "/a/dir", "/a/leaf"];
+    deleted.iter().fold(client.multi(), |multi, path| multi.add(client.delete(*path))).await.unwrap();
+    client.create("/a/dir", "new").await.unwrap();
+    let cases: [(_, _, &[&str]); 4] = [
+        ("/a", true, &["/a/dir", "/a/dirt", "/a/dirt", "/a"]),
+        ("/a/dir", true, &["/a/dir"]),
+        ("/a/leaf", false, &[]),
+        // As in the tree, an open znode is readable for a caller who knows its path.
+        ("/a/dir/sub/name", true, &["/a/dir/sub/name"; 2]),
+    ];
+    for limit in [1, 100] {
+        let client = self::client(&server);
+        for (top, recursive, expected) in cases {
+            let request = || client.history(top).recursive(recursive).limit(limit);
+            let (mut page, mut paths) = (request().await.unwrap(), Vec::new());
+            loop {
+                paths.extend(page.changes.into_iter().map(|change| change.path));
+                let Some(zxid) = page.next_before else { break };
+                page = request().before(zxid).before_index(page.next_before_index).await.unwrap();
+            }
+            assert_eq!(paths, expected, "{top} in pages of {limit}");
+        }
+        server.kill();
+        server.restart();
+    }
+}
+
+#[tokio::test]
+async fn history_ends_where_newer_private_deletions_are_too_much_work() {
+    let server = Server::start();
+    let client = client(&server);
+    let zxid = client.create("/a", "").await.unwrap().stat.czxid + 1;
+    let long: Acl = Vec::from_iter((0..128).map(|at| format!("ip:10.0.0.{at}:r"))).join(",").parse().unwrap();
+    for batch in 0..20 {
+        let paths = (0..100).map(|at| format!("/a/{batch}-{at}"));
+        let multi = paths.fold(client.multi(), |multi, path| {
+            multi.add(client.create(&path, "").acl(long.clone())).add(client.delete(&path))
+        });
+        multi.await.unwrap();
+    }
+    let page = client.history("/a").recursive(true).before(zxid).await.unwrap();
+    assert_eq!((page.changes.len(), page.since, page.next_before), (0, zxid, None));
+    assert_eq!(client.history("/a").before(zxid).await.unwrap().changes.len(), 1);
+}

@@ -42,13 +42,14 @@ test("the changes of a deleted subtree are grouped by transaction", async (t) =>
   const server = await Server.start(t);
   const client = new Client(server.http);
   await client.put({ "/app/color": "green", "/apple": "" });
-  for (let shade = 0; shade < 10; shade++) await client.put({ "/app/color": `blue ${shade}` });
+  for (let shade = 0; shade < 10; shade++) await client.put({ "/app/color": `blue ${Math.min(shade, 8)}` });
   await client.multi(Array.from({ length: 1500 }, (_, at) => ({ op: "create", path: `/app/n${at}`, data: "" })));
   const page = await openConsole(t, server.http, "#/tree/app");
   await link(page, "Changes").click();
   const txns = page.locator(".transaction");
   await shows(txns.first(), /^zxid 0x\w+: 1,500 created$/);
-  await shows(txns.nth(1), "blue 8");
+  await shows(txns.nth(1), "version only");
+  await shows(txns.nth(2), "blue 7");
   await client.delete("/app");
   await button(page, "Refresh").click();
   await shows(txns.first(), /: 1,502 deleted$/);

@@ -73,6 +73,16 @@ fn data_is_read_from_arguments_files_and_standard_input() {
 }
 
 #[test]
+fn history_tells_a_write_of_the_same_value_from_a_change() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    cli.run_lines(&["create /a x", "set /a x", "set /a y"]);
+    let history = cli.run(&["history", "-R", "/a"]).stdout;
+    let changed: Vec<_> = history.lines().filter_map(|line| line.strip_prefix("  changed /a ")).collect();
+    assert_eq!(changed, [r#"version=2 data="y" previous="x""#, "version=1 (version only)"]);
+}
+
+#[test]
 fn set_and_delete_check_preconditions() {
     let server = Server::start();
     let cli = Cli::of(&server);

@@ -72,11 +72,14 @@ impl History {
 
     fn line(&self, Event { kind, zxid, path, stat, data, previous_data, .. }: &Event) -> String {
         let (kind, is_deleted, zxid) = (kind.as_str(), *kind == EventKind::Deleted, hex(*zxid));
+        // Without previous data, the value may have been another one that the server has not kept.
+        let is_same = previous_data.is_some() && previous_data == data;
         let data = data.as_ref().map_or_else(|| "null".to_owned(), data_on_a_line);
         let new = format!("version={} data={data}", stat.version);
         let old = previous_data.as_ref().map(|data| format!(" previous={}", data_on_a_line(data))).unwrap_or_default();
         match (self.recursive, is_deleted) {
             (true, true) => format!("  {kind} {path}{old}"),
+            (true, false) if is_same => format!("  {kind} {path} version={} (version only)", stat.version),
             (true, false) => format!("  {kind} {path} {new}{old}"),
             (false, true) => format!("{kind} zxid={zxid}{old}"),
             (false, false) => format!("{kind} zxid={zxid} time={} {new}", Timestamp(stat.mtime_ms)),

@@ -80,9 +80,10 @@ export function changesTab(root, { path }, tabSignal) {
 async function item(change) {
   const { type, path, previous } = change;
   const [was, is] = await Promise.all([openContent(previous ? decode(previous) : null), openContent(decode(change))]);
+  const isSame = type === "changed" && previous?.data === change.data && previous?.encoding === change.encoding;
   return h.li(
     h.div({ class: "row" }, changeBadge(type), h.a({ href: linkWith({ tab: "history" }, path) }, path)),
     type !== "created" && !previous && h.p({ class: "muted" }, "The value before was null, or is not kept."),
-    was.bytes.length + is.bytes.length > 0 && contentDiff(was, is),
+    isSame ? h.p({ class: "muted" }, "version only") : was.bytes.length + is.bytes.length > 0 && contentDiff(was, is),
   );
 }

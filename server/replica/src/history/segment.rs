@@ -47,7 +47,7 @@ pub(super) struct Segment {
     paths: String,
     bodies: Vec<u8>,
     /// Restricted ACLs. Bodies refer to them by index.
-    acls: Vec<Acl>,
+    pub(super) acls: Vec<Acl>,
     /// Large data. Bodies refer to it by index.
     blobs: Vec<Bytes>,
     /// Memory of the content of `acls` and `blobs`.

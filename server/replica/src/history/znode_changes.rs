@@ -1,19 +1,24 @@
 //! The changes of a znode or a subtree that the history still has, newest first.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use quorate_tree::{Tree, acl};
 use quorate_types::limits::PAGE_BYTES_MAX;
 use quorate_types::tenant::TENANTS;
-use quorate_types::{Acl, Caller, Code, Error, HistoryPage, HistoryQuery, Perms, Zxid, path};
+use quorate_types::{Acl, Caller, ChangeKind, Code, Error, HistoryPage, HistoryQuery, Perms, Zxid, path};
 
-use super::ChangeHistory;
 use super::segment::{Packed, PackedChange};
+use super::{ChangeHistory, Prefixes};
 use crate::outbox::event_bytes;
 
 /// Maximum number of comparisons for one page: some milliseconds of work, and more than a history of the default size
 /// has changes.
 const COMPARED_MAX: usize = 500_000;
+
+/// Maximum number of comparisons to find the deletions that are newer than a page. The history ends for a caller who
+/// needs more, which takes some ten thousand deletions in the subtree that this caller may not see.
+const RECALLED_MAX: usize = 4 * COMPARED_MAX;
 
 /// Finding an ACL, or checking one of its entries, counts as this many comparisons of paths.
 const COMPARED_PER_CHECK: usize = 8;
@@ -41,13 +46,18 @@ impl ChangeHistory {
             since = since.max(self.last_tenant_restore);
         }
         let mut page = HistoryPage { changes: Vec::new(), times_ms: Vec::new(), recursive, since, next_before: None };
-        let mut filter = Filter { top, recursive, caller, tree, compared: 0 };
+        let mut filter =
+            Filter { top, recursive, caller, tree, hidden: BTreeSet::new(), readable: &Acl::OPEN, compared: 0 };
+        if before.0 > since && !acl::is_super(caller) && !self.recall_deletions(before, &mut filter) {
+            return Ok((HistoryPage { since: before.0, ..page }, filter.compared));
+        }
+        let compared_max = filter.compared + COMPARED_MAX;
         let (mut bytes, mut last) = (0, before);
         for (zxid, time_ms, changes) in self.txns_through(before.0).take_while(|(zxid, ..)| *zxid > since) {
             let end = if zxid == before.0 { changes.len().min(before.1 as usize) } else { changes.len() };
             for index in (0..end).rev() {
                 let change = changes.get(index);
-                let (is_spent, is_shown) = (filter.compared >= COMPARED_MAX, filter.shows(change));
+                let (is_spent, is_shown) = (filter.compared >= compared_max, filter.shows(change));
                 let is_full = page.changes.len() >= limit as usize || bytes >= PAGE_BYTES_MAX;
                 // The page of a single znode has whole txns, because its clients may continue from a zxid alone.
                 let may_end = last != before && (recursive || page.changes.last().is_none_or(|last| last.zxid != zxid));
@@ -71,6 +81,23 @@ impl ChangeHistory {
         Ok((page, filter.compared))
     }
 
+    /// Tells the filter of the deletions on earlier pages. Returns `false` if that is too much work.
+    fn recall_deletions<'a>(&'a self, before: (Zxid, u32), filter: &mut Filter<'a>) -> bool {
+        let top = Prefixes::of(filter.top);
+        let newer = self.segments.iter().rev().take_while(|segment| segment.last_zxid() >= before.0);
+        newer.filter(|segment| segment.subtrees.may_contain(top)).all(|segment| {
+            let mut txns = segment.newest_txns().take_while(|(zxid, ..)| *zxid >= before.0);
+            segment.acls.iter().all(|acl| filter.compared < RECALLED_MAX && filter.may_read(acl))
+                || txns.all(|(zxid, _, changes)| {
+                    let start = if zxid == before.0 { before.1 as usize } else { 0 };
+                    (start..changes.len()).rev().all(|index| {
+                        filter.note_deletion(changes.get(index));
+                        filter.compared < RECALLED_MAX
+                    })
+                })
+        })
+    }
+
     /// The txns up to `last`, newest first.
     fn txns_through(&self, last: Zxid) -> impl Iterator<Item = (Zxid, i64, Packed<'_>)> {
         let older = self.segments.partition_point(|segment| segment.last_zxid() < last);
@@ -79,32 +106,65 @@ impl ChangeHistory {
     }
 }
 
-/// Selects the changes for a caller who may read `top`, and counts the work.
+/// Selects the changes for a caller who may read `top`, and counts the work. It has to get them newest first.
 struct Filter<'a> {
     top: &'a str,
     recursive: bool,
     caller: &'a Caller,
     tree: &'a Tree,
+    /// The deleted znodes at or below `top` that the caller could not read in the end.
+    hidden: BTreeSet<&'a str>,
+    /// The ACL of the last deleted znode that the caller could read. The next one mostly shares it.
+    readable: &'a Acl,
     compared: usize,
 }
 
-impl Filter<'_> {
+impl<'a> Filter<'a> {
     /// As for a watch, the ACL at the time of the change decides. The caller has not named the descendants, so it must
     /// also be allowed now to read the znodes that lead to them. Only creations and deletions keep the parent's ACL.
-    fn shows(&mut self, change: PackedChange<'_>) -> bool {
+    fn shows(&mut self, change: PackedChange<'a>) -> bool {
         let Filter { top, tree, .. } = *self;
-        self.compared += 1;
+        self.note_deletion(change);
+        if !self.covers(change.path) {
+            return false;
+        }
         if change.path == top {
             return self.may_read(change.acl());
-        }
-        if !self.recursive || !path::is_at_or_below(change.path, top) {
-            return false;
         }
         self.compared += change.path.len();
         tree.is_visible(change.path, self.caller)
             && self.may_read(change.acl())
             && self.may_read(change.parent_acl())
             && tree.acls_along(change.path).skip(path::components(top).count() + 1).all(|acl| self.may_read(acl))
+    }
+
+    /// A znode that hid its past and its descendants still does so after its deletion.
+    fn note_deletion(&mut self, change: PackedChange<'a>) {
+        self.compared += 1;
+        if change.kind != ChangeKind::Deleted || change.acl().is_open() || core::ptr::eq(change.acl(), self.readable) {
+            return;
+        }
+        if !self.covers(change.path) || !self.tree.is_visible(change.path, self.caller) {
+            return;
+        }
+        if self.may_read(change.acl()) {
+            self.readable = change.acl();
+        } else {
+            self.hidden.insert(change.path);
+        }
+    }
+
+    /// Whether the caller has asked for this path, and no deleted znode hides it.
+    fn covers(&mut self, path: &str) -> bool {
+        let is_asked = path == self.top || self.recursive && path::is_at_or_below(path, self.top);
+        if !is_asked || self.hidden.is_empty() {
+            return is_asked;
+        }
+        let lineage = core::iter::successors(Some(path), |path| path::parent(path));
+        lineage.take_while(|path| path.len() >= self.top.len()).all(|path| {
+            self.compared += COMPARED_PER_CHECK + path.len();
+            !self.hidden.contains(path)
+        })
     }
 
     fn may_read(&mut self, acl: &Acl) -> bool {
