@@ -75,7 +75,7 @@ class LocksIT {
             LONG,
             LONG,
             /* failFast= */ false,
-            Network.ofSystem(),
+            new Network(Network.ofSystem().names(), System.getenv(), LONG),
             ChannelTimes.DEFAULT,
             StartRules.DEFAULT));
   }

@@ -111,7 +111,7 @@ final class ConnectionManager {
       return CompletableFuture.failedFuture(QuorateException.of(failure));
     }
     List<Address> candidates = raceFrom(first);
-    return DialRace.run(candidates, dialer::dial, delays)
+    return DialRace.run(candidates, dialer::dial, settings.network().headStart(), delays)
         .thenApply(won -> new Connection(this, won.candidate(), won.channel(), settings, delays))
         .thenApply(this::supervise)
         .exceptionallyCompose(

@@ -12,11 +12,9 @@ import java.util.function.Function;
 final class DialRace<T> {
   record Winner<T>(T candidate, Http2Connection channel) {}
 
-  /** Time after which the next candidate is tried, too (RFC 8305, section 5). */
-  private static final Duration HEAD_START = Duration.ofMillis(250);
-
   private final List<T> candidates;
   private final Function<T, CompletableFuture<Http2Connection>> dial;
+  private final Duration headStart;
   private final Delays delays;
   private final CompletableFuture<Winner<T>> winner = new CompletableFuture<>();
   private final Set<String> errors = new LinkedHashSet<>();
@@ -24,9 +22,13 @@ final class DialRace<T> {
   private int failed;
 
   private DialRace(
-      List<T> candidates, Function<T, CompletableFuture<Http2Connection>> dial, Delays delays) {
+      List<T> candidates,
+      Function<T, CompletableFuture<Http2Connection>> dial,
+      Duration headStart,
+      Delays delays) {
     this.candidates = candidates;
     this.dial = dial;
+    this.headStart = headStart;
     this.delays = delays;
   }
 
@@ -37,8 +39,11 @@ final class DialRace<T> {
    * @param dial throws nothing. Cancelling its future has to close the connection
    */
   static <T> CompletableFuture<Winner<T>> run(
-      List<T> candidates, Function<T, CompletableFuture<Http2Connection>> dial, Delays delays) {
-    var race = new DialRace<>(candidates, dial, delays);
+      List<T> candidates,
+      Function<T, CompletableFuture<Http2Connection>> dial,
+      Duration headStart,
+      Delays delays) {
+    var race = new DialRace<>(candidates, dial, headStart, delays);
     race.start(0);
     return race.winner;
   }
@@ -53,7 +58,7 @@ final class DialRace<T> {
     }
     CompletableFuture<Http2Connection> attempt = dial.apply(candidates.get(index));
     winner.whenComplete((won, failure) -> attempt.cancel(true));
-    delays.runUnlessDone(attempt, HEAD_START, () -> start(index + 1));
+    delays.runUnlessDone(attempt, headStart, () -> start(index + 1));
     attempt.whenComplete(
         (channel, failure) -> {
           if (failure != null) {

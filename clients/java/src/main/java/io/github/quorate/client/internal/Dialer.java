@@ -67,7 +67,12 @@ final class Dialer {
     }
     return resolve(address.host())
         .thenComposeAsync(
-            ips -> DialRace.run(ips, ip -> connector.connect(direct(address, ip)), delays),
+            ips ->
+                DialRace.run(
+                    ips,
+                    ip -> connector.connect(direct(address, ip)),
+                    settings.network().headStart(),
+                    delays),
             delays.executor())
         .thenApply(DialRace.Winner::channel)
         .exceptionallyComposeAsync(

@@ -132,7 +132,12 @@ class DialerTest {
     try (var hanging = new ServerSocket(0, 1, LOOPBACK);
         var transport =
             FakeServer.transport(
-                LONG, new Address("127.0.0.1", hanging.getLocalPort(), false), server.address())) {
+                new Credentials(null, null),
+                LONG,
+                Network.ofSystem(),
+                FakeServer.PATIENT,
+                new Address("127.0.0.1", hanging.getLocalPort(), false),
+                server.address())) {
       var created = create(transport);
       try (var accepted = hanging.accept()) {
         accepted.getInputStream().readAllBytes();

@@ -33,6 +33,10 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
   static final ChannelTimes PATIENT =
       new ChannelTimes(Duration.ofHours(1), Duration.ofHours(1), Duration.ofHours(1));
 
+  /** No address overtakes the one before it, however busy the machine is. */
+  private static final Network IN_ORDER =
+      new Network(Network.ofSystem().names(), System.getenv(), Duration.ofHours(1));
+
   /** Sends no reply. */
   public static final Consumer<StreamObserver<CreateResponse>> SILENCE = reply -> {};
 
@@ -80,7 +84,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
 
   static Transport transport(
       Credentials credentials, Duration requestTimeout, Address... addresses) {
-    return transport(credentials, requestTimeout, Network.ofSystem(), PATIENT, addresses);
+    return transport(credentials, requestTimeout, IN_ORDER, PATIENT, addresses);
   }
 
   /** Returns the transport of a client that uses no TLS, even for encrypted addresses. */
