@@ -39,7 +39,7 @@ pub enum Failure {
         /// Error of the change.
         error: Error,
     },
-    /// A transaction of `apply` failed.
+    /// A transaction of `apply` failed, or `setAcl -R` was refused at its top.
     Apply {
         /// Number of changes in the transactions before it.
         made: u64,

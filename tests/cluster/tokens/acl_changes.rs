@@ -287,7 +287,8 @@ fn recursive_set_acl_changes_nothing_below_a_refused_top() {
     }
     assert_eq!(me.run("quorate setAcl -R /h world:anyone:r; quorate getAcl /h/a"), "world:anyone:r\n");
     me.run("quorate create -p /blind/a; quorate setAcl /blind auth::a");
-    me.fail("quorate setAcl -R /blind auth::cdrwa", 5, NO_READ);
+    me.fail("quorate setAcl -R /blind auth::cdrwa", 5, &format!("nothing was changed: the ACL of /blind {NO_READ}"));
+    me.fail("quorate setAcl -R /h auth::cdrwa", 5, "nothing was changed: the ACL of /h does not grant you ADMIN");
 }
 
 #[test]

@@ -185,7 +185,8 @@ impl SetAcl {
         let Subtree { mut znodes, unreadable } = Subtree::read(client, &self.path).await?;
         let unreadable = BTreeSet::from_iter(unreadable);
         if unreadable.contains(&self.path) {
-            return Err(Error::new(Reason::NoAuth, format!("the ACL of {} does not grant you READ", self.path)).into());
+            let error = Error::new(Reason::NoAuth, format!("the ACL of {} does not grant you READ", self.path));
+            return Err(Failure::Apply { made: 0, error });
         }
         let own = client.who_am_i().await?.identities;
         let is_denial = |error: &Error| error.reason() == Reason::NoAuth && is_local(error);
@@ -193,6 +194,7 @@ impl SetAcl {
         let is_done = |znode: &Znode| is_stored_as(&self.acl, &znode.acl, &own);
         match rehearse(client, &self.path, &self.acl).await {
             Err(error) if is_denial(&error) && is_done(&znodes[0]) => {}
+            Err(error) if error.reason() == Reason::NoAuth => return Err(Failure::Apply { made: 0, error }),
             rehearsed => rehearsed?,
         }
         print_list("not changed, with all descendants, because you may not read them", &unreadable);
