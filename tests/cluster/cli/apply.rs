@@ -65,9 +65,15 @@ impl Project {
 
     /// Returns an address of the server, at which the first request with [`HELD`] waits for `meanwhile`.
     fn relay(&self, meanwhile: impl FnOnce() + Send + 'static) -> String {
+        let mut meanwhile = Some(meanwhile);
+        self.relay_each(move || meanwhile.take().into_iter().for_each(|due| due()))
+    }
+
+    /// The same for each request with [`HELD`].
+    fn relay_each(&self, meanwhile: impl FnMut() + Send + 'static) -> String {
         let relay = TcpListener::bind("127.0.0.1:0").unwrap();
         let (address, target) = (relay.local_addr().unwrap().to_string(), self.server.address("grpc").to_owned());
-        let meanwhile = Arc::new(Mutex::new(Some(meanwhile)));
+        let meanwhile = Arc::new(Mutex::new(meanwhile));
         thread::spawn(move || {
             for mut client in relay.incoming().flatten() {
                 let mut server = TcpStream::connect(&target).unwrap();
@@ -77,9 +83,8 @@ impl Project {
                 thread::spawn(move || io::copy(&mut replies, &mut to_client));
                 thread::spawn(move || {
                     while let Ok(count @ 1..) = client.read(&mut bytes) {
-                        let is_held = String::from_utf8_lossy(&bytes[..count]).contains(HELD);
-                        if let Some(due) = meanwhile.lock().unwrap().take_if(|_| is_held) {
-                            due();
+                        if String::from_utf8_lossy(&bytes[..count]).contains(HELD) {
+                            meanwhile.lock().unwrap()();
                         }
                         let _ = server.write_all(&bytes[..count]);
                     }
@@ -246,7 +251,6 @@ fn export_is_applied_with_its_acls_and_protection() {
     check(apply("/a", "/p/a", "--prune"), 0, "grant more");
     assert_eq!(cli.run_ok(&["getAcl", "/p/a/b/c"]), cli.run_ok(&["getAcl", "/a/b"]));
     check(apply("/a", "/open", "--inherit-acl"), 1, "could become open");
-    check(apply("/open", "/a", "--prune"), 1, "is empty");
     check(apply("/p/q", "/a/b/c", "-n"), 0, "open to all");
     assert!(!cli.run_with(&["apply", "-", "--to", "/a"], b"\"hunter2\"").stderr.contains("hunter2"));
 }

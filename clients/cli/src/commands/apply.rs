@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorate_client::{Client, Error, Reason};
 
-use self::guard::Guard;
+use self::guard::{Guard, Noise};
 use self::plan::{Change, Plan};
 use self::present::Present;
 use self::transaction::{Outcome, Writer};
@@ -103,14 +103,17 @@ impl Apply {
         }
         let new = wanted.nodes.iter().filter(|node| !present.znodes.contains_key(&node.path));
         rehearsal::check_znodes(client, &self.source.display().to_string(), new).await?;
+        if !wanted.has_files {
+            output::warn_of_missing_ancestors(&present);
+        }
 
         // A closed output must not hide a failure or a difference, so its error comes last.
-        let (mut made, mut printed) = (0, Ok(()));
-        for attempt in 0..ATTEMPTS_MAX {
+        let (mut made, mut printed, mut noise) = (0, Ok(()), Noise::default());
+        for _ in 0..ATTEMPTS_MAX {
             let checked = wanted.nodes.iter().try_for_each(|node| plan::check_place(node, &present));
             checked.map_err(|failure| after(made, failure))?;
             let plan = Plan::new(&wanted, &present, self.prune);
-            let written = self.write(client, &plan, &present, &destination, attempt).await;
+            let written = self.write(client, &plan, &present, &destination, &noise).await;
             if self.dry_run {
                 output::warn_of_exposure(&plan, &present, true);
                 printed = output::print(&plan, &self, written.is_ok(), printer);
@@ -130,11 +133,13 @@ impl Apply {
             }
             // A guard cannot see every write, so the run that commits last looks at the result.
             let now = Present::read(client, &wanted.top).await.map_err(|error| Failure::Apply { made, error })?;
+            let next = Plan::new(&wanted, &now, self.prune);
             if let Outcome::Committed(zxid) = outcome
-                && !Plan::new(&wanted, &now, self.prune).changes.iter().any(|it| it.was_due_at(zxid, &present, &now))
+                && !next.changes.iter().any(|it| it.was_due_at(zxid, &present, &now))
             {
                 return printed;
             }
+            noise.record(&wanted, [&plan, &next], [&present, &now]);
             present = now;
         }
         Err(Failure::Apply { made, error: Error::new(Reason::BadVersion, "others keep changing the subtree") })
@@ -146,12 +151,11 @@ impl Apply {
         plan: &Plan<'_>,
         present: &Present,
         destination: &Destination<'_>,
-        attempt: usize,
+        noise: &Noise,
     ) -> Result<Outcome, Failure> {
         let guard = match self.dry_run {
             true => Guard::default(),
-            // An ancestor that changes all the time is not the top of another run.
-            false => Guard::new(client, plan, present, attempt < ATTEMPTS_MAX / 4).await?,
+            false => Guard::new(client, plan, present, noise).await?,
         };
         let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
         let inherited_bytes = inherited.map(acl_bytes).max().unwrap_or(0);

@@ -129,6 +129,8 @@ pub(crate) struct ImportedZnode {
     pub(super) mode: CreateMode,
     pub(super) acl: Option<Acl>,
     pub(super) counters: Counters,
+    /// Of the original, including those that the export lacks.
+    pub(super) num_children: Option<u32>,
     /// The line in which it begins; `None` in an archive.
     pub(super) line: Option<usize>,
 }
@@ -160,7 +162,9 @@ impl ImportedZnode {
             Some(ExportedStat::Written(_) | ExportedStat::Other(_)) | None => None,
         };
         let counters = Counters::of_exported(&path, mode, creations);
-        Ok(ImportedZnode { path, data, mode, acl, counters, line: None })
+        let num_children =
+            if let Some(ExportedStat::Read { num_children, .. }) = attributes.stat { Some(num_children) } else { None };
+        Ok(ImportedZnode { path, data, mode, acl, counters, num_children, line: None })
     }
 
     pub(super) fn check_data(&self, limit: DataLimit<'_>) -> Result<(), String> {

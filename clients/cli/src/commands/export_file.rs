@@ -163,6 +163,7 @@ mod tests {
     use serde::Serialize;
 
     use super::super::export_document::End;
+    use super::super::import::counters::Counters;
     use super::*;
 
     fn read(input: &[u8]) -> Result<Contents, String> {
@@ -206,20 +207,24 @@ mod tests {
     fn exports_can_be_read() {
         let contents = read(file(&lines()).as_bytes()).expect("complete");
         assert_eq!(contents.head, Head::new("/a", 16, 1));
+        let counters = Counters::of_exported("/a", CreateMode::Container, Some(0));
         let expected = [
             ImportedZnode {
                 path: "/a".into(),
                 data: Some(Bytes::from_static(&[0xfe])),
                 mode: CreateMode::Container,
                 acl: Some("world:anyone:r".parse().expect("valid")),
+                num_children: Some(0),
                 line: Some(2),
-                ..Default::default()
+                counters,
             },
             ImportedZnode {
                 path: "/a/b".into(),
                 data: None,
                 mode: CreateMode::Container,
+                num_children: Some(0),
                 line: Some(3),
+                counters,
                 ..Default::default()
             },
         ];

@@ -88,3 +88,66 @@ fn archive_of_git_is_applied_as_its_directory() {
         fs::remove_file(it.file("bad")).unwrap();
     }
 }
+
+#[test]
+fn link_does_not_publish_what_is_excluded() {
+    let it = Project::new();
+    it.write(".env", "x").write("db/.gitignore", "/key").write("db/key", "x").write("logs/a", "x");
+    it.write("map/..2026/host", "x");
+    symlink("..2026", it.file("map/..data")).and(symlink("..data/host", it.file("map/host"))).unwrap();
+    let options = "--gitignore --exclude .* --exclude /logs/a";
+    for (target, excluded) in [(".env", ".env"), ("db/key", "db/key"), ("logs", "logs/a")] {
+        symlink(target, it.file("cur")).unwrap();
+        it.apply(options, 1, &format!("a link leads to {excluded}, which is excluded"));
+        fs::remove_file(it.file("cur")).unwrap();
+    }
+    symlink("map/host", it.file("cur")).unwrap();
+    let plan = it.apply(options, 0, "6 created");
+    assert!(plan.contains("/app/cur\n") && plan.contains("/app/map/host\n"), "{plan}");
+}
+
+#[test]
+fn source_that_git_ignores_is_applied_with_a_warning() {
+    let it = Project::new();
+    it.write(".git/HEAD", "").write(".gitignore", "/out/").write("out/db/host", "x").write("config/host", "x");
+    for (source, warns) in [("out --gitignore", true), ("out/db --gitignore", true), ("out", true), ("config", false)] {
+        let output = run_to_end(it.command(&format!("apply {source} --to /app -n")), b"");
+        assert_eq!(output.stderr.contains("git ignores the source as a whole"), warns, "{source}");
+        assert!(check(output, 0, "").ends_with("/host\n"));
+    }
+}
+
+#[test]
+fn hard_link_in_an_archive_is_a_copy() {
+    let it = Project::new();
+    let (mut archive, mut header) = (Builder::new(Vec::new()), Header::new_ustar());
+    archive.append_path_with_name(it.write("host", "a").file("host"), "db/host").unwrap();
+    header.set_entry_type(EntryType::Link);
+    header.set_size(0);
+    archive.append_link(&mut header, "db/copy", "./db/host").unwrap();
+    it.write("tar", archive.into_inner().unwrap()).run("apply tar --to /app --exclude host", 1, "the link leads");
+    it.run("apply tar --to /app", 0, "4 created");
+    assert_eq!(it.cli.run_ok(&["get", "/app/db/copy"]).trim(), "a");
+}
+
+#[test]
+fn export_warns_of_deleted_znodes_above_its_top() {
+    let it = Project::new();
+    it.cli.run_lines(&["create /pp x ip:127.0.0.1:cdrwa", "create -p /pp/q/k x"]);
+    it.write("export", it.cli.run_ok(&["export", "/pp/q/k"])).run("deleteall --yes /pp", 0, "");
+    for words in ["apply export -n", "apply export"] {
+        it.run(words, 0, "created open to all; if it was deleted, export /pp instead");
+    }
+}
+
+#[test]
+fn export_prunes_everything_only_if_its_top_was_empty() {
+    let it = Project::new();
+    it.cli.run_lines(&["create /app", "create /partial", "create /partial/hidden x world:anyone:a"]);
+    for format in ["ndjson", "json", "tar"] {
+        let export = |top| it.cli.run(&["export", top, "--format", format]).stdout;
+        it.write("empty", export("/app")).write("partial", export("/partial")).run("create /app/mistake", 0, "");
+        it.run("apply partial --to /app --prune", 1, "would delete everything");
+        assert_eq!(it.run("apply empty --prune", 0, ""), "delete /app/mistake\n");
+    }
+}

@@ -79,13 +79,67 @@ fn only_one_run_creates_the_top() {
     assert!(it.equals("b"));
 }
 
-#[test]
-fn run_that_may_write_no_data_corrects_its_result() {
+#[tokio::test]
+async fn runs_that_may_write_no_data_notice_each_other() {
     let it = Project::new();
-    it.cli.run_ok(&["create", "/app", "", "world:anyone:cdr"]);
-    it.write("a/one", HELD).write("b/two", "x");
-    check(it.interleave("apply a --to /app --prune", "apply b --to /app --prune"), 0, "a further transaction");
+    it.cli.run_lines(&["create -p /app/gone", "delete /app/gone", "setAcl /app world:anyone:cdra"]);
+    let zxid = it.write("a/one", HELD).write("b/two", "x").zxid().await;
+    let plan = check(it.interleave("apply a --to /app --prune", "apply b --to /app --prune"), 0, "");
+    assert_eq!((plan.as_str(), it.zxid().await), ("create /app/one\ndelete /app/two\n", zxid + 2));
     assert!(it.equals("a"));
+    it.run("setquota -N 2 /app", 0, "");
+    it.run("apply b --to /app --prune", 0, "no room for all checks");
+}
+
+#[test]
+fn run_that_has_missed_a_write_corrects_its_result() {
+    let it = Project::new();
+    it.write("a/one", HELD).run("create /app", 0, "");
+    check(it.interleave("apply a --to /app --prune", "create /app/two"), 0, "a further transaction");
+    assert!(it.equals("a"));
+}
+
+#[test]
+fn program_that_keeps_writing_a_directory_does_not_stop_a_run() {
+    let it = Project::with_commits(0);
+    for directory in ["/app/db", "/app"] {
+        let cli = Cli::of(&it.server);
+        let mut command = it.command("apply a --to /app");
+        command.env("QUORATE_SERVER", it.relay_each(move || drop(cli.run_ok(&["set", directory, "alive"]))));
+        assert_eq!(check(run_to_end(command, b""), 0, ""), "update /app/db/host\n");
+        assert_eq!(it.cli.run_ok(&["get", directory]).trim(), "alive");
+        it.run("set /app/db/host old", 0, "");
+    }
+}
+
+#[tokio::test]
+async fn transaction_without_room_for_the_checks_still_marks_the_top() {
+    let it = Project::new();
+    // This leaves 800 bytes of the txn for paths and stats, and each check takes one.
+    it.write("%data", vec![0; (4 << 20) - 4 * 900_000 - 800]);
+    (0..1_000).fold(&it, |it, number| it.write(&number.to_string(), "x")).apply("", 0, "");
+    (0..4).fold(&it, |it, number| it.write(&number.to_string(), vec![1; 900_000]));
+    it.apply("", 0, "no room for all checks");
+    assert_eq!(it.client.get("/app").await.unwrap().stat.version, 1);
+}
+
+#[test]
+fn transaction_without_room_for_the_data_of_the_top_still_checks_it() {
+    let it = Project::new();
+    for commit in ["a", "b"] {
+        it.write(&format!("{commit}/%data"), vec![0; 1_000_000]);
+    }
+    it.run("apply b --to /app", 0, "");
+    (0..4).fold(&it, |it, number| it.write(&format!("a/large{number}"), vec![1; 900_000]));
+    let (mut other, mut sent) = (Some(it.write("b/two", "x").command("apply b --to /app")), 0);
+    // The other run comes after the full guard was refused.
+    let relay = it.relay_each(move || {
+        sent += 1;
+        other.take_if(|_| sent == 3).into_iter().for_each(|other| drop(run_to_end(other, b"")));
+    });
+    let mut command = it.write("a/host", HELD).command("apply a --to /app --prune");
+    command.env("QUORATE_SERVER", relay);
+    assert!(check(run_to_end(command, b""), 0, "no room for all checks").ends_with("delete /app/two\n"));
 }
 
 #[test]

@@ -23,6 +23,7 @@ const BLOCK_BYTES: u64 = 512;
 /// Links on the way to one file, as in Linux.
 const LINKS_MAX: usize = 40;
 
+#[derive(Clone)]
 enum Entry {
     Directory,
     File(Bytes),
@@ -78,7 +79,8 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
     for entry in archive.entries().map_err(damaged)? {
         let mut entry = entry.map_err(damaged)?;
         let name = String::from_utf8(entry.path_bytes().into_owned()).map_err(|_| "a name in it is not UTF-8")?;
-        let names: Vec<&str> = name.split('/').filter(|name| !["", "."].contains(name)).collect();
+        let target = String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned();
+        let names = names_in(&name);
         let (path, kind) = (format!("/{}", names.join("/")), entry.header().entry_type());
         let found = match kind {
             // `git archive` names its commit there.
@@ -87,9 +89,14 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
             _ if names == [HEAD] => return Err(format!("an export has to begin with {HEAD}")),
             _ if names.contains(&GIT) || exclusions.skips(&path, kind.is_dir()) => continue,
             EntryType::Directory => Entry::Directory,
-            EntryType::Symlink => {
-                Entry::Link(String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned())
-            }
+            EntryType::Symlink => Entry::Link(target),
+            // A hard link names an earlier entry.
+            EntryType::Link => match entries.get(&format!("/{}", names_in(&target).join("/"))) {
+                None | Some(Entry::Directory) => {
+                    return Err(format!("{name}: the link leads to no file that is applied"));
+                }
+                Some(earlier) => earlier.clone(),
+            },
             EntryType::Regular => {
                 check_data_size(&name, entry.size() as usize, limit)?;
                 let mut data = Vec::new();
@@ -110,6 +117,10 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
     // The library stops after the first empty block, and also at a cut between two entries.
     let rest = io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
     if rest < BLOCK_BYTES { Err("it is cut off: its end is missing".to_owned()) } else { Ok(entries) }
+}
+
+fn names_in(path: &str) -> Vec<&str> {
+    path.split('/').filter(|name| !["", "."].contains(name)).collect()
 }
 
 /// Follows a relative path from a directory to a file or a directory.

@@ -24,8 +24,13 @@ pub(super) fn read(directory: &Path, limit: DataLimit<'_>, exclusions: &mut Excl
         return Err(at(directory, "this is an unpacked export: name the archive, or a directory in `znodes`"));
     }
     let root = directory.canonicalize().map_err(|error| at(directory, error))?;
-    let mut walk = Walk { root: &root, limit, exclusions, nodes: Vec::new(), open: Vec::new() };
+    let mut walk = Walk { root: &root, limit, exclusions, nodes: Vec::new(), open: Vec::new(), linked: Vec::new() };
     walk.add_directory(&root, "/")?;
+    // Only now are the rules of all directories known.
+    if let Some((path, real, _)) = walk.linked.iter().find(|(_, real, is_dir)| walk.exclusions.covers(real, *is_dir)) {
+        let text = format!("a link leads to {}, which is excluded: exclude both or neither", escape_line(&real[1..]));
+        return Err(at(&root.join(&path[1..]), text));
+    }
     Ok(Contents { head: Head::new("/", 0, 0), nodes: walk.nodes })
 }
 
@@ -37,6 +42,8 @@ struct Walk<'a> {
     nodes: Vec<ImportedZnode>,
     /// The directories that are being read.
     open: Vec<PathBuf>,
+    /// What was read through a link: its path, its own path in the source, and whether it is a directory.
+    linked: Vec<(String, String, bool)>,
 }
 
 impl Walk<'_> {
@@ -75,6 +82,10 @@ impl Walk<'_> {
         }
         let target = if kind.is_symlink() { self.follow(&file)? } else { file.clone() };
         let metadata = target.metadata().map_err(failed)?;
+        let real = self.path_of(&target);
+        if real != path {
+            self.linked.push((path.clone(), real, metadata.is_dir()));
+        }
         if metadata.is_dir() {
             return self.add_directory(&target, &path);
         }
@@ -88,6 +99,16 @@ impl Walk<'_> {
             _ => self.nodes.push(ImportedZnode { data, ..plain_znode(znode_of(&path)) }),
         }
         Ok(())
+    }
+
+    /// The path by which patterns know a file. The directory of a mounted version is no part of it.
+    fn path_of(&self, file: &Path) -> String {
+        let names = file.ancestors().take_while(|it| *it != self.root).filter_map(|it| {
+            let name = it.file_name()?.to_string_lossy();
+            let is_version = name.starts_with("..") && it.with_file_name(MOUNTED_VERSION).is_symlink();
+            (!is_version).then_some(name)
+        });
+        Vec::from_iter(names).iter().rfold("/".to_owned(), |path, name| child_of(&path, name))
     }
 
     fn follow(&self, link: &Path) -> Result<PathBuf, String> {

@@ -9,6 +9,7 @@ use super::patterns::Patterns;
 use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
+use crate::report::print_message;
 
 #[derive(Default)]
 pub(super) struct Exclusions {
@@ -50,6 +51,9 @@ impl Exclusions {
     }
 
     pub(super) fn warn_of_ignored(&self) {
+        if self.git.covers_top() {
+            print_message("warning: git ignores the source as a whole, but it is applied, even with --gitignore");
+        }
         print_list("warning: git ignores these, but they are applied unless you add --gitignore", &self.ignored);
     }
 }

@@ -63,6 +63,17 @@ pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer
     Ok(())
 }
 
+/// An export says nothing about the znodes above its top.
+pub(super) fn warn_of_missing_ancestors(present: &Present) {
+    let Some(highest) = present.missing_ancestors.last() else { return };
+    let access = present.inherited(&highest.path).map_or("open to all", |_| "with the ACL of its parent");
+    let path = escape_line(&highest.path);
+    print_message(format_args!(
+        "warning: {path} is missing and not in the export, so it is created {access}; \
+         if it was deleted, export {path} instead, which has its ACL and data"
+    ));
+}
+
 /// After a real run, the servers tell which new znodes are open.
 pub(super) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: bool) {
     let is_private = |acl: &Acl| !grants_all(acl, Perms::READ);

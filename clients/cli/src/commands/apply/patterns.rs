@@ -68,10 +68,18 @@ impl Patterns {
     }
 
     pub(super) fn matches(&self, path: &str, is_directory: bool) -> bool {
-        let file = self.top.join(&path[1..]);
+        self.matches_file(&self.top.join(&path[1..]), is_directory)
+    }
+
+    /// Whether the top itself matches, or a directory above it.
+    pub(super) fn covers_top(&self) -> bool {
+        self.top.ancestors().any(|directory| self.matches_file(directory, true))
+    }
+
+    fn matches_file(&self, file: &Path, is_directory: bool) -> bool {
         for directory in file.ancestors().skip(1) {
             let Some(rules) = self.by_directory.get(directory) else { continue };
-            let found = rules.globs.matched(file.strip_prefix(directory).unwrap_or(&file), is_directory);
+            let found = rules.globs.matched(file.strip_prefix(directory).unwrap_or(file), is_directory);
             if !found.is_none() || rules.is_checkout {
                 return found.is_ignore();
             }

@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, HashSet};
 
 use quorate_client::{Acl, AclEntry, Client, Error, MultiResult, Perms, Reason};
 
-use super::guard::Guard;
+use super::guard::{Guard, TICKET};
 use super::plan::Change;
 use crate::acl_entries::{acl_bytes, for_descendants, only_for_top};
 use crate::commands::import::destination::Destination;
 use crate::commands::import::progress_bar;
 use crate::exit::Failure;
 use crate::exposure::{lineage_of, parent_of};
+use crate::report::print_message;
 
 /// Those of a multi, without the check of a rehearsal or the first operation of a guard.
 const CHANGES_MAX: usize = 4_095;
@@ -83,15 +84,20 @@ impl Writer<'_> {
     }
 
     async fn send_whole(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<Outcome, Error> {
-        match self.send(changes, opened).await {
-            // The changes alone may be just within the limit.
-            Err(error)
-                if matches!(error.reason(), Reason::TooLarge | Reason::QuotaExceeded) && !error.maybe_applied() =>
-            {
-                Writer { guard: None, ..self }.send(changes, opened).await
+        // The changes alone may be just within a limit.
+        let may_be_guard = |error: &Error| {
+            let is_limit = matches!(error.reason(), Reason::TooLarge | Reason::QuotaExceeded);
+            (is_limit || error.path().is_some_and(|path| path.contains(TICKET))) && !error.maybe_applied()
+        };
+        let (mut sent, mut reduced) = (self.send(changes, opened).await, self.guard.and_then(Guard::reduced));
+        while let Some(guard) = reduced.filter(|_| sent.as_ref().is_err_and(may_be_guard)) {
+            sent = Writer { guard: Some(&guard), ..self }.send(changes, opened).await;
+            if matches!(sent, Ok(Outcome::Committed(_))) {
+                print_message("warning: a limit of the servers left no room for all checks against a simultaneous run");
             }
-            sent => sent,
+            reduced = guard.reduced();
         }
+        sent
     }
 
     async fn write_in_steps(self, changes: &[Change<'_>]) -> Result<(), Failure> {
@@ -193,12 +199,8 @@ impl Writer<'_> {
             multi = multi.add(if matches!(first, Change::Delete(_)) { exists } else { exists.not_exists() });
         }
         // The guard comes last: a conflict in the changes themselves ends the run, and is not overwritten.
-        if let Some(Guard { marker, checks }) = self.guard {
-            if let Some(znode) = marker {
-                multi = multi.add(client.set(&znode.path, znode.data.clone()).mzxid(znode.stat.mzxid));
-            }
-            let fitting = checks.iter().take((CHANGES_MAX + 1).saturating_sub(multi.len()));
-            multi = fitting.fold(multi, |multi, (path, mzxid)| multi.add(client.check(*path).mzxid(*mzxid)));
+        if let Some(guard) = self.guard {
+            multi = guard.add_to(client, multi, CHANGES_MAX + 1);
         }
         let reply = multi.await?;
         // The reply itself may have the zxid of a later state.

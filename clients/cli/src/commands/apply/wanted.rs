@@ -46,7 +46,7 @@ impl Wanted {
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
-        let Source { top, mut nodes, .. } =
+        let Source { top, mut nodes, ephemeral } =
             Source::read(client, file, options.to.as_deref(), reader).await.map_err(without_value)?;
         let (mut exclusions, has_files) = receiver.recv().expect("the reader has succeeded");
         if has_files && options.to.is_none() {
@@ -57,6 +57,8 @@ impl Wanted {
         }
         source::check_unique(file, &nodes)?;
         let top = options.to.clone().unwrap_or(top);
+        // An export shows whether its top was empty, or its children were left out.
+        let was_empty = matches!(&nodes[..], [only] if only.num_children.map(u64::from) == Some(ephemeral));
         if !has_files && !options.exclude.is_empty() {
             let parents: HashSet<String> = nodes.iter().filter_map(|it| Some(parent_of(&it.path)?.into())).collect();
             nodes
@@ -66,7 +68,7 @@ impl Wanted {
             true => node.data.is_some() && !below(&top, &node.path).contains("/.git"),
             false => node.path != top || node.data.as_ref().is_some_and(|data| !data.is_empty()),
         };
-        if options.prune && !nodes.iter().any(is_content) {
+        if options.prune && !was_empty && !nodes.iter().any(is_content) {
             let advice = "if you want that, use `quorate deleteall`";
             return Err(Failure::Other(format!("{name} is empty, so --prune would delete everything: {advice}")));
         }
