@@ -70,11 +70,9 @@ async fn http_returns_410_for_a_zxid_and_a_reset_for_a_reconnect() {
     let mut events = rest.events("/v1/watch?path=/busy&recursive=true", Some(&id)).await.unwrap();
     assert_eq!(next(&mut events).await.event, "reset");
     let initial = next(&mut events).await;
-    assert_eq!(
-        (initial.event.as_str(), initial.id.as_str()),
-        ("created", ""),
-        "an event of the initial state has an id, so a reconnect after it would miss the rest"
-    );
+    assert_eq!(initial.event, "created");
+    let mut again = rest.events("/v1/watch?path=/busy&recursive=true", Some(&initial.id)).await.unwrap();
+    assert_eq!(next(&mut again).await.event, "reset", "a reconnect within the state would miss the rest");
     assert_eq!((&initial.json()["initial"], &initial.json()["path"]), (&true.into(), &"/busy".into()));
     let bookmark = next(&mut events).await;
     assert_eq!((bookmark.event.as_str(), &bookmark.json()["zxid"]), ("bookmark", &format!("{last:#x}").into()));
