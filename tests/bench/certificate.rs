@@ -15,8 +15,8 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub(crate) struct Certificate {
-    cert: String,
-    key: String,
+    pub(crate) cert: String,
+    pub(crate) key: String,
     pub(crate) connector: TlsConnector,
 }
 

@@ -1,33 +1,40 @@
 //! Draws the chart of the README: a panel of bars for each comparison, each panel with a scale of its own.
 
-use super::comparison::Comparison;
+const TITLE: &str = "Operations per second: one server, 64 connections, one request at a time on each";
 
 const PANEL_WIDTH: usize = 380;
-const PANEL_HEIGHT: usize = 112;
+const PANEL_HEIGHT: usize = 88;
 const COLUMNS: usize = 2;
 
 /// Where the bars of a panel begin, and the length of the longest one, which leaves room for its number.
 const BAR_START: f64 = 84.0;
 const BAR_LENGTH: f64 = 215.0;
 
+/// Quorate and a rival, through the same kind of API.
+pub(crate) struct Panel {
+    pub(crate) title: String,
+    pub(crate) rival: &'static str,
+    /// Operations per second of Quorate and of the rival.
+    pub(crate) rates: [f64; 2],
+}
+
 /// Returns an SVG file. Its background is white, so that it is legible on dark pages, too.
-pub(crate) fn draw(title: &str, panels: &[(String, Comparison)]) -> String {
+pub(crate) fn draw(panels: &[Panel]) -> String {
     let (width, height) = (20 + COLUMNS * PANEL_WIDTH, 50 + panels.len().div_ceil(COLUMNS) * PANEL_HEIGHT);
     let mut lines = vec![
         format!(r#"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" viewBox="0 0 {width} {height}">"#),
         r##"<style>text { font: 13px sans-serif; fill: #1f2328 } .title { font-weight: bold }</style>"##.to_owned(),
         r#"<rect width="100%" height="100%" rx="6" fill="white"/>"#.to_owned(),
-        format!(r#"<text x="20" y="30" class="title" style="font-size: 16px">{title}</text>"#),
+        format!(r#"<text x="20" y="30" class="title" style="font-size: 15px">{TITLE}</text>"#),
     ];
-    for (number, (title, comparison)) in panels.iter().enumerate() {
+    for (number, Panel { title, rival, rates }) in panels.iter().enumerate() {
         let (x, y) = (20 + number % COLUMNS * PANEL_WIDTH, 62 + number / COLUMNS * PANEL_HEIGHT);
         lines.push(format!(r#"<g transform="translate({x} {y})"><text class="title">{title}</text>"#));
-        let mut bars = vec![("Quorate", "#2563eb", comparison.quorate), ("ZooKeeper", "#9ca3af", comparison.zookeeper)];
-        bars.extend(comparison.etcd.map(|etcd| ("etcd", "#9ca3af", etcd)));
-        let highest = bars.iter().map(|(.., medians)| medians.rate).fold(0.0, f64::max);
-        for (y, (name, color, medians)) in (10..).step_by(24).zip(bars) {
-            let (length, baseline) = (BAR_LENGTH * medians.rate / highest, y + 14);
-            let (end, rate) = (BAR_START + length + 6.0, three_digits(medians.rate));
+        let bars = [("Quorate", "#2563eb", rates[0]), (*rival, "#9ca3af", rates[1])];
+        let highest = rates[0].max(rates[1]);
+        for (y, (name, color, rate)) in (10..).step_by(24).zip(bars) {
+            let (length, baseline) = (BAR_LENGTH * rate / highest, y + 14);
+            let (end, rate) = (BAR_START + length + 6.0, three_digits(rate));
             lines.push(format!(r#"<rect x="{BAR_START}" y="{y}" width="{length:.1}" height="18" fill="{color}"/>"#));
             lines.push(format!(r#"<text y="{baseline}">{name}</text><text x="{end:.0}" y="{baseline}">{rate}</text>"#));
         }

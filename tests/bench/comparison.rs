@@ -1,7 +1,6 @@
-//! `Comparison`: measures Quorate and its rivals alternately, A B A B, because the speed of a machine changes from
+//! `Comparison`: measures Quorate and ZooKeeper alternately, A B A B, because the speed of a machine changes from
 //! minute to minute, but seldom within seconds. A round consists of one run of each service.
 
-use std::future::Ready;
 use std::time::Duration;
 
 use super::Plan;
@@ -43,24 +42,17 @@ pub(crate) struct Medians {
 pub(crate) struct Comparison {
     pub(crate) quorate: Medians,
     pub(crate) zookeeper: Medians,
-    pub(crate) etcd: Option<Medians>,
     /// Median duration of an `fdatasync`, measured before each round. Every write waits for at least one.
     pub(crate) fdatasync_ms: f64,
 }
 
 impl Comparison {
-    /// Compares Quorate with ZooKeeper alone.
-    pub(crate) async fn measure(name: &str, plan: &Plan, quorate: impl Load, zookeeper: impl Load) -> Comparison {
-        Comparison::with_etcd(name, plan, quorate, zookeeper, None::<fn(Duration) -> Ready<Measurement>>).await
-    }
-
     /// Runs `plan.rounds` rounds, and prints the result of each run.
-    pub(crate) async fn with_etcd(
+    pub(crate) async fn measure(
         name: &str,
         plan: &Plan,
         mut quorate: impl Load,
         mut zookeeper: impl Load,
-        mut etcd: Option<impl Load>,
     ) -> Comparison {
         let printed = |service: &str, run: Measurement| {
             println!("  {name}: {service} {:.2} µs CPU/op, {}", run.cpu_per_operation(), run.describe());
@@ -68,20 +60,14 @@ impl Comparison {
         };
         quorate(SHORT_WARM_UP).await;
         warm_up(&mut zookeeper).await;
-        if let Some(etcd) = &mut etcd {
-            etcd(SHORT_WARM_UP).await;
-        }
-        let (mut runs, mut disk) = (<[Vec<Measurement>; 3]>::default(), Vec::new());
+        let (mut runs, mut disk) = (<[Vec<Measurement>; 2]>::default(), Vec::new());
         for _ in 0..plan.rounds {
             disk.push(measure_fdatasync(&plan.dir, DISK_MEASUREMENT) as f64 / 1000.0);
             runs[0].push(printed("Quorate", quorate(plan.duration).await));
             runs[1].push(printed("ZooKeeper", zookeeper(plan.duration).await));
-            if let Some(etcd) = &mut etcd {
-                runs[2].push(printed("etcd", etcd(plan.duration).await));
-            }
         }
         let (quorate, zookeeper) = (Medians::of(&runs[0]), Medians::of(&runs[1]));
-        Comparison { quorate, zookeeper, etcd: etcd.map(|_| Medians::of(&runs[2])), fdatasync_ms: median(disk) }
+        Comparison { quorate, zookeeper, fdatasync_ms: median(disk) }
     }
 
     /// Returns ZooKeeper's CPU time per operation as a multiple of Quorate's.
@@ -96,10 +82,9 @@ impl Comparison {
 
     /// Formats the results.
     pub(crate) fn describe(&self) -> String {
-        let Comparison { quorate, zookeeper, etcd, fdatasync_ms } = self;
+        let Comparison { quorate, zookeeper, fdatasync_ms } = self;
         let (quorate, zookeeper) = (quorate.describe(), zookeeper.describe());
-        let etcd = etcd.map(|etcd| format!(", etcd {}", etcd.describe())).unwrap_or_default();
-        format!("Quorate {quorate}, ZooKeeper {zookeeper}{etcd}; fdatasync p50 {fdatasync_ms:.2} ms")
+        format!("Quorate {quorate}, ZooKeeper {zookeeper}; fdatasync p50 {fdatasync_ms:.2} ms")
     }
 }
 

@@ -2,26 +2,30 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::Mutex;
-use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use futures_util::future::join_all;
 use prost::Message;
-use quorate_tests::harness::free_address;
+use quorate_tests::harness::{free_address, wait};
+use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use tonic::transport::Channel;
 
-use super::load::{LoadResult, Operation};
-use super::table::histogram;
+use super::certificate::Certificate;
+use super::h2load::{Endpoint, Request};
+use super::load::payload;
 
 /// A server. Dropping it kills the process.
-pub(crate) struct Etcd {
+pub(crate) struct Etcd<'a> {
     process: Child,
-    pub(crate) address: String,
+    pub(crate) grpc_address: String,
+    /// On a port that it shared with HTTP, gRPC with TLS would pass through Go's slower HTTP server.
+    pub(crate) http_address: String,
+    certificate: Option<&'a Certificate>,
+    token: Option<String>,
 }
 
-/// etcd's `PutRequest`; without a value, its `DeleteRangeRequest`.
+/// etcd's `PutRequest`.
 #[derive(Message)]
 struct Put {
     #[prost(string, tag = "1")]
@@ -40,34 +44,55 @@ struct Range {
     serializable: bool,
 }
 
-impl Etcd {
-    pub(crate) async fn start(program: &Path, dir: &Path) -> Etcd {
-        Etcd::start_cluster(program, dir, 1).await.remove(0)
+impl<'a> Etcd<'a> {
+    /// With a certificate, the server demands TLS and tokens.
+    pub(crate) fn start(program: &Path, dir: &Path, certificate: Option<&'a Certificate>) -> Etcd<'a> {
+        let [grpc_address, http_address] = [(); 2].map(|()| free_address().to_string());
+        let scheme = if certificate.is_some() { "https" } else { "http" };
+        let [grpc, http] = [&grpc_address, &http_address].map(|address| format!("{scheme}://{address}"));
+        let (mut command, peer) = (Command::new(program), format!("http://{}", free_address()));
+        command.args(["--listen-client-urls", &grpc, "--advertise-client-urls", &grpc]);
+        command.args(["--listen-client-http-urls", &http, "--initial-cluster", &format!("default={peer}")]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        command.args(certificate.iter().flat_map(|files| ["--cert-file", &files.cert, "--key-file", &files.key]));
+        let process = command.arg("--data-dir").arg(dir).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+        let mut etcd = Etcd { process, grpc_address, http_address, certificate, token: None };
+        wait::until_blocking("the start of etcd", || {
+            assert_eq!(etcd.process.try_wait().unwrap(), None, "{} has ended", program.display());
+            etcd.post("/v3/kv/range", &json!({"key": BASE64_STANDARD.encode("/")})).send().ok()
+        });
+        etcd.token = certificate.map(|_| etcd.enable_tokens());
+        etcd
     }
 
-    /// Returns when all members serve.
-    pub(crate) async fn start_cluster(program: &Path, dir: &Path, count: usize) -> Vec<Etcd> {
-        let peers: Vec<_> = (0..count).map(|_| format!("http://{}", free_address())).collect();
-        let members: Vec<_> = peers.iter().enumerate().map(|(number, peer)| format!("m{number}={peer}")).collect();
-        let start = |(number, peer): (usize, &String)| {
-            let (name, address) = (format!("m{number}"), free_address().to_string());
-            let (mut command, url) = (Command::new(program), format!("http://{address}"));
-            command.args(["--name", &name, "--initial-cluster", &members.join(",")]);
-            command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
-            command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
-            command.arg("--data-dir").arg(dir.join(name)).stderr(Stdio::null()).kill_on_drop(true);
-            Etcd { process: command.spawn().unwrap(), address }
-        };
-        let mut servers: Vec<_> = peers.iter().enumerate().map(start).collect();
-        for server in &mut servers {
-            while tokio::net::TcpStream::connect(&server.address).await.is_err() {
-                assert_eq!(server.process.try_wait().unwrap(), None, "{} has ended", program.display());
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            // The port is open before there is a leader.
-            execute(&server.connect().await, Operation::GetLinearizable("/".into()), Bytes::new()).await;
-        }
-        servers
+    /// Returns a token of the default kind, which etcd only looks up.
+    fn enable_tokens(&self) -> String {
+        let auth = |call, body: &Value| self.post(&format!("/v3/auth/{call}"), body).send().unwrap();
+        let user = json!({"name": "root", "password": "bench"});
+        auth("user/add", &user);
+        auth("user/grant", &json!({"user": "root", "role": "root"}));
+        auth("enable", &json!({}));
+        let reply: Value = serde_json::from_slice(&auth("authenticate", &user)).unwrap();
+        reply["token"].as_str().unwrap().to_owned()
+    }
+
+    /// Returns a set and a get over HTTP, and the same over gRPC.
+    pub(crate) fn sets_and_gets(&self, key: &str) -> [Request; 4] {
+        let (grpc, encoded) = (self.endpoint(&self.grpc_address), BASE64_STANDARD.encode(key));
+        [
+            self.post("/v3/kv/put", &json!({"key": encoded, "value": BASE64_STANDARD.encode(payload())})),
+            self.post("/v3/kv/range", &json!({"key": encoded, "serializable": true})),
+            grpc.grpc("/etcdserverpb.KV/Put", &Put { key: key.into(), value: payload() }),
+            grpc.grpc("/etcdserverpb.KV/Range", &Range { key: key.into(), serializable: true }),
+        ]
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Request {
+        self.endpoint(&self.http_address).rest("POST", path, body.to_string().as_bytes())
+    }
+
+    fn endpoint(&'a self, address: &'a str) -> Endpoint<'a> {
+        Endpoint { address, certificate: self.certificate, authorization: self.token.as_deref() }
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -75,7 +100,7 @@ impl Etcd {
     }
 
     pub(crate) async fn connect(&self) -> Channel {
-        Channel::from_shared(format!("http://{}", self.address)).unwrap().connect().await.unwrap()
+        Channel::from_shared(format!("http://{}", self.grpc_address)).unwrap().connect().await.unwrap()
     }
 }
 
@@ -88,43 +113,4 @@ pub(crate) async fn call<R: Message + Default + 'static>(
     grpc.ready().await.unwrap();
     let path = http::uri::PathAndQuery::from_static(path);
     grpc.unary(tonic::Request::new(request), path, codec).await.unwrap().into_inner()
-}
-
-async fn execute(connection: &Channel, operation: Operation, value: Bytes) {
-    let range = |key, serializable| call(connection, "/etcdserverpb.KV/Range", Range { key, serializable });
-    match operation {
-        Operation::Get(key) => range(key, true).await,
-        Operation::GetLinearizable(key) => range(key, false).await,
-        Operation::Set(key) | Operation::Create(key) => {
-            call(connection, "/etcdserverpb.KV/Put", Put { key, value }).await
-        }
-        Operation::Delete(key) => {
-            call(connection, "/etcdserverpb.KV/DeleteRange", Put { key, value: Bytes::new() }).await
-        }
-    }
-}
-
-/// Runs operations, `outstanding` at a time. `next` returns the operation with the given number, from 0. Ends at
-/// `until`, or when `next` returns `None`.
-pub(crate) async fn run_operations(
-    connection: Channel,
-    outstanding: u64,
-    until: Instant,
-    value: &Bytes,
-    next: impl FnMut(u64) -> Option<Operation>,
-) -> LoadResult {
-    let (began, operations) = (Instant::now(), Mutex::new((0..).map_while(next)));
-    let take = || operations.lock().unwrap().next();
-    let callers = (0..outstanding).map(|_| async {
-        let mut latencies = Vec::new();
-        while let Some(operation) = take().filter(|_| Instant::now() < until) {
-            let sent = Instant::now();
-            execute(&connection, operation, value.clone()).await;
-            latencies.push(sent.elapsed().as_micros() as u64);
-        }
-        latencies
-    });
-    let mut latencies = histogram();
-    join_all(callers).await.into_iter().flatten().for_each(|micros| latencies.saturating_record(micros));
-    LoadResult { operations: latencies.len(), seconds: began.elapsed().as_secs_f64(), latencies }
 }

@@ -42,8 +42,8 @@ pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, table: &mut Table)
     table.add_at_most("event stream: CPU time for an event", 1.5, ratio, "times a bare write", &note);
 
     let Some(etcd) = etcd else { return };
-    let etcd = Etcd::start(etcd, &plan.dir.join("etcd-events")).await;
-    let address = &etcd.address;
+    let etcd = Etcd::start(etcd, &plan.dir.join("etcd-events"), None);
+    let address = &etcd.http_address;
     let (rest, put) = (RestClient::new(address), json!({"key": "YQ==", "value": "eHh4".repeat(33)}).to_string());
     let set =
         async || assert!(rest.send(Method::POST, "/v3/kv/put", &[], put.clone()).await.unwrap().status.is_success());

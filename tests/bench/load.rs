@@ -10,7 +10,6 @@ use quorate_tests::harness::{ProcessStats, Server};
 use tonic::transport;
 
 use super::channel;
-use super::etcd::{self, Etcd};
 use super::table::histogram;
 use super::zookeeper::{self, Connection};
 
@@ -71,14 +70,11 @@ pub(crate) enum Api<'a> {
     /// ZooKeeper's protocol, one session per client. Clients are distributed over the servers, which are pairs of
     /// address and process id.
     ZooKeeper(&'a [(SocketAddr, u32)]),
-    /// etcd's gRPC API, one connection per client. Clients are distributed over the servers.
-    Etcd(&'a [Etcd]),
 }
 
 enum ClientConnection {
     Channel(transport::Channel),
     ZooKeeper(Connection),
-    Etcd(transport::Channel),
 }
 
 pub(crate) fn payload() -> Bytes {
@@ -174,7 +170,6 @@ impl<'a> Api<'a> {
         match self {
             Api::Channel(servers) => servers.iter().map(Server::pid).collect(),
             Api::ZooKeeper(servers) => servers.iter().map(|(_, pid)| *pid).collect(),
-            Api::Etcd(servers) => servers.iter().map(Etcd::pid).collect(),
         }
     }
 
@@ -247,7 +242,6 @@ impl<'a> Api<'a> {
                 let (address, _) = servers[client as usize % servers.len()];
                 ClientConnection::ZooKeeper(Connection::open(address).await.unwrap())
             }
-            Api::Etcd(servers) => ClientConnection::Etcd(servers[client as usize % servers.len()].connect().await),
         }
     }
 }
@@ -265,9 +259,6 @@ impl ClientConnection {
             ClientConnection::ZooKeeper(connection) => {
                 let next = |id| next(id).map(|operation| zookeeper::Request::new(operation, &data));
                 zookeeper::run_requests(connection, outstanding, until, next).await
-            }
-            ClientConnection::Etcd(connection) => {
-                etcd::run_operations(connection, outstanding, until, &data, next).await
             }
         }
     }

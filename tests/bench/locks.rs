@@ -81,7 +81,7 @@ struct Locked {
 }
 
 async fn measure_etcd(plan: &Plan, program: &Path) -> (f64, f64) {
-    let etcd = Etcd::start(program, &plan.dir.join("etcd")).await;
+    let etcd = Etcd::start(program, &plan.dir.join("etcd"), None);
     run(plan, async |lease, handovers| {
         let connection = etcd.connect().await;
         let () = call(&connection, "/etcdserverpb.Lease/LeaseGrant", Lease { seconds: 3_600, id: lease }).await;

@@ -10,7 +10,9 @@
 //! | `table` | the report: measured values and their targets |
 //! | `load` | workloads, clients that run them, and the servers' CPU time during a workload |
 //! | `channel` | pipelined operations over `SessionService.Channel` |
-//! | `unary` | one operation per call, over gRPC and over REST |
+//! | `calls` | one operation per call, over gRPC and over REST, compared with the floor and etcd |
+//! | `h2load` | the load generator of that comparison |
+//! | `floor` | a server that gives constant answers |
 //! | `latency` | one client, one operation at a time, compared with the disk |
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
 //! | `undo` | a deleted subtree, put back from a backup of a million znodes |
@@ -33,18 +35,20 @@
 //! | `tenants` | fairness: the latency of a tenant while another one floods the servers |
 //! | `flood` | the requests of a tenant that uses all capacity |
 //! | `channel_comparison` | get, set and create over Channels, compared with ZooKeeper |
-//! | `zookeeper_api` | the ZooKeeper API, compared with ZooKeeper and etcd |
-//! | `chart` | the picture of that comparison |
+//! | `zookeeper_api` | the ZooKeeper API, compared with ZooKeeper |
+//! | `chart` | the picture of the comparisons with ZooKeeper and etcd |
 //! | `builds` | the CPU time and the latency of two builds of Quorate, compared (`--against`) |
-//! | `comparison` | measures Quorate and its rivals alternately, A B A B |
+//! | `comparison` | measures Quorate and ZooKeeper alternately, A B A B |
 //! | `zookeeper` | a real ZooKeeper, and a client of its protocol |
 //! | `etcd` | a real etcd, and its calls |
 //!
-//! Comparisons with ZooKeeper need Java and Maven. Maven downloads ZooKeeper below `target/`.
+//! Comparisons with ZooKeeper need Java and Maven. Maven downloads ZooKeeper below `target/`. The group `calls` needs
+//! curl, and h2load of nghttp2.
 #![allow(clippy::unwrap_used, reason = "an error ends the benchmark")]
 
 mod builds;
 mod bursts;
+mod calls;
 mod certificate;
 mod channel;
 mod channel_comparison;
@@ -59,6 +63,8 @@ mod etcd;
 mod events;
 mod failover;
 mod flood;
+mod floor;
+mod h2load;
 mod latency;
 mod load;
 mod locks;
@@ -70,7 +76,6 @@ mod table;
 mod tenants;
 mod threads;
 mod tokens;
-mod unary;
 mod undo;
 mod watches;
 mod zookeeper;
@@ -93,10 +98,8 @@ enum Group {
     All,
     /// Pipelined operations over gRPC Channels.
     Channel,
-    /// One operation per gRPC call.
-    Unary,
-    /// One operation per HTTP request.
-    Rest,
+    /// Unary gRPC and REST, compared with etcd and with a server that gives constant answers.
+    Calls,
     /// Writes of one client, compared with the disk.
     Latency,
     /// A million znodes: load, memory, snapshot, restart.
@@ -130,7 +133,7 @@ enum Group {
     /// gRPC Channels, compared with ZooKeeper.
     #[value(alias = "rivals")]
     Comparisons,
-    /// The ZooKeeper API, compared with ZooKeeper and etcd.
+    /// The ZooKeeper API, compared with ZooKeeper.
     Zookeeper,
     /// Several servers: CPU time, latency, a server that restarts or joins.
     Ensemble,
@@ -152,8 +155,7 @@ impl Group {
         match self {
             Group::All => &ApiKind::ALL,
             Group::Channel => &[ApiKind::Channel],
-            Group::Unary => &[ApiKind::Unary],
-            Group::Rest => &[ApiKind::Rest],
+            Group::Calls => &[ApiKind::Unary, ApiKind::Rest],
             Group::Zookeeper => &[ApiKind::ZooKeeper],
             _ => &[],
         }
@@ -176,17 +178,20 @@ struct Arguments {
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Another Quorate program, such as a release. Compares both programs instead of running groups: the CPU time per
-    /// operation for `channel`, `unary`, `rest` and `zookeeper`, the p50 of a write for `latency`, the CPU time of
+    /// operation for `channel`, `calls` and `zookeeper`, the p50 of a write for `latency`, the CPU time of
     /// idle sessions for `sessions`, and the time without writes for `failover`.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
     #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
     burst: Vec<Burst>,
-    /// The program of etcd, with which the groups `zookeeper`, `locks` and `sse` compare.
+    /// The program of etcd, with which the groups `calls`, `locks` and `sse` compare.
     #[arg(long, value_name = "PROGRAM")]
     etcd: Option<PathBuf>,
-    /// An SVG file, into which the group `zookeeper` draws its rates of three servers.
+    /// An optimized build of `floor.rs`, in case the benchmark is not optimized [default: the benchmark's program].
+    #[arg(long, value_name = "PROGRAM")]
+    floor: Option<PathBuf>,
+    /// An SVG file, into which the groups `calls` and `zookeeper` draw their rates.
     #[arg(long, value_name = "FILE")]
     chart: Option<PathBuf>,
     /// Set by `cargo bench`.
@@ -232,6 +237,9 @@ fn raise_descriptor_limit() {
 }
 
 fn main() {
+    if std::env::args().nth(1).as_deref() == Some(floor::MODE) {
+        return floor::main();
+    }
     let arguments = Arguments::parse();
     let dir = tempfile::Builder::new()
         .prefix("quorate-bench-")
@@ -241,7 +249,7 @@ fn main() {
         Plan { duration: Duration::from_secs(arguments.seconds), rounds: arguments.rounds, dir: dir.path().to_owned() };
     let is_selected = |group| arguments.groups.iter().any(|selected| *selected == group || *selected == Group::All);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let mut table = Table::default();
+    let (mut table, mut panels) = (Table::default(), Vec::new());
     runtime.block_on(async {
         if is_selected(Group::Bursts) {
             bursts::measure(&plan, &arguments.burst, arguments.against.as_deref(), &mut table).await;
@@ -256,7 +264,7 @@ fn main() {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();
             assert!(
                 !apis.is_empty() || [Group::Latency, Group::Sessions, Group::Failover].into_iter().any(is_selected),
-                "--against compares only `channel`, `unary`, `rest`, `zookeeper`, `latency`, `sessions` and `failover`"
+                "--against compares only `channel`, `calls`, `zookeeper`, `latency`, `sessions` and `failover`"
             );
             if is_selected(Group::Latency) {
                 builds::measure_latency(&plan, against, &mut table).await;
@@ -275,11 +283,8 @@ fn main() {
         if is_selected(Group::Channel) {
             channel::measure(&plan, &mut table).await;
         }
-        if is_selected(Group::Unary) {
-            unary::measure_grpc(&plan, &mut table).await;
-        }
-        if is_selected(Group::Rest) {
-            unary::measure_rest(&plan, &mut table).await;
+        if is_selected(Group::Calls) {
+            panels.extend(calls::measure(&plan, arguments.floor.as_deref(), arguments.etcd.as_deref(), &mut table));
         }
         if is_selected(Group::Latency) {
             latency::measure(&plan, &mut table).await;
@@ -334,7 +339,7 @@ fn main() {
         }
         if is_selected(Group::Zookeeper) {
             zookeeper_api::measure_idle(&plan, &mut table).await;
-            zookeeper_api::measure(&plan, arguments.etcd.as_deref(), arguments.chart.as_deref(), &mut table).await;
+            panels.extend(zookeeper_api::measure(&plan, &mut table).await);
         }
         if is_selected(Group::Failover) {
             failover::measure(&plan, &mut table).await;
@@ -347,4 +352,7 @@ fn main() {
         }
     });
     println!("\n{}", table.markdown());
+    if let Some(file) = arguments.chart.filter(|_| !panels.is_empty()) {
+        std::fs::write(file, chart::draw(&panels)).unwrap();
+    }
 }

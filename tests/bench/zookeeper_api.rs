@@ -1,23 +1,22 @@
-//! The ZooKeeper API of Quorate compared with a real ZooKeeper, and with etcd: the same load generator measures them
+//! The ZooKeeper API of Quorate compared with a real ZooKeeper: the same load generator measures them
 //! alternately, first one server of each, then three. Also the memory of a connection with an idle session.
 //!
 //! With one operation at a time, half of the CPU time of a get is the kernel, which sends and receives single messages.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_tests::harness::Server;
 use quorate_tests::harness::zookeeper::ZooKeeper;
 
+use super::Plan;
+use super::chart::Panel;
 use super::comparison::Comparison;
 use super::ensemble::{DirectEnsemble, THREE_VOTERS};
-use super::etcd::Etcd;
 use super::load::{Api, Concurrency, Workload};
 use super::table::Table;
 use super::zookeeper::{self, Connection};
-use super::{Plan, chart};
 
 /// Arguments of a server: no limit of ZooKeeper connections per address, as in the configuration of the ZooKeeper
 /// servers here.
@@ -40,40 +39,35 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// Number of connections that are opened concurrently.
 const CONCURRENT_CONNECTS: usize = 100;
 
-pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, chart_file: Option<&Path>, table: &mut Table) {
+/// Returns the panels for gets and sets at one server, with one operation at a time on each connection.
+pub(crate) async fn measure(plan: &Plan, table: &mut Table) -> Vec<Panel> {
     let installation = match zookeeper::install() {
         Ok(installation) => installation,
-        Err(reason) => return table.add_without_target("ZooKeeper API", "not measured", &reason),
+        Err(reason) => {
+            table.add_without_target("ZooKeeper API", "not measured", &reason);
+            return Vec::new();
+        }
     };
     println!("compared with {}:", installation.describe());
-    let start_etcd = async |count| match etcd {
-        Some(program) => Some(Etcd::start_cluster(program, &plan.dir.join(format!("etcd-{count}")), count).await),
-        None => None,
-    };
     let server = super::start(plan, "zookeeper-api", &UNLIMITED_CONNECTIONS);
     let zookeeper = zookeeper::start(&installation, &plan.dir.join("zookeeper-api-zookeeper")).await;
-    let services = Services::prepare(&[&server], &[&zookeeper], start_etcd(1).await).await;
+    let services = Services::prepare(&[&server], &[&zookeeper]).await;
     services.compare("one server", Concurrency::PIPELINED, ONE_SERVER_PIPELINED, plan, table).await;
-    services.compare("one server", Concurrency::SERIAL, ONE_SERVER_SERIAL, plan, table).await;
+    let serial = services.compare("one server", Concurrency::SERIAL, ONE_SERVER_SERIAL, plan, table).await;
     drop((server, zookeeper, services));
 
     let ensemble = DirectEnsemble::start(plan, "zookeeper-api-three", THREE_VOTERS, &UNLIMITED_CONNECTIONS).await;
     let zookeepers = zookeeper::start_three(&installation, &plan.dir.join("zookeeper-api-zookeepers")).await;
     let (servers, zookeepers) = (Vec::from_iter(&ensemble.servers), Vec::from_iter(&zookeepers));
-    let services = Services::prepare(&servers, &zookeepers, start_etcd(3).await).await;
-    let mut panels = Vec::new();
-    for (concurrency, targets, title) in [
-        (Concurrency::PIPELINED, THREE_SERVERS_PIPELINED, "512 at a time"),
-        (Concurrency::SINGLE, [f64::INFINITY; 3], "one at a time"),
-    ] {
-        let comparisons = services.compare("three servers", concurrency, targets, plan, table).await;
-        panels.extend(
-            ["Reads", "Writes"].into_iter().zip(comparisons).map(|(kind, it)| (format!("{kind}, {title}"), it)),
-        );
-    }
-    if let Some(file) = chart_file {
-        std::fs::write(file, chart::draw("Operations per second, with three servers", &panels)).unwrap();
-    }
+    let services = Services::prepare(&servers, &zookeepers).await;
+    services.compare("three servers", Concurrency::PIPELINED, THREE_SERVERS_PIPELINED, plan, table).await;
+    services.compare("three servers", Concurrency::SINGLE, [f64::INFINITY; 3], plan, table).await;
+    let panels = ["get", "set"].into_iter().zip(serial).map(|(name, Comparison { quorate, zookeeper, .. })| Panel {
+        title: format!("{name} in ZooKeeper's protocol"),
+        rival: "ZooKeeper",
+        rates: [quorate.rate, zookeeper.rate],
+    });
+    panels.collect()
 }
 
 /// Returns the address of a server's ZooKeeper API, and the server's process id.
@@ -85,19 +79,16 @@ fn endpoint(server: &Server) -> (SocketAddr, u32) {
 struct Services {
     quorate: Vec<(SocketAddr, u32)>,
     zookeeper: Vec<(SocketAddr, u32)>,
-    etcd: Option<Vec<Etcd>>,
 }
 
 impl Services {
-    async fn prepare(quorate: &[&Server], zookeeper: &[&ZooKeeper], etcd: Option<Vec<Etcd>>) -> Services {
+    async fn prepare(quorate: &[&Server], zookeeper: &[&ZooKeeper]) -> Services {
         let quorate: Vec<_> = quorate.iter().map(|server| endpoint(server)).collect();
         let zookeeper: Vec<_> = zookeeper.iter().map(|server| (server.address(), server.pid())).collect();
-        for api in
-            [Api::ZooKeeper(&quorate), Api::ZooKeeper(&zookeeper)].into_iter().chain(etcd.as_deref().map(Api::Etcd))
-        {
+        for api in [Api::ZooKeeper(&quorate), Api::ZooKeeper(&zookeeper)] {
             api.prepare().await;
         }
-        Services { quorate, zookeeper, etcd }
+        Services { quorate, zookeeper }
     }
 
     /// Returns a comparison for each of [`Workload::COMMON`].
@@ -121,8 +112,7 @@ impl Services {
                 }
             };
             let [quorate, zookeeper] = [&self.quorate, &self.zookeeper].map(|servers| load(Api::ZooKeeper(servers)));
-            let etcd = self.etcd.as_deref().map(Api::Etcd).map(load);
-            let comparison = Comparison::with_etcd(&name, plan, quorate, zookeeper, etcd).await;
+            let comparison = Comparison::measure(&name, plan, quorate, zookeeper).await;
             let ratios = format!(
                 "1/{:.1} of ZooKeeper's CPU, {:.1} x its rate, {:.2} x its p99: {}",
                 comparison.cpu_ratio(),
