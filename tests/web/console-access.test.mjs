@@ -399,6 +399,8 @@ test("a parent keeps its place in the order if the page cannot tell that the cal
   });
   await button(dialog(page), "Save").click();
   await shows(page, "/p is only partly protected");
+  // The page goes on reading, and the routes must not call a server that has stopped.
+  await page.unrouteAll({ behavior: "wait" });
   for (const reader of ["old:r", "new:r"]) {
     const reading = states.filter((acls) => acls["/p/a"].includes(reader));
     assert.ok(reading.length > 0 && reading.every((acls) => acls["/p/a/x"].includes(reader)), reader);
