@@ -4,6 +4,8 @@
 //! tasks that it spawns, so no work moves between cores. Without API threads, the *main thread*, which has started them
 //! and runs the replica of a server, serves the connections with the same code.
 
+pub(crate) mod handshakes;
+
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,7 +17,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -84,21 +86,14 @@ impl ApiThreads {
         let (stop, running) = (CancellationToken::new().drop_guard(), TaskTracker::new());
         let start = |number| {
             let (stop, running) = (stop.token().clone(), running.token());
-            let (started, runtime) = std::sync::mpsc::sync_channel(1);
-            std::thread::Builder::new().name(name(number)).spawn(move || {
+            let runtime = start_runtime(name(number), Builder::enable_all, move |runtime| {
                 NUMBER.set(number);
-                // Built here, because the main thread, which is in a runtime, could not drop it after a failure.
-                let runtime = match Builder::new_current_thread().enable_all().build() {
-                    Ok(runtime) => runtime,
-                    Err(error) => return drop(started.send(Err(error))),
-                };
-                drop(started.send(Ok(runtime.handle().clone())));
                 runtime.block_on(stop.cancelled());
                 // Its threads for files may hang for good on a network file system.
                 runtime.shutdown_background();
                 drop(running);
             })?;
-            Ok(Thread { runtime: runtime.recv().map_err(io::Error::other)??, connections: TaskTracker::new() })
+            Ok(Thread { runtime, connections: TaskTracker::new() })
         };
         let threads = (1..=count).map(start).collect::<io::Result<_>>()?;
         tracing::info!(threads = count, "API threads");
@@ -156,14 +151,33 @@ impl ApiThreads {
 
 impl Collector for ApiThreads {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Time in which the main thread or an API thread had work";
+        let help = "Time in which the main thread, an API thread or a thread for TLS handshakes had work";
         let mut family = encoder.encode_descriptor("thread_busy_seconds", help, None, MetricType::Counter)?;
         let runtimes = [&self.0.main].into_iter().chain(self.0.threads.iter().map(|thread| &thread.runtime));
-        runtimes.enumerate().try_for_each(|(number, runtime)| {
+        let serving = runtimes.enumerate().map(|(number, runtime)| (name(number), runtime.clone()));
+        serving.chain(handshakes::started()).try_for_each(|(name, runtime)| {
             let busy = ConstCounter::new(runtime.metrics().worker_total_busy_duration(0).as_secs_f64());
-            busy.encode(family.encode_family(&[("thread", name(number))])?)
+            busy.encode(family.encode_family(&[("thread", name)])?)
         })
     }
+}
+
+/// Starts a thread with a runtime of its own, which `run` drives.
+fn start_runtime(
+    name: String,
+    enable: fn(&mut Builder) -> &mut Builder,
+    run: impl FnOnce(Runtime) + Send + 'static,
+) -> io::Result<Handle> {
+    let (started, handle) = std::sync::mpsc::sync_channel(1);
+    // Built in the new thread, because the caller, which is in a runtime, could not drop it after a failure.
+    std::thread::Builder::new().name(name).spawn(move || match enable(&mut Builder::new_current_thread()).build() {
+        Ok(runtime) => {
+            drop(started.send(Ok(runtime.handle().clone())));
+            run(runtime);
+        }
+        Err(error) => drop(started.send(Err(error))),
+    })?;
+    handle.recv().map_err(io::Error::other)?
 }
 
 fn name(number: usize) -> String {

@@ -2,13 +2,13 @@
 //! [API threads](crate::threads), it also shares it with the driver and the tasks of peers.
 //!
 //! Tokio runs tasks in the order in which they become ready, however many there are. After 10,000 connections have been
-//! woken, or a thousand clients have begun their handshakes, the driver would wait for all of them, and its followers
-//! would take the leader for dead. So the tasks of clients run in *rounds*. A round gives them a few milliseconds, and
-//! ends when the runtime has polled its sockets and timers, and every other ready task has run.
+//! woken, the driver would wait for all of them, and its followers would take the leader for dead. So the tasks of
+//! clients run in *rounds*. A round gives them a few milliseconds, and ends when the runtime has polled its sockets and
+//! timers, and every other ready task has run.
 //!
 //! A task whose last poll was short runs at once while the round has time left, which is the usual case. All others
 //! wait in the queue of their [`Class`]. Each queue has its own time in a round, so that ordinary requests wait neither
-//! for exports nor for handshakes, and no class starves.
+//! for exports nor for connections that close, and no class starves.
 //!
 //! Nothing interrupts a poll: code whose work a client decides has to yield after a slice, or use another thread.
 
@@ -47,18 +47,18 @@ enum Class {
     /// The task is new, or its last poll was short.
     Short,
     Long,
-    /// The task does nothing but a TLS handshake, or the closing of a connection.
-    Handshake,
+    /// The task does nothing but close its connection.
+    Closing,
 }
 
 impl Class {
-    const ALL: [Class; 3] = [Class::Short, Class::Long, Class::Handshake];
+    const ALL: [Class; 3] = [Class::Short, Class::Long, Class::Closing];
 
     /// Time in a round for the queue of this class. A write through a leader takes about ten rounds.
     fn time(self) -> Duration {
         match self {
             Class::Short => Duration::from_millis(2),
-            Class::Long | Class::Handshake => Duration::from_millis(1),
+            Class::Long | Class::Closing => Duration::from_millis(1),
         }
     }
 }
@@ -86,8 +86,8 @@ pub fn wake_gradually(tasks: Vec<Waker>) {
     }
 }
 
-/// Call it before a task closes its connection. If tasks wait for a round, the rest of the task waits with the
-/// handshakes: closing a socket takes as long as several requests, and thousands of clients can die at once.
+/// Call it before a task closes its connection. If tasks wait for a round, the rest of the task waits in a
+/// queue of its own: closing a socket takes as long as several requests, and thousands of clients can die at once.
 pub async fn give_way() {
     if ROUND.with_borrow(|round| !round.queues[Class::Short as usize].waiting.is_empty()) {
         GIVES_WAY.set(true);
@@ -108,10 +108,6 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 impl<F: Future + Unpin> TimeShared<F> {
     pub(crate) fn new(future: F) -> TimeShared<F> {
         TimeShared::with_class(Class::Short, future)
-    }
-
-    pub(crate) fn handshake(future: F) -> TimeShared<F> {
-        TimeShared::with_class(Class::Handshake, future)
     }
 
     fn with_class(class: Class, future: F) -> TimeShared<F> {
@@ -138,8 +134,8 @@ impl<F: Future + Unpin> Future for TimeShared<F> {
         if ROUND.with_borrow_mut(|round| round.charge(queue, took)) {
             request_end();
         }
-        *class = match *class == Class::Handshake || GIVES_WAY.get() {
-            true => Class::Handshake,
+        *class = match *class == Class::Closing || GIVES_WAY.get() {
+            true => Class::Closing,
             false if took > SHORT_POLL_MAX => Class::Long,
             false => Class::Short,
         };

@@ -35,6 +35,22 @@ async fn main_thread_serves_if_there_are_no_others() {
     assert_eq!(usize::from(connect(&ApiThreads::start(0).unwrap()).await.0), MAIN);
 }
 
+#[tokio::test]
+async fn each_thread_has_another_for_handshakes_whose_time_is_reported() {
+    let threads = ApiThreads::start(1).unwrap();
+    let own_name = async || std::thread::current().name().unwrap().to_owned();
+    let name_for_handshakes = async move || handshakes::runtime().unwrap().spawn(own_name()).await.unwrap();
+    assert_eq!(name_for_handshakes().await, "tls-main");
+    assert_eq!(
+        threads.0.threads[0].runtime.spawn(async move { name_for_handshakes().await }).await.unwrap(),
+        "tls-api-1"
+    );
+    let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+    registry.register_collector(Box::new(threads));
+    prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+    assert!(text.contains("{thread=\"tls-main\"}") && text.contains("{thread=\"tls-api-1\"}"), "{text}");
+}
+
 #[test]
 fn default_leaves_a_core_for_the_main_thread() {
     assert_eq!([1, 2, 3, 4, 16, 192].map(|cores| default_count(cores, 0)), [0, 0, 2, 3, 15, 16]);

@@ -1,8 +1,10 @@
 //! `Acceptor`: the server side of TLS handshakes, with a timeout and a limit. Logs why a client was refused.
 //!
-//! All clients reconnect at once after an outage. So each handshake runs in a task of its own, these tasks together get
-//! only a [share](TimeShared) of the thread, and their number is limited. Further clients wait. Clients that have sent
-//! nothing yet do not count towards the limit.
+//! All clients reconnect at once after an outage. So handshakes run on [a thread of their own](handshakes), and their
+//! number is limited. Further clients wait for a turn. Clients that have sent nothing yet do not count towards the limit.
+//!
+//! A client that has waited for long still gets time for its handshake. Otherwise, in a long queue, each turn would go
+//! to a client whose time is nearly up, and the server would sign for handshakes that it then ends.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,9 +13,9 @@ use std::time::Duration;
 
 use rustls::ServerConfig;
 use thiserror::Error;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{self, Instant};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -23,14 +25,21 @@ use tokio_util::task::AbortOnDropHandle;
 use super::io::Io;
 use super::rotating::Rotating;
 use super::{FileStatus, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13, refusal};
-use crate::connections::time_shared::TimeShared;
 use crate::flow::TRANSFER_BYTES;
 use crate::log_rate_limiter::LogRateLimiter;
+use crate::threads::handshakes;
 
-/// Maximum time from the connection to the end of its handshake.
+/// Time from the connection to the end of its handshake, unless the client gets its turn late.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum concurrent handshakes. Each costs about half a millisecond of CPU time, and some 20 KiB.
+/// Minimum time from a client's turn to the end of its handshake: enough for a distant client that loses a packet. It is
+/// short, so that clients that stall free their permits quickly.
+const TURN_TIME_MIN: Duration = Duration::from_secs(3);
+
+/// Maximum wait for a turn. One core does the handshakes of tens of thousands of clients in this time.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Maximum concurrent handshakes. Each costs about a millisecond of CPU time, and some 20 KiB.
 const HANDSHAKES_MAX: usize = 512;
 
 /// Maximum time for a client without TLS to read the error.
@@ -53,6 +62,10 @@ pub enum HandshakeError {
     Plain,
     #[error("no handshake within {HANDSHAKE_TIMEOUT:?}")]
     TimedOut,
+    #[error("other handshakes have taken all turns for {WAIT_MAX:?}")]
+    NoTurn,
+    #[error("cannot start a thread for handshakes; raise the limit of tasks of this process: {0}")]
+    NoThread(io::Error),
 }
 
 /// Clones share their state.
@@ -137,7 +150,7 @@ impl Acceptor {
     fn log_failure(&self, error: &HandshakeError, client: SocketAddr) {
         let reason = match error {
             HandshakeError::Io(error) => refusal::explain(error),
-            HandshakeError::Plain => Some(error.to_string()),
+            HandshakeError::Plain | HandshakeError::NoTurn | HandshakeError::NoThread(_) => Some(error.to_string()),
             HandshakeError::TimedOut => None,
         };
         let Some(reason) = reason else {
@@ -157,16 +170,32 @@ impl Acceptor {
             let _ = time::timeout(ERROR_TIMEOUT, send_error(&mut stream)).await;
             return Err(HandshakeError::Plain);
         }
-        let mut stream = time::timeout_at(deadline, self.handshake(stream)).await.map_err(timed_out)??;
+        let _permit = self.wait_for_turn(&stream).await?;
+        let remaining = deadline.saturating_duration_since(Instant::now()).max(TURN_TIME_MIN);
+        let mut stream = self.handshake(stream, remaining).await?;
         // By default, rustls keeps 64 KiB for a client that reads slowly.
         stream.get_mut().1.set_buffer_limit(Some(TRANSFER_BYTES));
         Ok(Io::Right(Box::new(stream.into())))
     }
 
-    async fn handshake(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
-        let handshake = TimeShared::handshake(TlsAcceptor::from(self.configs.current()).accept(stream));
-        AbortOnDropHandle::new(tokio::spawn(handshake)).await?
+    async fn wait_for_turn(&self, stream: &TcpStream) -> Result<SemaphorePermit<'_>, HandshakeError> {
+        if let Ok(permit) = self.permits.try_acquire() {
+            return Ok(permit);
+        }
+        let permit = time::timeout(WAIT_MAX, self.permits.acquire()).await.map_err(|_| HandshakeError::NoTurn)?;
+        // A client that has given up meanwhile needs no signature.
+        if stream.ready(Interest::READABLE).await?.is_read_closed() {
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+        }
+        Ok(permit.expect("the semaphore is never closed"))
+    }
+
+    async fn handshake(&self, stream: TcpStream, limit: Duration) -> Result<TlsStream<TcpStream>, HandshakeError> {
+        let acceptor = TlsAcceptor::from(self.configs.current());
+        // Within the task, the time begins with the first step, and an answer that has arrived is read before it ends.
+        let handshake = async move { time::timeout(limit, acceptor.accept(stream)).await };
+        let task = handshakes::runtime().map_err(HandshakeError::NoThread)?.spawn(handshake);
+        Ok(AbortOnDropHandle::new(task).await.map_err(io::Error::from)?.map_err(|_| HandshakeError::TimedOut)??)
     }
 }
 

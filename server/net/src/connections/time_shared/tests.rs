@@ -42,9 +42,9 @@ async fn other_tasks_run_between_thousands_that_become_ready_at_once() {
 }
 
 #[tokio::test]
-async fn short_tasks_wait_for_few_handshakes_and_long_tasks() {
+async fn short_tasks_wait_for_few_closing_and_long_tasks() {
     const TASKS: usize = 200;
-    for class in [Class::Handshake, Class::Long] {
+    for class in [Class::Closing, Class::Long] {
         let ended = spawn_busy(class, TASKS, Duration::from_micros(500));
         for _ in 0..5 {
             tokio::spawn(TimeShared::new(std::future::ready(()))).await.unwrap();

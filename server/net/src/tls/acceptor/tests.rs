@@ -220,6 +220,60 @@ async fn silent_client_times_out_without_a_permit() {
     assert!(matches!(accepting.await, Err(HandshakeError::TimedOut)));
 }
 
+#[tokio::test(start_paused = true)]
+async fn client_that_gets_its_turn_late_has_time_for_its_handshake() {
+    let authority = Authority::new();
+    let acceptor = Acceptor::http(&tls_files(&authority, None)).unwrap();
+    let permits = acceptor.permits.acquire_many(HANDSHAKES_MAX as u32).await.unwrap();
+    let mut connecting = Box::pin(connect(&acceptor, &authority, None));
+    assert!(time::timeout(3 * HANDSHAKE_TIMEOUT, &mut connecting).await.is_err());
+    time::resume();
+    drop(permits);
+    connecting.await.unwrap();
+}
+
+/// Returns both ends of a connection on which the first byte of a handshake has arrived.
+async fn begun_handshake() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (stream, _) = listener.accept().await.unwrap();
+    client.write_all(&[22]).await.unwrap();
+    stream.readable().await.unwrap();
+    (client, stream)
+}
+
+#[tokio::test]
+async fn stalled_handshake_times_out() {
+    let acceptor = Acceptor::http(&tls_files(&Authority::new(), None)).unwrap();
+    let (_client, stream) = begun_handshake().await;
+    assert!(matches!(acceptor.handshake(stream, Duration::from_millis(1)).await, Err(HandshakeError::TimedOut)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_a_turn_ends() {
+    let acceptor = Acceptor::http(&tls_files(&Authority::new(), None)).unwrap();
+    let _permits = acceptor.permits.acquire_many(HANDSHAKES_MAX as u32).await.unwrap();
+    let ((_client, stream), began) = (begun_handshake().await, Instant::now());
+    assert!(matches!(acceptor.accept(stream).await, Err(HandshakeError::NoTurn)));
+    assert_eq!(began.elapsed().as_secs(), WAIT_MAX.as_secs());
+}
+
+#[tokio::test]
+async fn client_that_has_left_the_queue_gets_no_turn() {
+    let acceptor = Acceptor::http(&tls_files(&Authority::new(), None)).unwrap();
+    let permits = acceptor.permits.acquire_many(HANDSHAKES_MAX as u32).await.unwrap();
+    let (client, stream) = begun_handshake().await;
+    let leave = async {
+        drop(client);
+        while !stream.ready(Interest::READABLE).await.unwrap().is_read_closed() {
+            tokio::task::yield_now().await;
+        }
+        drop(permits);
+    };
+    let (turn, ()) = tokio::join!(biased; acceptor.wait_for_turn(&stream), leave);
+    assert!(matches!(turn, Err(HandshakeError::Io(_))));
+}
+
 #[test]
 fn errors_name_unusable_files() {
     let authority = Authority::new();
