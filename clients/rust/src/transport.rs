@@ -11,7 +11,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::channel::Channel;
-use self::request::{FailedAttempt, Request, Response};
 use crate::core::request_ids::RequestIds;
 use crate::{SessionCredential, SessionState};
 
@@ -49,10 +48,6 @@ pub(crate) struct SessionTransport {
 }
 
 impl SessionTransport {
-    pub(crate) async fn call(&self, request: Request) -> Result<Response, FailedAttempt> {
-        self.channel.call(request).await
-    }
-
     /// Closes the Channel if the session has ended.
     pub(crate) fn on_state(&self, state: SessionState) {
         if state.is_final() {

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -10,7 +11,7 @@ use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
 use crate::session::clock;
-use crate::transport::channel::may_wait_for_room;
+use crate::transport::channel::{Channel, may_wait_for_room};
 use crate::transport::operation::{self, WireOperation};
 use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error};
 use crate::transport::{CallTransport, unary};
@@ -52,7 +53,7 @@ impl Client {
         options: CallOptions,
     ) -> impl Future<Output = Result<Response, Error>> + Send {
         match options.trace.as_ref().and_then(Span::begin) {
-            None => Either::Left(self.execute_untraced(operation, is_write, options)),
+            None => Either::Left(self.execute_untraced(operation, is_write, &options)),
             Some(span) => Either::Right(self.execute_traced(span, operation, is_write, options)),
         }
     }
@@ -69,7 +70,7 @@ impl Client {
         Box::pin(async move {
             let (name, rpc) = (operation::name(&operation), operation::rpc(&operation));
             let options = CallOptions { trace: Some(span.context), ..options };
-            let response = self.execute_untraced(operation, is_write, options).await;
+            let response = self.execute_untraced(operation, is_write, &options).await;
             let failed = response.as_ref().err().map(|error| error.reason().as_str());
             tracing::trace!(
                 target: "quorate::span",
@@ -80,21 +81,21 @@ impl Client {
         })
     }
 
-    /// Executes a call without recording a span.
-    async fn execute_untraced(
+    /// Executes a call without recording a span. This and the functions below it are `async` only where they have to
+    /// be: each level of `async` keeps the request once more in the future, and copies it.
+    fn execute_untraced(
         &self,
         mut operation: WireOperation,
         is_write: bool,
-        options: CallOptions,
-    ) -> Result<Response, Error> {
+        options: &CallOptions,
+    ) -> impl Future<Output = Result<Response, Error>> + Send + use<'_> {
         let deadline = self.core.deadline(options.timeout);
         let has_own_request_id = options.request_id.is_some();
         self.root.add_to_request(&mut operation);
-        let wire_options = self.wire_options(&options);
         let needs_request_id = is_write && !has_own_request_id && options.session.is_none();
         let (request_id, is_repeatable) = match operation::options_mut(&mut operation) {
             Some(slot) => {
-                *slot = wire_options;
+                *slot = self.wire_options(options);
                 let new_guard = if self.core.is_gateway() { RequestIdGuard::with_spares } else { RequestIdGuard::new };
                 let request_id = self.request_ids().filter(|_| needs_request_id).map(new_guard);
                 let is_repeatable = !is_write || has_own_request_id || request_id.is_some();
@@ -107,7 +108,8 @@ impl Client {
         let earlier_attempt = self.in_doubt_since.filter(|_| has_own_request_id);
         operation::state_doubt(&mut operation, earlier_attempt, true);
         let began = is_write.then(|| earlier_attempt.unwrap_or_else(clock::now));
-        match self.retry(Request { operation, is_write, is_repeatable, deadline, began, request_id }).await {
+        let request = Request { operation, is_write, is_repeatable, deadline, began, request_id };
+        self.retry(request).map(move |outcome| match outcome {
             Ok(mut response) => {
                 self.root.remove_from_reply(&mut response.reply);
                 Ok(response)
@@ -116,7 +118,7 @@ impl Client {
                 let error = self.root.remove_from_error(error);
                 Err(if has_own_request_id { error } else { error.without_unsafe_retry_delay() })
             }
-        }
+        })
     }
 
     /// Sends the request until it succeeds, fails permanently or reaches its deadline.
@@ -169,15 +171,21 @@ impl Client {
         }
     }
 
-    async fn attempt(&self, mut request: Request, in_doubt: bool) -> Result<Response, FailedAttempt> {
+    fn attempt(&self, mut request: Request, in_doubt: bool) -> impl Future<Output = Result<Response, FailedAttempt>> {
+        match self.channel_for(&mut request) {
+            Some(channel) => Either::Left(channel.call(request)),
+            None => Either::Right(self.attempt_unary_boxed(request, in_doubt)),
+        }
+    }
+
+    /// Returns `None` for a request that needs a call of its own.
+    fn channel_for(&self, request: &mut Request) -> Option<&Channel> {
         match &self.transport {
-            CallTransport::Unary => self.attempt_unary_boxed(request, in_doubt).await,
-            CallTransport::Channels(_) if self.core.is_gateway() && may_wait_for_room(&request.operation) => {
-                self.attempt_unary_boxed(request, in_doubt).await
-            }
+            CallTransport::Unary => None,
+            CallTransport::Channels(_) if self.core.is_gateway() && may_wait_for_room(&request.operation) => None,
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
-                let channel = if request.is_write {
+                Some(if request.is_write {
                     &channels.writes
                 } else if matches!(request.operation, WireOperation::KeepAlive(_)) {
                     channels.keep_alives.get_or_init(|| self.core.new_channel())
@@ -185,10 +193,9 @@ impl Client {
                     channels.local_reads.get_or_init(|| self.core.new_channel())
                 } else {
                     &channels.reads
-                };
-                channel.call(request).await
+                })
             }
-            CallTransport::Session(transport) => transport.call(request).await,
+            CallTransport::Session(transport) => Some(&transport.channel),
         }
     }
 

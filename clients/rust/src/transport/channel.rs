@@ -62,8 +62,8 @@ impl Channel {
     }
 
     /// Makes a call. Calls are sent in the order in which they were first polled.
-    pub(crate) async fn call(&self, request: Request) -> Result<Response, FailedAttempt> {
-        PendingCall { channel: self, request: Some(request), id: None }.await
+    pub(crate) fn call(&self, request: Request) -> impl Future<Output = Result<Response, FailedAttempt>> {
+        PendingCall { channel: self, request: Some(request), id: None }
     }
 
     /// Number of the newest call; calls are numbered from 1. Keep-alive requests of the session do not count.
