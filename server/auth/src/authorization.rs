@@ -3,11 +3,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use http::header::{AUTHORIZATION, HeaderMap};
+use http::header::{AUTHORIZATION, HeaderMap, HeaderName};
 use thiserror::Error;
 
 /// Header with the name of the tenant that the caller chooses.
-const TENANT: &str = "quorate-tenant";
+const TENANT: HeaderName = HeaderName::from_static("quorate-tenant");
 
 /// Why a request has unusable credentials. The texts are for its sender, and do not contain the credentials.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]

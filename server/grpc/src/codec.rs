@@ -17,7 +17,7 @@ use super::error;
 
 pub(super) fn decode<M: Name + Default>(message: Bytes) -> Result<M, Status> {
     let malformed = |failed: DecodeError| Refusal::bad("message", failed.to_string());
-    let counted = RepeatedFields::of::<M>().map_or(Ok(()), |repeated_fields| repeated_fields.check(&message));
+    let counted = RepeatedFields::to_count::<M>(message.len()).map_or(Ok(()), |fields| fields.check(&message));
     counted.and_then(|()| M::decode(message).map_err(malformed)).map_err(|refusal| error::refused(&refusal))
 }
 
@@ -41,8 +41,13 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(|| Schema::new(v1::FILE_DESCRIPT
 pub(super) struct RepeatedFields(usize);
 
 impl RepeatedFields {
+    /// Returns `None` if a message of this length cannot have too many elements. Each takes at least a byte.
+    pub(super) fn to_count<M: Name>(bytes: usize) -> Option<RepeatedFields> {
+        if bytes > ELEMENTS_MAX { RepeatedFields::of::<M>() } else { None }
+    }
+
     /// Returns `None` if the message type has no repeated fields.
-    pub(super) fn of<M: Name>() -> Option<RepeatedFields> {
+    fn of<M: Name>() -> Option<RepeatedFields> {
         let index = SCHEMA.by_name.get(M::NAME).copied();
         index.filter(|index| !SCHEMA.types[*index].is_empty()).map(RepeatedFields)
     }

@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderName};
 use parking_lot::Mutex;
 use quorate_auth::{
     Authenticator, Digests, HeaderError, HeldToken, Rights, RuleListener, TokenError, VerificationBudget,
@@ -28,10 +28,10 @@ use super::api::api_name;
 use super::error;
 
 /// Header that marks the calls that a gateway passes on for its clients.
-pub(super) const FORWARDED: &str = "quorate-forwarded";
+pub(super) const FORWARDED: HeaderName = HeaderName::from_static("quorate-forwarded");
 
 /// Header with the address of such a client. The options of a request are not read if its credentials are refused.
-const FORWARDED_FOR: &str = "quorate-forwarded-for";
+const FORWARDED_FOR: HeaderName = HeaderName::from_static("quorate-forwarded-for");
 
 /// Maximum number of [`Caller`]s with a token that a connection stores. A gateway may send the calls of several callers
 /// on one connection.

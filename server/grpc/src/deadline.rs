@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::future::{self, Either};
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use http_body::Frame;
 use quorate_types::{Code, Error};
 use tokio::time::Sleep;
@@ -17,9 +17,11 @@ use tonic::body::Body;
 use super::convert::Refusal;
 use super::error::{self, Idempotency};
 
+const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+
 /// Returns the value of `grpc-timeout`.
 pub(super) fn timeout_of(headers: &HeaderMap) -> Result<Option<Duration>, Refusal> {
-    headers.get("grpc-timeout").map(parse).transpose()
+    headers.get(TIMEOUT).map(parse).transpose()
 }
 
 /// Parses at most eight digits and a unit (gRPC over HTTP/2, "Timeout").

@@ -5,6 +5,7 @@ use std::num::NonZeroI64;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use http::{HeaderMap, HeaderName};
 use quorate_auth::VerifiedToken;
 use quorate_proto::v1;
 use quorate_runtime::client_origin::ClientOrigin;
@@ -22,10 +23,10 @@ use super::convert::{ParsedRequest, Refusal};
 pub(super) type Credential = (SessionId, SessionSecret);
 
 /// Header with the session id, in hexadecimal.
-const SESSION_ID: &str = "quorate-session-id";
+static SESSION_ID: HeaderName = HeaderName::from_static("quorate-session-id");
 
 /// Header with the secret that proves the ownership of the session.
-const SESSION_SECRET: &str = "quorate-session-secret-bin";
+static SESSION_SECRET: HeaderName = HeaderName::from_static("quorate-session-secret-bin");
 
 /// Length of a `traceparent` (W3C Trace Context).
 const TRACEPARENT_BYTES: usize = 55;
@@ -54,17 +55,18 @@ pub(super) struct Call {
 
 impl Call {
     /// Reads the session in the metadata of the call.
-    pub(super) fn read_session(&mut self, metadata: &MetadataMap) -> Result<(), Refusal> {
-        let (id, secret) = match (metadata.get(SESSION_ID), metadata.get_bin(SESSION_SECRET)) {
-            (None, None) => return Ok(()),
-            (Some(id), Some(secret)) => (id, secret),
-            (Some(_), None) => return Err(Refusal::bad(SESSION_SECRET, "missing")),
-            (None, Some(_)) => return Err(Refusal::bad(SESSION_ID, "missing")),
-        };
+    pub(super) fn read_session(&mut self, headers: HeaderMap) -> Result<(), Refusal> {
+        if !headers.contains_key(&SESSION_ID) && !headers.contains_key(&SESSION_SECRET) {
+            return Ok(());
+        }
+        let (metadata, id_name, secret_name) =
+            (MetadataMap::from_headers(headers), SESSION_ID.as_str(), SESSION_SECRET.as_str());
+        let id = metadata.get(id_name).ok_or_else(|| Refusal::bad(id_name, "missing"))?;
+        let secret = metadata.get_bin(secret_name).ok_or_else(|| Refusal::bad(secret_name, "missing"))?;
         let id =
             id.to_str().ok().and_then(|text| u64::from_str_radix(text.strip_prefix("0x").unwrap_or(text), 16).ok());
-        let Some(id) = id else { return Err(Refusal::bad(SESSION_ID, "not a hexadecimal number")) };
-        let secret = secret.to_bytes().map_err(|_| Refusal::bad(SESSION_SECRET, "not base64"))?;
+        let Some(id) = id else { return Err(Refusal::bad(id_name, "not a hexadecimal number")) };
+        let secret = secret.to_bytes().map_err(|_| Refusal::bad(secret_name, "not base64"))?;
         self.session = Some(credential_of(id, &secret)?);
         Ok(())
     }

@@ -16,7 +16,7 @@ use quorate_types::{Code, Error};
 use tokio::time::Sleep;
 use tonic::Status;
 
-use super::codec::{self, ELEMENTS_MAX, RepeatedFields};
+use super::codec::{self, RepeatedFields};
 use super::convert::Refusal;
 use super::error::{self, Idempotency};
 use super::link::Link;
@@ -80,10 +80,8 @@ impl Requests {
     pub(super) fn decode<M: Name + Default + 'static>(&self, message: Bytes) -> Result<M, Status> {
         let Link::Local(Some(handover)) = &self.link else { return codec::decode(message) };
         let message: M = handover.take()?;
-        // Each element takes at least a byte.
-        if self.messages.check_length(message.encoded_len()).map_err(receive_failure)? > ELEMENTS_MAX
-            && let Some(fields) = RepeatedFields::of::<M>()
-        {
+        let bytes = self.messages.check_length(message.encoded_len()).map_err(receive_failure)?;
+        if let Some(fields) = RepeatedFields::to_count::<M>(bytes) {
             fields.check(&message.encode_to_vec()).map_err(|refusal| error::refused(&refusal))?;
         }
         Ok(message)

@@ -21,6 +21,8 @@ use super::{parts, stream_task};
 /// Pause of a stream whose claim was refused.
 const CLAIM_PAUSE: Duration = Duration::from_millis(100);
 
+const STATUS_OK: HeaderValue = HeaderValue::from_static("0");
+
 pub(super) enum Outbound {
     /// With its prefix.
     Whole(Bytes),
@@ -113,13 +115,19 @@ impl<S: Stream<Item = Result<Outbound, Status>> + Unpin> http_body::Body for Res
                     None => this.pieces = None,
                 }
             }
-            match ready!(messages.poll_next_unpin(cx)).unwrap_or_else(|| Err(Status::ok(""))) {
-                Ok(Outbound::Whole(message)) => break Ok(Frame::data(message)),
-                Ok(Outbound::Large(message)) => this.pieces = Some(message.into_pieces().flatten_stream().boxed()),
-                Err(status) => {
+            match ready!(messages.poll_next_unpin(cx)) {
+                Some(Ok(Outbound::Whole(message))) => break Ok(Frame::data(message)),
+                Some(Ok(Outbound::Large(message))) => {
+                    this.pieces = Some(message.into_pieces().flatten_stream().boxed());
+                }
+                Some(Err(status)) => {
                     this.messages = None;
                     let mut trailers = HeaderMap::new();
                     break status.add_header(&mut trailers).map(|()| Frame::trailers(trailers));
+                }
+                None => {
+                    this.messages = None;
+                    break Ok(Frame::trailers(HeaderMap::from_iter([(Status::GRPC_STATUS, STATUS_OK)])));
                 }
             }
         };

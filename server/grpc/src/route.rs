@@ -10,7 +10,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, Either, Ready, ready};
 use futures_util::{FutureExt as _, TryStreamExt as _};
-use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use http::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Version};
 use http_body::Frame;
 use prost::{Message, Name};
@@ -29,7 +29,7 @@ use quorate_runtime::telemetry::slow::LoggedOp;
 use quorate_types::{Caller, Code, Error, SessionId, Zxid};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::metadata::MetadataValue;
 
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
@@ -47,6 +47,8 @@ use super::stream_credentials::StreamCredentials;
 use super::{
     Config, cluster, deadline, health, lock, monitor, session, takeover, tenant, tenant_view, watch, web, znode,
 };
+
+const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -75,24 +77,27 @@ pub(super) struct Router {
 }
 
 impl Router {
-    pub(super) async fn serve(&self, request: http::Request<DrainOnDrop>) -> http::Response<Body> {
+    /// This and [`Router::call`] are not `async`, so that the request is not kept and copied once more for each of them.
+    pub(super) fn serve(&self, request: http::Request<DrainOnDrop>) -> impl Future<Output = http::Response<Body>> {
         if is_plain_grpc(&request) {
-            return self.call(request.map(IncomingBody::Plain)).await;
+            return Either::Left(self.call(request.map(IncomingBody::Plain)));
         }
         // Boxed, so that the rare gRPC-Web calls do not enlarge the future of every call.
-        Box::pin(web::serve(self, request)).await
+        Either::Right(Box::pin(web::serve(self, request)))
     }
 
-    pub(super) async fn call(&self, request: http::Request<IncomingBody>) -> http::Response<Body> {
-        match deadline::timeout_of(request.headers()) {
-            Err(refusal) => error::refused(&refusal).into_http(),
-            Ok(None) => Box::pin(self.dispatch(request, u64::MAX)).flatten().await,
-            Ok(Some(timeout)) => {
-                let deadline_ms = self.handles.inbox.deadline_ms(timeout);
-                let idempotency = deadline::idempotency_of(request.uri().path());
-                deadline::enforce(timeout, idempotency, Box::pin(self.dispatch(request, deadline_ms)).flatten()).await
-            }
-        }
+    pub(super) fn call(&self, request: http::Request<IncomingBody>) -> impl Future<Output = http::Response<Body>> {
+        let timeout = match deadline::timeout_of(request.headers()) {
+            Ok(timeout) => timeout,
+            Err(refusal) => return Either::Left(ready(error::refused(&refusal).into_http())),
+        };
+        let deadline_ms = timeout.map_or(u64::MAX, |timeout| self.handles.inbox.deadline_ms(timeout));
+        let limit = timeout.map(|timeout| (timeout, deadline::idempotency_of(request.uri().path())));
+        let dispatched = Box::pin(self.dispatch(request, deadline_ms)).flatten();
+        Either::Right(match limit {
+            None => Either::Left(dispatched),
+            Some((timeout, idempotency)) => Either::Right(deadline::enforce(timeout, idempotency, dispatched)),
+        })
     }
 
     /// The future of every call is as large as the largest of the handlers' futures, and is copied to the heap. So the
@@ -395,7 +400,7 @@ impl IncomingCall<'_> {
 
     /// Returns the context of the call, and its requests.
     fn into_parts(mut self, request_count: RequestCount) -> Result<(Call, Requests), Status> {
-        if self.headers.get("grpc-encoding").is_some_and(|encoding| encoding != "identity") {
+        if self.headers.get(ENCODING).is_some_and(|encoding| encoding != "identity") {
             let detail = "compressed messages are not supported; use the encoding `identity`";
             let mut status = error::plain(&Error::new(Code::Unimplemented, detail));
             status.metadata_mut().insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
@@ -414,7 +419,7 @@ impl IncomingCall<'_> {
             forwarded_for: None,
             deadline_ms: self.deadline_ms,
         };
-        call.read_session(&MetadataMap::from_headers(self.headers)).map_err(|refusal| error::refused(&refusal))?;
+        call.read_session(self.headers).map_err(|refusal| error::refused(&refusal))?;
         if let IncomingBody::Plain(body) = &mut self.body
             && request_count == RequestCount::Any
         {
