@@ -222,7 +222,7 @@ pub(crate) struct EventEncoder {
     /// Number of encoded events and marks.
     item_count: u64,
     /// The id of the current event. A field, so that its buffer is reused.
-    id: String,
+    id: Vec<u8>,
     /// The id of the [timeline](crate::condition::timeline) of all zxids, if known.
     timeline: Option<u64>,
     /// Whether ids say for which caller they hold.
@@ -241,7 +241,7 @@ impl EventEncoder {
             watches,
             format,
             item_count: 0,
-            id: String::new(),
+            id: Vec::new(),
             timeline: None,
             names_caller: false,
             caller_id: None,
@@ -347,7 +347,7 @@ impl EventEncoder {
             }
             EventFormat::Document => {
                 self.write_id();
-                let next = (!self.id.is_empty()).then_some(self.id.as_str());
+                let next = id_text(&self.id);
                 // The head and the events are already encoded, so only the part after them is appended.
                 let mut whole = Message::default();
                 let stale = self.watches.iter().find_map(|watch| watch.doubt).map(Reason::as_str);
@@ -396,7 +396,7 @@ impl EventEncoder {
         let has_data = with_data && event.kind != EventKind::Deleted;
         let (values, data) = (Values::default(), event.data.as_ref());
         let (text, encoding) = has_data.then(|| if is_common { data_text(data) } else { values.text(data) }).unzip();
-        let id = (!self.id.is_empty()).then_some(self.id.as_str());
+        let id = id_text(&self.id);
         let document = EventDocument {
             kind: event.kind.as_str(),
             id: id.filter(|_| self.format != EventFormat::EventStream),
@@ -435,7 +435,7 @@ impl EventEncoder {
             return;
         }
         self.write_id();
-        let id = (!self.id.is_empty()).then_some(self.id.as_str());
+        let id = id_text(&self.id);
         let mark = MarkDocument::new("bookmark", self.format);
         let id_in_document = id.filter(|_| self.format != EventFormat::EventStream);
         let watch = watch_name(&self.watches, index);
@@ -461,7 +461,7 @@ impl EventEncoder {
             });
             WatchPosition::write_list(positions, self.timeline, &mut self.id);
         } else if self.has_begun_state {
-            self.id.push_str(WITHIN_STATE);
+            self.id.extend_from_slice(WITHIN_STATE.as_bytes());
         }
     }
 }
@@ -486,6 +486,11 @@ fn write_reason(out: &mut Message, problem: &Problem) {
     out.push(b": ");
     out.push(problem.code().as_bytes());
     out.push(b"\n\n");
+}
+
+/// Returns `None` for an empty id.
+fn id_text(id: &[u8]) -> Option<&str> {
+    (!id.is_empty()).then(|| std::str::from_utf8(id).expect("an id is ASCII"))
 }
 
 /// Returns the path of the watch at `index` if the stream has several watches.

@@ -7,17 +7,10 @@ use bytes::BufMut;
 
 const ID_DIGITS: usize = 16;
 
-/// Appends the id, if there is one, to the bytes of an entity tag.
+/// Appends the id, if there is one, to an entity tag or an event id.
 pub(crate) fn write(id: Option<u64>, out: &mut impl BufMut) {
     if let Some(id) = id {
         out.put_slice(&suffix(id));
-    }
-}
-
-/// Appends the id of the timeline, if there is one, to the text of an event id.
-pub(crate) fn push(id: Option<u64>, out: &mut String) {
-    if let Some(id) = id {
-        out.extend(suffix(id).map(char::from));
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use quorate_client::{Error, Watches};
+use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::subscribers::Subscriber;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -18,7 +19,8 @@ use crate::problem::Problem;
 use crate::response::{Message, Source};
 
 pub(crate) struct EventStream {
-    watches: Watches,
+    /// hyper polls a body several times for each chunk, and each poll of the watches reaches down to their outbox.
+    watches: PollWhenWoken<Watches>,
     subscriber: Subscriber,
     _active: ActiveGuard,
     encoder: EventEncoder,
@@ -60,7 +62,7 @@ impl EventStream {
         let now = Instant::now();
         let keep_alive = gateway.config.keep_alive;
         EventStream {
-            watches,
+            watches: PollWhenWoken::new(watches),
             subscriber,
             _active: gateway.config.metrics.start_stream(),
             encoder,
@@ -77,7 +79,7 @@ impl EventStream {
     fn fill(&mut self, context: &mut Context<'_>) {
         while !self.has_ended && !self.encoder.is_full() {
             match self.watches.poll_next_unpin(context) {
-                Poll::Ready(Some((index, Ok(event)))) => self.encoder.push_from(&self.watches, index, event),
+                Poll::Ready(Some((index, Ok(event)))) => self.encoder.push_from(self.watches.get_ref(), index, event),
                 Poll::Ready(Some((_, Err(error)))) => {
                     // An error of one watch ends the stream. The client reconnects and gets the error as a response.
                     self.end(Some(&Problem::from(error)));

@@ -36,18 +36,19 @@ thread_local! {
 }
 
 /// Appends the text of the event to `out`. Returns `false` if it is not known.
-pub(super) fn copy(event: &Event, form: Form, id: &str, out: &mut Vec<u8>) -> bool {
+pub(super) fn copy(event: &Event, form: Form, id: &[u8], out: &mut Vec<u8>) -> bool {
     RECENT.with_borrow(|recent| {
         let known = recent[slot(event, form)].as_ref().filter(|known| known.form == form && known.event == *event);
         let Some(Encoded { text, id: place, .. }) = known else { return false };
-        for part in [&text[..place.start], id.as_bytes(), &text[place.end..]] {
+        out.reserve(text.len() - place.len() + id.len());
+        for part in [&text[..place.start], id, &text[place.end..]] {
             out.extend_from_slice(part);
         }
         true
     })
 }
 
-pub(super) fn keep(event: &Event, form: Form, id: &str, text: &[u8]) {
+pub(super) fn keep(event: &Event, form: Form, id: &[u8], text: &[u8]) {
     // Only names precede the id.
     if text.len() <= TEXT_BYTES_MAX
         && let Some(at) = text.windows(2).position(|start| start == b"0x")

@@ -13,11 +13,10 @@
 //! ```
 //! Those gateways resume after the zxid that is written. So they may repeat a part of a txn, but skip nothing.
 
-use std::fmt::{self, Write};
-
 use quorate_json::Hex;
 
 use crate::condition::timeline;
+use crate::header::decimal::write_decimal;
 
 /// The id of events within a state, from which no watch can resume. Gateways of 0.1.4 take it for an id of another
 /// timeline, so they begin with a reset, too.
@@ -108,15 +107,19 @@ impl WatchPosition {
     pub(crate) fn write_list(
         positions: impl IntoIterator<Item = WatchPosition>,
         timeline: Option<u64>,
-        out: &mut String,
+        out: &mut Vec<u8>,
     ) {
-        for (at, position) in positions.into_iter().enumerate() {
+        for (at, (zxid, index)) in positions.into_iter().map(WatchPosition::pack).enumerate() {
             if at > 0 {
-                out.push(',');
+                out.push(b',');
             }
-            write!(out, "{position}").expect("writing to a string succeeds");
+            Hex(zxid).write(out);
+            if let Some(index) = index {
+                out.push(b'.');
+                write_decimal(index.into(), out);
+            }
         }
-        timeline::push(timeline, out);
+        timeline::write(timeline, out);
     }
 }
 
@@ -124,20 +127,15 @@ fn parse_index(text: &str) -> Option<u32> {
     text.bytes().all(|digit| digit.is_ascii_digit()).then(|| text.parse().ok())?
 }
 
-impl fmt::Display for WatchPosition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (zxid, index) = self.pack();
-        Hex(zxid).fmt(f)?;
-        match index {
-            Some(index) => write!(f, ".{index}"),
-            None => Ok(()),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn id(positions: impl IntoIterator<Item = WatchPosition>, timeline: Option<u64>) -> String {
+        let mut text = Vec::new();
+        WatchPosition::write_list(positions, timeline, &mut text);
+        String::from_utf8(text).unwrap()
+    }
 
     #[test]
     fn position_round_trips() {
@@ -151,7 +149,7 @@ mod tests {
             WatchPosition { zxid: 0x1_0000_0002, index: Some(0), caller: None },
             WatchPosition { zxid: u64::MAX, index: Some(u32::MAX), caller: None },
         ] {
-            assert_eq!(WatchPosition::parse(&position.to_string()), Some(position));
+            assert_eq!(WatchPosition::parse(&id([position], None)), Some(position));
         }
     }
 
@@ -171,8 +169,7 @@ mod tests {
         assert_eq!(WatchPosition::parse_list("0x1.2,0x5", 2), Some((vec![one, WatchPosition::after(5)], None)));
         assert_eq!(WatchPosition::parse_list("0x1.2,0x5", 3), None);
         assert_eq!(WatchPosition::parse_list("0x1.2,", 2), None);
-        let mut text = String::new();
-        WatchPosition::write_list([one, WatchPosition::after(5)], Some(0xab), &mut text);
+        let text = id([one, WatchPosition::after(5)], Some(0xab));
         assert_eq!(text, "0x1.2,0x5-00000000000000ab");
         assert_eq!(WatchPosition::parse_list(&text, 2), Some((vec![one, WatchPosition::after(5)], Some(0xab))));
     }

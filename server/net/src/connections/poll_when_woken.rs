@@ -1,4 +1,4 @@
-//! `PollWhenWoken`: polls a future only after the future's own waker was called. The task of a connection wakes for
+//! `PollWhenWoken`: polls a future or a stream only after its own waker was called. The task of a connection wakes for
 //! every message, and would otherwise also poll the futures for close, maximum age and shutdown each time.
 
 use std::future::Future;
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
+use futures_util::Stream;
 use futures_util::task::AtomicWaker;
 
 pub struct PollWhenWoken<F> {
@@ -32,12 +33,22 @@ impl Wake for WakeFlag {
     }
 }
 
-impl<F: Future + Unpin> PollWhenWoken<F> {
+impl<F> PollWhenWoken<F> {
     pub fn new(future: F) -> PollWhenWoken<F> {
         // Set at first: a future must be polled once to register its waker.
         let flag = Arc::new(WakeFlag { is_woken: AtomicBool::new(true), task: AtomicWaker::new() });
         let waker = Waker::from(Arc::clone(&flag));
         PollWhenWoken { future, flag, waker }
+    }
+
+    pub fn get_ref(&self) -> &F {
+        &self.future
+    }
+
+    fn take_wake_up(&self, cx: &Context<'_>) -> bool {
+        // Registered before the check, so that a concurrent wake-up is either seen here or wakes the task.
+        self.flag.task.register(cx.waker());
+        self.flag.is_woken.swap(false, Ordering::AcqRel)
     }
 }
 
@@ -46,12 +57,25 @@ impl<F: Future + Unpin> Future for PollWhenWoken<F> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let this = &mut *self;
-        // Registered before the check, so that a concurrent wake-up is either seen here or wakes the task.
-        this.flag.task.register(cx.waker());
-        if !this.flag.is_woken.swap(false, Ordering::AcqRel) {
+        if !this.take_wake_up(cx) {
             return Poll::Pending;
         }
         Pin::new(&mut this.future).poll(&mut Context::from_waker(&this.waker))
+    }
+}
+
+impl<S: Stream + Unpin> Stream for PollWhenWoken<S> {
+    type Item = S::Item;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<S::Item>> {
+        let this = &mut *self;
+        if !this.take_wake_up(cx) {
+            return Poll::Pending;
+        }
+        let item = std::task::ready!(Pin::new(&mut this.future).poll_next(&mut Context::from_waker(&this.waker)));
+        // No waker announces the next item.
+        this.flag.is_woken.store(true, Ordering::Relaxed);
+        Poll::Ready(item)
     }
 }
 
@@ -83,6 +107,22 @@ mod tests {
         sender.send(7).unwrap();
         assert_eq!(polled.await, Ok(7));
         assert_eq!(polls.get(), 2);
+    }
+
+    #[test]
+    fn polls_inner_stream_until_it_waits_and_again_when_woken() {
+        let (polls, (sender, mut receiver)) = (Cell::new(0), tokio::sync::mpsc::unbounded_channel());
+        let mut polled = PollWhenWoken::new(futures_util::stream::poll_fn(|cx| {
+            polls.set(polls.get() + 1);
+            receiver.poll_recv(cx)
+        }));
+        let mut next = || Pin::new(&mut polled).poll_next(&mut Context::from_waker(Waker::noop()));
+        for round in 1..=2 {
+            [1, 2].into_iter().for_each(|item| sender.send(item).unwrap());
+            let items = [next(), next(), next(), next()];
+            assert_eq!(items, [Poll::Ready(Some(1)), Poll::Ready(Some(2)), Poll::Pending, Poll::Pending]);
+            assert_eq!(polls.get(), 3 * round);
+        }
     }
 
     #[tokio::test]
